@@ -1,6 +1,6 @@
-"""What passes between the runner, which decides, and a world, which does.
+"""The actions that the runner requests from a world, and the events that the world reports back.
 
-The runner is a state machine without I/O: `next(now)` gives actions, `handle(event, now)` takes what came of them.
+The runner is a state machine without I/O. `next(now)` returns actions, and `handle(event, now)` receives their results.
 """
 
 from dataclasses import dataclass

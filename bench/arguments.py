@@ -1,4 +1,4 @@
-"""The options of a test: how each is described, and how what is given for it becomes a field of `Test`.
+"""Describes the options of a test, and converts the argument of each option to a field of `Test`.
 
 In Python objects may stand for their names, for example a `System`; the command line and campaign files give texts.
 """

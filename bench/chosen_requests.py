@@ -1,4 +1,4 @@
-"""Requests that are chosen before a test runs: what may be given for one, and what cannot be meant."""
+"""Converts and validates `Test.requests`, the operations that a user chooses in place of the workload's."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import replace

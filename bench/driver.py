@@ -1,4 +1,4 @@
-"""Carries a test out: drives runner and world to the end, and gives what happened, not judged yet."""
+"""The main loop of a run, which passes actions and events between the runner and the world until the run ends."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

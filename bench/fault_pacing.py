@@ -1,4 +1,4 @@
-"""Time for clients between faults, in worlds in which nobody knows before how long a system takes to serve again."""
+"""Delays and shortens faults in real-time runs, so that a slow system has time to serve clients between them."""
 
 from typing import Final
 

@@ -1,9 +1,9 @@
-"""What the clients do next: small generators that are put together, after Jepsen's (jepsen.generator).
+"""Generators choose the next operation of each client. They can be combined, like those of jepsen.generator.
 
-A generator is asked `next(context)` whenever a thread is free and answers with a `Request`, which is then invoked at
-once, with `Wait`, or with `DONE`. It is told of every invocation and completion of its requests by `update`. It does
-no I/O, knows no clock but `context.now`, and draws only from the source of randomness it was given. A generator owns
-its state: use each one in one place.
+The runner calls `next(context)` whenever a thread is free. The generator returns `Wait`, `DONE`, or a `Request`, which
+is invoked at once. The runner reports every invocation and completion with `update`. A generator does no I/O, reads no
+clock but `context.now`, and draws only from the source of randomness that it was given. Use each generator in one place
+only, because it has state.
 """
 
 import math

@@ -1,4 +1,4 @@
-"""Tells whether Ctrl-C was pressed once or twice, and lets it wait where it would leave something half done.
+"""Counts presses of Ctrl-C, and delays them while a file is written or a process is started.
 
 One press often arrives as two signals: one from the terminal, one from the program that started this one.
 """

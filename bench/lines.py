@@ -1,4 +1,4 @@
-"""JSON Lines of what happened in a run: as they are, or compressed where there are many."""
+"""Writes and reads the events of a run as JSON Lines. Long files are compressed."""
 
 import gzip
 from collections.abc import Iterable, Iterator

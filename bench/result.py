@@ -1,4 +1,4 @@
-"""What a run amounts to: a grade, the sentence that says why, and all else that is recorded of it."""
+"""Grades a run (valid, invalid, vacuous, inert, …), and builds its record with the reason for the grade."""
 
 from collections import Counter
 from collections.abc import Iterator, Sequence

@@ -1,4 +1,4 @@
-"""Which faults the world and the network of a test can carry out on a system."""
+"""Decides which faults the world and the network of a test can inject into a system."""
 
 import sys
 from collections.abc import Iterable

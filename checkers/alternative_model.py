@@ -1,6 +1,7 @@
-"""Finds a similar model by which a history is linearizable that is not so by the one that was taken.
+"""Finds a similar model that accepts a history which the chosen model rejects.
 
-Nobody records what an object held at first, or who may release a lock, so a verdict can depend on what was assumed.
+Histories seldom record the first value of an object or who may release a lock, so a verdict can depend on an
+assumption.
 """
 
 from collections.abc import Iterator, Sequence

@@ -1,8 +1,8 @@
 """Causal order of broadcasts, as clients saw it.
 
-`add` broadcasts its input, a value that is broadcast once; `read` gives all that its server has delivered, in that
-order. A process asks one server, so that what it has read, and what it has broadcast, comes before what it broadcasts
-next (Lamport 1978, happens-before). Reads whose input names a server are of any.
+`add` broadcasts its input, which is a unique value. `read` returns the values that the server has delivered, in order.
+Each process uses one server, so the values that it has read or broadcast precede its next broadcast (Lamport 1978,
+happens-before). A read whose input names a server goes to that server.
 """
 
 from collections.abc import Hashable, Sequence

@@ -1,4 +1,4 @@
-"""What a checker is: something that judges a history within a budget, at once or while it is recorded."""
+"""The interface of a checker, which judges a history within a budget, afterwards or while it is recorded."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field

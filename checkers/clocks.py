@@ -1,7 +1,7 @@
-"""Clocks that say how wrong they may be, against the time of the history.
+"""Checks clocks that state their maximum error against the true time of the history.
 
-A clock is read between invocation and completion of a `time`, so the history bounds when that was. Evidence is only
-what no clock within its bounds could have said.
+A clock is read between the invocation and the completion of a `time` operation. A reading is a violation only if it is
+outside its stated error at every moment of that interval.
 """
 
 from itertools import combinations

@@ -1,7 +1,7 @@
-"""Convergence: once the faults are over, every server has all that any of them has acknowledged.
+"""Checks that every server has every acknowledged update once the faults are over.
 
-The reads looked at are those that name a server as their input; of each server and key the last one counts. Of reads
-without input nothing is asked but that they answer what was added.
+The checker uses the reads that name a server as their input, the last one for each server and key. Reads without input
+only have to return elements that were added.
 """
 
 from collections.abc import Callable, Sequence

@@ -1,9 +1,9 @@
 """Counters: `add` (input: a whole number, which may be negative), `inc`, `decr` (by 1 if nothing is given) and `read`
 (output: the sum of all so far).
 
-What Jepsen's `counter` looks for: a read lies between the sum of all that was certainly added before it and the sum of
-all that may have been. That is necessary for a counter to be linearizable, and quick; the model `counter` is exact.
-Every object (key) is a counter of its own.
+Like Jepsen's `counter`, this checks that each read lies between the sum of the certain additions before it and the sum
+of the possible ones. The check is quick, and necessary for linearizability; the model `counter` is exact. Each key is a
+separate counter.
 """
 
 from bisect import bisect_left

@@ -1,5 +1,4 @@
-"""Which weaker guarantees a history meets that is not linearizable: sequential consistency? Session guarantees? How
-stale were its reads?
+"""Finds the weaker guarantees that a history still meets: sequential consistency, sessions, bounded staleness.
 
 Linearizable keys keep all session guarantees, and have no stale reads, so only the others are looked at; sequential
 consistency is a question about all keys together. The work is bounded by the numbers below, not by time, so that the

@@ -2,7 +2,7 @@
 offset; output: all messages from there on, each with its offset), `commit` (input: an offset), `committed` (output: the
 greatest that was committed). Messages are sent once.
 
-What Jepsen's Kafka workload and part 5 of the Gossip Glomers look for, as far as a log without transactions has it.
+The checks are those of Jepsen's Kafka workload and of part 5 of the Gossip Glomers, without transactions.
 """
 
 from collections.abc import Sequence

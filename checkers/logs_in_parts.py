@@ -1,8 +1,8 @@
-"""Logs whose polls may answer a part: what Maelstrom's kafka workload promises.
+"""Checks logs whose polls may return only some of the messages, as in Maelstrom's kafka workload.
 
-A poll answers any number of the messages from its offset on, without a gap, and may not know the latest ones yet. But
-in the end each message has been shown to somebody. Operations are those of logs.py; but those without a key are on
-several logs, and their input and output have each of these with what belongs to it.
+A poll returns any number of messages from its offset on, without a gap, and may miss the latest ones. By the end, some
+client must have received each message. The operations are those of logs.py. An operation without a key acts on several
+logs, and its input and output have an entry for each log.
 """
 
 from collections.abc import Iterator, Sequence

@@ -1,8 +1,8 @@
 """Queues of any order: `enqueue` (input: the element), `dequeue` (output: an element, None for empty), `drain` (output:
 all that was taken).
 
-What Jepsen's `total-queue` looks for: what goes in comes out. Order is not looked at; the models `queue` are for that.
-Every object (key) is a queue of its own.
+Like Jepsen's `total-queue`, this checks that every enqueued element is dequeued. It ignores the order, which the model
+`queue` checks. Each key is a separate queue.
 """
 
 from collections import Counter

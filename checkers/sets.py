@@ -1,7 +1,7 @@
 """Sets: elements that are added once and never removed, `add` (input: the element) and `read` (output: all of them).
 
-What Jepsen's `set` and `set-full` look for. An element is *known* from when its add was answered ok, or a read that
-found it returned. Of each element it is told whether it is
+The checks are those of Jepsen's `set` and `set-full`. An element is *known* once its add was acknowledged, or a read
+has returned it. Each element is reported as
 
 * stable: the last reads that could know it found it; `stale` if one before them, that could know it too, did not;
 * lost: known, and the last reads that could know it did not find it;

@@ -1,4 +1,4 @@
-"""How stale reads were: how many writes old, at least and at most.
+"""Computes a lower and an upper bound on how many writes old the reads were.
 
 A read is fresh (0 writes old) if it found what the last write before it left. A history is k-atomic (Golab, Li & Shah,
 "Analyzing consistency properties for fun and profit", PODC 2011) if its operations have an order that respects real

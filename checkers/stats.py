@@ -1,4 +1,4 @@
-"""Counts of what a history holds, and whether that is enough to mean anything."""
+"""Counts the operations of a history by kind and outcome, and decides whether enough of them succeeded."""
 
 import textwrap
 from collections import Counter

@@ -1,4 +1,4 @@
-"""What a checker says of a history."""
+"""`Verdict` is the result of a checker: valid, invalid or unknown, with a reason and evidence."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -1,1 +1,1 @@
-"""What goes wrong during a run: faults as data, drawn from the seed, within what the system promises to survive."""
+"""The nemesis draws the faults of a run from its seed, and keeps them within the system's fault model."""

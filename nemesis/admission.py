@@ -1,4 +1,4 @@
-"""Keeps faults within what a system promises to survive: whether one more server may be stopped now."""
+"""Decides whether a fault may fire now, so that no more servers are stopped than the fault model allows."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""What faults did: effects, whether a run was inert, and the sentences that say so."""
+"""Counts and describes the effects of faults, and decides whether a run was inert."""
 
 from collections.abc import Iterable, Sequence
 

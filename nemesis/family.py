@@ -1,4 +1,4 @@
-"""The families of faults, such as `partition` and `kill`, and all that is true of each."""
+"""The families of faults, such as `partition` and `kill`, with their kinds and parameters."""
 
 from collections.abc import Mapping, Sequence
 from typing import Final, Literal

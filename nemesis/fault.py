@@ -1,4 +1,4 @@
-"""A fault is data: what, on whom, when, for how long."""
+"""`Fault` describes one fault as data: its kind, its targets, its start and its duration."""
 
 from typing import Final, Literal
 

@@ -1,4 +1,4 @@
-"""The shapes of partitions: given the nodes, who drops whom.
+"""The shapes of partitions. Each shape decides which nodes drop the messages of which other nodes.
 
 Shapes after Jepsen (`jepsen.nemesis`: halves, isolated node, bridge, majorities ring), with the clients as nodes: a
 client is cut off only where the shape says so, and otherwise reaches every server, so that an isolated primary can

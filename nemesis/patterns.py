@@ -1,4 +1,4 @@
-"""Patterns: rows of faults in which one leads to the next, for what unrelated faults do not reach.
+"""Patterns are sequences of faults in which one triggers the next. They reach states that unrelated faults miss.
 
 Each pattern draws its faults from a `Stage` and numbers them from `first`, so that one may follow another.
 """

@@ -1,4 +1,4 @@
-"""From a fault to its targets, at the moment it fires: selectors, partition shapes and the fault model."""
+"""Chooses the targets of a fault at the moment when it fires, from selectors, shapes and the fault model."""
 
 from collections.abc import Callable, Mapping, Sequence
 from random import Random

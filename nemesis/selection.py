@@ -1,4 +1,4 @@
-"""Which families and patterns of faults a run draws from: those that the user asks for and the system allows."""
+"""Selects the families and patterns of faults that the user requested and the system allows."""
 
 from collections.abc import Mapping, Sequence
 

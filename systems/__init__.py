@@ -1,1 +1,1 @@
-"""What is tested: the contract for nodes, and the bundled systems with their planted bugs."""
+"""The systems under test: the contract for nodes, and the bundled systems with their planted bugs."""

@@ -1,4 +1,4 @@
-"""Messages: which handler takes which, what their fields may be, and how they become bytes."""
+"""Finds the handler of each message, validates its fields, and encodes it as bytes."""
 
 import inspect
 import types

@@ -4,7 +4,7 @@
         def commands(self, site: Site) -> list[list[str]]:
             return [[site.binary("registerd"), "--listen", f"{site.address}:7000", "--data", str(site.directory)]]
 
-What is written here may block: it is called from threads of the bench, never from its own.
+These methods may block, because the bench calls them from worker threads.
 """
 
 import math

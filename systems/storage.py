@@ -1,4 +1,4 @@
-"""A node's durable store as a pure data structure: what the node sees, what would survive a kill, what lies between."""
+"""A node's durable store as a pure data structure, which separates synced from unsynced writes."""
 
 from collections.abc import Callable, Collection, Sequence
 

@@ -1,4 +1,4 @@
-"""What a system under test declares about itself: its nodes, its fault model, its monitors and its planted bugs."""
+"""`System` declares a system under test: its nodes, its fault model, its monitors and its planted bugs."""
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping

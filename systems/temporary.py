@@ -1,5 +1,7 @@
-"""Where this user's temporary directories are. Each begins with the number of the process that made it, so that
-`splitbrain clean` can tell which ones nobody uses any more."""
+"""The place of this user's temporary directories.
+
+Each name begins with the number of the process that made it, so that `splitbrain clean` can find unused directories.
+"""
 
 import os
 import tempfile

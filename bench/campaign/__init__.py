@@ -1,1 +1,1 @@
-"""Many tests: which come next, where they run, what came of them, and what their failures have in common."""
+"""Campaigns plan many tests, run them on all cores, store their results, and group their failures by cause."""

@@ -1,4 +1,4 @@
-"""Says what went wrong in a run in so few words that runs which fail for the same reason get the same ones."""
+"""Names the cause of a failure in so few words that runs which fail for the same reason get the same name."""
 
 import re
 from collections.abc import Iterable

@@ -1,4 +1,4 @@
-"""Runs tests on a Dask cluster. Its workers may be killed: what ran there runs again elsewhere."""
+"""Runs tests on a Dask cluster. If a worker is killed, its tests run again on another worker."""
 
 import fcntl
 import io

@@ -1,4 +1,4 @@
-"""Keeps the runs that show a cause best: those in the simulator are run once more for it, since they repeat exactly."""
+"""Keeps the simplest runs of each cause. A simulated run is repeated to write its directory."""
 
 import shutil
 from collections.abc import Iterator

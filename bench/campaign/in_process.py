@@ -1,4 +1,4 @@
-"""Runs tests in this process, one after the other: for few of them, and where their progress is to be seen."""
+"""Runs a few tests one after the other in this process, so that their progress can be shown."""
 
 from collections.abc import Callable, Sequence
 

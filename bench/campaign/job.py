@@ -1,4 +1,4 @@
-"""One test as work for a process: what it is told to do, and how it does it."""
+"""One test as a job for a worker process, and the function that runs the job."""
 
 import time
 from collections.abc import Callable

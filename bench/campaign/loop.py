@@ -1,4 +1,4 @@
-"""Gives tests out and takes their results. It knows nothing of how a test runs."""
+"""The main loop of a campaign, which sends tests to workers and collects their results."""
 
 from collections.abc import Callable, Iterable, Sequence
 from math import inf

@@ -1,4 +1,4 @@
-"""What the page of a campaign shows, gathered from its directory."""
+"""Collects the content of a campaign's page from the campaign's directory."""
 
 from pathlib import Path
 from typing import Final

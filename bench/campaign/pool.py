@@ -1,4 +1,4 @@
-"""Runs tests in processes of this machine. One that crashes its process, or takes too much, costs itself only."""
+"""Runs tests in worker processes. A test that crashes its worker or exceeds a limit does not affect other tests."""
 
 import os
 import selectors
@@ -132,9 +132,12 @@ class Pool:
         clock = time.monotonic() - worker.begun
         late = clock > most + job.test.time / SECOND if job.alone else clock > STILL * most or worker.cpu() > most
         if late:
-            grade, sentence = TIMED_OUT, f"it had not ended after {most:,.0f} s"
+            grade, sentence = TIMED_OUT, f"the test had not ended after {most:,.0f} s"
         elif worker.memory() > self._limits.bytes:
-            grade, sentence = OUT_OF_MEMORY, f"it took more than {self._limits.bytes / 1024**2:,.0f} MiB of memory"
+            grade, sentence = (
+                OUT_OF_MEMORY,
+                f"the test took more than {self._limits.bytes / 1024**2:,.0f} MiB of memory",
+            )
         else:
             return None
         self._end(worker)

@@ -1,4 +1,4 @@
-"""What is kept of every test of a campaign: a line of `results.jsonl`."""
+"""The stored result of one test of a campaign, which is one line of `results.jsonl`."""
 
 from typing import Final
 

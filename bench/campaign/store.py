@@ -1,4 +1,4 @@
-"""The directory of a campaign, which can be killed at any time and goes on from what is written there.
+"""The directory of a campaign, from which a campaign that was killed can be resumed.
 
 runs/<name>/                    the next campaign of that name is <name>-2, and so on
     campaign.json               the plan, and the code that ran it
@@ -78,7 +78,9 @@ class Store:
             with suppress(OSError):
                 self._file.truncate(self._size)
             what = f"{self._path}: cannot be written: {error.strerror}"
-            raise RunDirectoryError(f"{what}; what is done is kept: make room, and go on with --resume") from None
+            raise RunDirectoryError(
+                f"{what}; the finished tests are kept: make room, and go on with --resume"
+            ) from None
         self._size += len(line)
 
 

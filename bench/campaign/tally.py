@@ -1,4 +1,4 @@
-"""Counts what became of tests, and sorts their failures by cause."""
+"""Counts the grades of tests, and groups their failures by cause."""
 
 from bisect import insort
 from collections import Counter

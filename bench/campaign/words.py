@@ -1,4 +1,4 @@
-"""What a campaign says of itself in the terminal."""
+"""The progress and the summary of a campaign, as text for the terminal."""
 
 from collections.abc import Iterator, Sequence
 from typing import Final
@@ -13,7 +13,9 @@ MOST: Final = 20
 
 def counted(tally: Tally) -> str:
     """How many tests there were of each grade."""
-    return ", ".join(f"{count:,} {grade}" for grade, count in sorted(tally.grades.items())) or "no test is over yet"
+    return (
+        ", ".join(f"{count:,} {grade}" for grade, count in sorted(tally.grades.items())) or "no test has finished yet"
+    )
 
 
 def progress(tally: Tally, done: int, size: int | None, seconds: float, left: float | None) -> str:

@@ -55,19 +55,28 @@ LIVE_EVERY, PLAIN_EVERY, SELDOM = 0.2, 5.0, 60.0
 
 @click.command()
 @click.argument("what", nargs=-1, required=True, metavar="FILE.toml | SYSTEM...")
-@length("--for", help="Go on with seed after seed for so long.")
-@number("--seeds", help=f"Run each test with so many seeds. [default: {SEEDS}]")
+@length("--for", help="Length of the campaign. Tests run with one seed after the other until this time is over.")
+@number("--seeds", help=f"Number of seeds for each test. [default: {SEEDS}]")
 @number("--seed", low=0, help="The first seed. [default: 0]")
-@click.option("--resume", is_flag=True, help="Go on with the last campaign of that name.")
-@click.option("--name", help="What to call it. [default: the file's name, or the systems]")
-@number("--processes", help="How many tests run at once. [default: one for each core]")
-@click.option("--cluster", metavar="ADDRESS", help="Run them on a Dask cluster, as in tcp://scheduler:8786.")
-@number("--max-failures", help="End after so many failures that are not known.")
-@number("--keep", low=0, default=3, help="Of each cause keep so many runs, those that are the easiest to understand.")
-@click.option("--junit", type=WRITTEN, help="Write the results there for a CI server.")
-@click.option("--markdown", type=WRITTEN, help="Write them there as Markdown.")
-@length("--test-time", default="10m", help="At most, for one test; in real time beside the time that it lasts.")
-@size("--test-memory", default="4G", help="At most, for one test.")
+@click.option("--resume", is_flag=True, help="Resume the last campaign of the same name.")
+@click.option("--name", help="Name of the campaign and of its directory. [default: the file's name, or the systems]")
+@number("--processes", help="Number of tests that run at the same time. [default: one for each core]")
+@click.option("--cluster", metavar="ADDRESS", help="Run the tests on a Dask cluster, for example tcp://scheduler:8786.")
+@number(
+    "--max-failures",
+    help="End the campaign after this number of failures. Causes that its file lists as known do not count.",
+)
+@number(
+    "--keep", low=0, default=3, help="Number of run directories to keep for each cause. The simplest runs are kept."
+)
+@click.option("--junit", type=WRITTEN, help="Write the results to this file as JUnit XML, for a CI server.")
+@click.option("--markdown", type=WRITTEN, help="Write the results to this file as Markdown.")
+@length(
+    "--test-time",
+    default="10m",
+    help="Time limit for one test. A test in real time gets this in addition to its own length.",
+)
+@size("--test-memory", default="4G", help="Memory limit for one test.")
 @run_options
 @runs_dir
 def command(
@@ -90,8 +99,8 @@ def command(
 ) -> int:
     """Run many tests on all cores, and sort their failures by cause.
 
-    Give SYSTEMS, and options as for `splitbrain run`, or a FILE that says which tests there are (docs/campaigns.md).
-    What was killed goes on with --resume.
+    Give SYSTEMS with options as for `splitbrain run`, or a FILE that lists the tests (docs/campaigns.md). A campaign
+    that was killed goes on with --resume.
     """
     wanted = _wanted(what, requested, seed)
     time_for = more["for"] or (None if seeds else wanted.time)
@@ -146,7 +155,11 @@ def command(
     if interrupted:
         again = shlex.join(["splitbrain", *sys.argv[1:], *(() if resume else ("--resume",))])
         show(
-            [Line(""), Line("Interrupted. What is done is kept; go on with:", "strong"), Line(f"  {again}", "command")]
+            [
+                Line(""),
+                Line("Interrupted. The finished tests are kept; go on with:", "strong"),
+                Line(f"  {again}", "command"),
+            ]
         )
         codes.append(NOT_A_PASS)
     where = f"Report: {shown_path(page)}" if reported else f"Results: {shown_path(directory / ROWS)}"
@@ -231,7 +244,7 @@ class _Campaign:
 
     def _keeping(self) -> bool:
         if self._status.in_place:
-            self._status.say("keeping examples of what went wrong")
+            self._status.say("keeping example runs of each cause")
         return True
 
     def _more(self) -> bool:
@@ -289,7 +302,7 @@ def _require_same(directory: Path, now: About) -> None:
     if before.plan.tests != now.plan.tests:
         raise UsageError(f"{directory}: that campaign has other tests: leave out --resume to begin anew")
     for change in changes(before.provenance, now.provenance):
-        raise UsageError(f"{directory}: {change}: check that out, or leave out --resume to begin anew")
+        raise UsageError(f"{directory}: {change}: check out the recorded version, or leave out --resume to begin anew")
 
 
 def _origin(about: About) -> str:

@@ -38,33 +38,55 @@ _GIBIBYTE: Final = 2**30
     "models",
     multiple=True,
     metavar="[PATTERN=]MODEL",
-    help=f"What they must be like: {', '.join(NAMES)}; cas-register:0 is one that holds 0 at first. "
-    "`splitbrain list models` says which operations each has. With a PATTERN, only for the files of such a path; the "
-    "last that fits counts. [default: found from the operations]",
+    help=f"Model that the histories must satisfy: {', '.join(NAMES)}. A first value follows a colon, as in "
+    "cas-register:0. `splitbrain list models` lists the operations of each model. With a PATTERN, the model "
+    "applies only to files whose path matches; the last match counts. [default: found from the operations]",
 )
 @click.option(
     "--level",
     metavar="LEVEL",
-    help="The isolation that transactions must have: `splitbrain list levels` has them all. "
-    "[default: that of the system in a run, else strict-serializable]",
+    help="Isolation level that transactions must have (see `splitbrain list levels`). [default: that of the system "
+    "in a run, else strict-serializable]",
 )
-@click.option("--f", "renames", multiple=True, metavar="SAID=MEANT", help="What an operation means: put=write.")
 @click.option(
-    "--workload", metavar="NAME", help="Judge as runs of this workload are: a bundled one, or module:attribute."
+    "--f",
+    "renames",
+    multiple=True,
+    metavar="SAID=MEANT",
+    help="Read an operation of the file as an operation of the model, for example put=write.",
 )
-@click.option("--format", type=click.Choice(list(FORMATS)), help="What they are written in. [default: found from them]")
+@click.option(
+    "--workload",
+    metavar="NAME",
+    help="Judge with the checkers of this workload: a name of `splitbrain list workloads`, or module:attribute.",
+)
+@click.option(
+    "--format", type=click.Choice(list(FORMATS)), help="Format of the files. [default: found from their content]"
+)
 @click.option(
     "--fields",
     default="",
     metavar="MEANING=FIELD,...",
     help="What fields of another recorder mean: client=worker,input=args.value. [default: found from their names]",
 )
-@click.option("--engine", type=click.Choice(ENGINES), help="What decides. [default: the cheapest that applies]")
-@length("--time", default=f"{SECONDS:g}s", help="At most, for each.")
-@size("--memory", default=f"{BYTES // _GIBIBYTE}G", help="At most, for the configurations of a search.")
-@number("--configurations", default=CONFIGURATIONS, help="At most, for each key.")
-@click.option("--json", "as_json", is_flag=True, help="One JSON object per history, with all that was found.")
-@click.option("--report", type=click.Path(dir_okay=False), help="Write a page on the one HISTORY here.")
+@click.option(
+    "--engine",
+    type=click.Choice(ENGINES),
+    help="Algorithm that decides linearizability. [default: the cheapest that applies]",
+)
+@length(
+    "--time", default=f"{SECONDS:g}s", help="Time limit for each history; a check that takes longer ends as unknown."
+)
+@size("--memory", default=f"{BYTES // _GIBIBYTE}G", help="Maximum memory for the states that the checker explores.")
+@number(
+    "--configurations", default=CONFIGURATIONS, help="Maximum number of states that the checker explores for each key."
+)
+@click.option(
+    "--json", "as_json", is_flag=True, help="Print one JSON object for each history, with its verdicts and evidence."
+)
+@click.option(
+    "--report", type=click.Path(dir_okay=False), help="Write an HTML report to this file. Needs a single HISTORY."
+)
 def command(
     paths: tuple[str, ...],
     models: tuple[str, ...],
@@ -82,8 +104,8 @@ def command(
 ) -> int:
     """Judge each HISTORY, a file, a run directory, or a folder of them: is it linearizable? `-` is standard input.
 
-    One line each; where it is only one, with the evidence in words. What is not decided within --time, --memory and
-    --configurations is unknown.
+    Prints one line for each history, and the evidence if there is only one history. A history that is not decided
+    within --time, --memory and --configurations is unknown.
     """
     if report is not None and len(paths) > 1:
         raise UsageError(f"--report is for one history: {len(paths)} are named")
@@ -121,7 +143,7 @@ def command(
     except KeyboardInterrupt:
         if set(codes) == {NOT_A_PASS}:
             raise
-        click.echo("splitbrain: interrupted; what was said holds", err=True)
+        click.echo("splitbrain: interrupted; the verdicts that were printed are final", err=True)
     return worst(codes)
 
 

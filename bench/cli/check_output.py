@@ -1,4 +1,4 @@
-"""What `splitbrain check` says of one history: a line, the evidence in words, a JSON object, a page."""
+"""The output of `splitbrain check` for one history: a line, the evidence in words, a JSON object, or a page."""
 
 import os
 from collections.abc import Iterable, Mapping, Sequence

@@ -7,9 +7,9 @@ import click
 
 @click.command()
 def command() -> int:
-    """End the processes and remove the files that a bench has left behind that was killed.
+    """End the processes and remove the files that killed runs have left behind.
 
-    Only what it wrote down as its own; what belongs to a bench that still runs is left alone.
+    Only processes and files that a run recorded as its own are removed. Runs that are still going on are left alone.
     """
     if not sys.platform.startswith("linux"):  # nowhere else does a bench start processes
         click.echo("nothing was left behind")

@@ -1,4 +1,4 @@
-"""Options that several commands have, and a seed for who gives none."""
+"""Options that several commands share, and the random default of `--seed`."""
 
 from collections.abc import Callable
 from functools import wraps

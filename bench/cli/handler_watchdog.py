@@ -1,6 +1,6 @@
 """Names a handler that does not return, such as an endless loop, and interrupts the run in the end.
 
-The simulator waits for the handler, so that it cannot notice by itself.
+The simulator cannot notice such a handler, because it waits for the handler.
 """
 
 import _thread

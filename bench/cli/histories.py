@@ -1,4 +1,4 @@
-"""Which histories the arguments of a command name."""
+"""Finds the history files that the arguments of a command name."""
 
 import os
 import re

@@ -27,7 +27,7 @@ KINDS = ("systems", "workloads", "faults", "models", "levels", "checkers", "bugs
 @click.argument("kind", type=click.Choice(KINDS))
 @runs_dir
 def command(kind: str, runs_dir: Path) -> None:
-    """List what there is. Of runs, those that failed come first, and the newest of each part."""
+    """List the names that other commands take. Runs are listed with failures first, and the newest first."""
     if kind == "bugs":
         bugs()
     elif kind == "runs":
@@ -60,7 +60,7 @@ def faults() -> Iterable[Sequence[str]]:
     return (
         *((family, about.does) for family, about in FAMILIES.items()),
         *PATTERNS.items(),
-        ("swarm", "each run draws some of those that the system promises to survive"),
+        ("swarm", "each run draws some of the faults that the system promises to survive"),
     )
 
 

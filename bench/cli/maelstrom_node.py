@@ -14,7 +14,7 @@ from ..worlds.maelstrom.hosted import serve
 @click.option(
     "--directory",
     type=click.Path(file_okay=False, exists=True, path_type=Path),
-    help="Where what the server stores survives a restart. [default: nowhere]",
+    help="Directory for the server's storage, so that it survives a restart. [default: storage is kept in memory]",
 )
 def command(system: str, bug: str | None, directory: Path | None) -> int:
     """Serve as a node of Maelstrom on standard input and output: a server of SYSTEM, and clients of it."""

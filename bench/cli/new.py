@@ -72,7 +72,7 @@ KINDS: Final = {
 def command(directory: Path, kind: str) -> int:
     """Write a small project that works into DIRECTORY: something to test, a client, and a test for pytest.
 
-    Nothing that is there is replaced.
+    Existing files are never replaced.
     """
     if kind not in KINDS:
         raise UsageError(f"--kind {kind}: there are {', '.join(KINDS)}")

@@ -1,4 +1,4 @@
-"""What options are made of: numbers, lengths of time, amounts of memory."""
+"""The types of command-line options: numbers, lengths of time, and amounts of memory."""
 
 from collections.abc import Callable
 from typing import Any, Final, TypeVar

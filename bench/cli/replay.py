@@ -30,7 +30,7 @@ CAMPAIGN = "replay"
 @budget
 @runs_dir
 def command(recorded: str, exact: bool, runs_dir: Path, budget: Budget) -> int:
-    """Run the test of RUN again, with the faults that were planned for it, and say whether the very same happened.
+    """Run the test of RUN again, with the faults that were planned for it, and report whether both runs are equal.
 
     RUN is a run directory, a run id, or `latest`.
     """
@@ -42,7 +42,7 @@ def command(recorded: str, exact: bool, runs_dir: Path, budget: Budget) -> int:
     if changed:
         what = f"{path}: recorded by other code: {'; '.join(changed)}"
         if exact:
-            raise UsageError(f"{what}: check that out, or replay without --exact")
+            raise UsageError(f"{what}: check out the recorded version, or replay without --exact")
         click.echo(printable(f"warning: {what}"), err=True)
     unknown = unknown_fields(path, before)
     if unknown:
@@ -82,7 +82,7 @@ def compared(recorded: RunRecord | None, replayed: RunRecord) -> str:
     if recorded is None:
         return "The recorded run has no results to compare with."
     if not replayed.event_log:
-        return "The same test was run again. What happens in real time is never the very same."
+        return "The same test was run again. Runs in real time never repeat exactly."
     if recorded.event_log == replayed.event_log:
         return "Same as recorded: the event logs are equal."
     if "interrupted" in (recorded.grade, replayed.grade):

@@ -1,4 +1,4 @@
-"""The options that say what a test is, for every command that runs tests. They follow from the fields of `Test`."""
+"""The command-line options that describe a test. They are derived from the fields of `Test`."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass

@@ -33,16 +33,16 @@ CAMPAIGN = "shrunk"
     "--emit-test",
     type=click.Path(dir_okay=False, path_type=Path),
     metavar="FILE",
-    help="Write a test for pytest that fails in the same way, and passes once that is mended.",
+    help="Write a test for pytest that fails in the same way, and passes once the bug is fixed.",
 )
 @budget
 @runs_dir
 def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budget) -> int:
     """Find the fewest faults and operations with which RUN still fails for the same cause.
 
-    RUN is a run directory, a run id, or `latest`. What is found is kept as a run like any other. Ctrl-C ends the
-    search, and keeps the smallest so far. A run in real time is not repeated: of it, the operations stay that prove the
-    violation.
+    RUN is a run directory, a run id, or `latest`. The smallest run is kept in a run directory of its own. Ctrl-C ends
+    the search, and keeps the smallest run so far. A run in real time cannot be repeated, so its history is reduced to
+    the operations that prove the violation.
     """
     path = find_run(recorded, runs_dir)
     test = read_recorded(path).test

@@ -1,4 +1,4 @@
-"""What the commands write: results to stdout, progress to stderr."""
+"""Writes results to standard output, and progress to standard error."""
 
 import os
 import sys

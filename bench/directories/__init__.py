@@ -1,1 +1,1 @@
-"""Run directories: what is kept of each run, and how it is found again."""
+"""Writes, finds and reads run directories."""

@@ -1,4 +1,4 @@
-"""What a glance at all run directories tells, without loading what is in them."""
+"""Lists the run directories with their grades, without loading their histories."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""The names of files in run directories and campaigns. Who only looks for them loads nothing that writes them."""
+"""The names of the files in run directories and campaigns. This module imports nothing, so it loads quickly."""
 
 from typing import Final
 

@@ -1,4 +1,4 @@
-"""What ran: versions and commits, so that a run can be shown again by the same code."""
+"""Records the versions and commits of the code that ran, so that the same code can replay the run."""
 
 import platform
 import subprocess

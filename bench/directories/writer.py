@@ -1,4 +1,4 @@
-"""Writes the run directory, file by file, so that one that cannot be written does not cost the others."""
+"""Writes the run directory file by file, so that an error in one file does not lose the other files."""
 
 from collections.abc import Callable, Sequence
 from pathlib import Path

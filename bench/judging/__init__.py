@@ -1,1 +1,1 @@
-"""What a history amounts to: its checkers, and the stages in which they are asked."""
+"""Chooses the checkers for a history, and runs them in stages."""

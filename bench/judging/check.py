@@ -1,4 +1,4 @@
-"""`splitbrain.check`: whether a history was allowed."""
+"""`splitbrain.check`, the public function that judges a history."""
 
 import os
 from collections.abc import Sequence

@@ -1,4 +1,4 @@
-"""Guards a run against checkers that raise: that is no verdict on the system, so the run is kept, and `unknown`."""
+"""Catches an exception of a checker. It proves nothing about the system, so the run is kept and graded `unknown`."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace

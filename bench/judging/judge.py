@@ -1,4 +1,4 @@
-"""The judge of histories: of a file, a run directory, or one at hand; for the command line and for Python alike."""
+"""Judges a file, a run directory or a `History`. The command line and `splitbrain.check` both call this module."""
 
 import os
 from collections.abc import Iterator, Mapping, Sequence

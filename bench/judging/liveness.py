@@ -1,4 +1,4 @@
-"""After heal: does every client get an answer to every kind of operation?"""
+"""Checks that every client gets an answer to every kind of operation after the faults are healed."""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace

@@ -1,6 +1,6 @@
 """Judges a history in stages: first the verdict, then the evidence, then which weaker guarantees it still meets.
 
-Whoever waits is told at once, and whoever is interrupted keeps what was known by then.
+The result of each stage is reported at once, so an interrupt loses only the later stages.
 """
 
 from collections.abc import Iterator, Sequence

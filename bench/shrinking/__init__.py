@@ -1,1 +1,1 @@
-"""Makes a failing test small: what it takes to see the failure, and nothing else."""
+"""Shrinks a failing test to the faults and operations that its failure needs."""

@@ -1,4 +1,4 @@
-"""Writes a test for pytest that needs nothing but itself and the system."""
+"""Writes a failing test as a file for pytest, which needs no run directory."""
 
 import re
 from collections.abc import Iterator

@@ -1,4 +1,4 @@
-"""What is left of a history that was recorded in real time, where the run cannot be repeated."""
+"""Shrinks the history of a real-time run, which cannot be repeated, to the operations that prove its violation."""
 
 from collections.abc import Sequence
 

@@ -1,4 +1,4 @@
-"""Makes a test of what happened in a run: its faults and operations are data then, and only the noise is drawn."""
+"""Turns a run into a test with fixed faults and operations, in which only the delays are still drawn."""
 
 from collections.abc import Iterator, Mapping, Sequence
 

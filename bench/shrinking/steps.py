@@ -1,7 +1,7 @@
-"""What makes a test simpler.
+"""The steps that simplify a test, for example by removing faults.
 
-Each step proposes tests, each simpler than the last one that still failed, the boldest first. It is told of each
-whether it fails as well:
+Each step proposes tests that are simpler than the last failing test, the largest change first. The search reports for
+each proposal whether it fails too:
 
     proposals = fewer_faults(test)
     proposal = next(proposals)

@@ -1,4 +1,4 @@
-"""Tells how a run of programs that speak Maelstrom's protocol went wrong, as far as their messages show it."""
+"""Explains the failure of a Maelstrom program from the messages that its nodes sent."""
 
 from collections.abc import Mapping, Sequence
 from itertools import chain

@@ -1,4 +1,4 @@
-"""Finds out why a simulated run went wrong: runs it once more, observed, and tries which faults it takes."""
+"""Explains the failure of a simulated run. Repeats the run with every step recorded, and finds the needed faults."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from math import inf

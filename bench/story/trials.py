@@ -1,4 +1,4 @@
-"""Runs that failed, tried once more with other faults or other noise: would they still have failed?"""
+"""Repeats a failed run with other faults or other delays, to see whether it still fails."""
 
 from collections.abc import Callable, Collection, Sequence
 from time import monotonic

@@ -1,1 +1,1 @@
-"""Tests of a system inside a test suite: for pytest, and for whatever runs functions."""
+"""Runs tests of a system inside a test suite, such as pytest or unittest."""

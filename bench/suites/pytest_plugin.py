@@ -1,6 +1,6 @@
 """The plug-in for pytest: a test for each of many seeds.
 
-Every run of pytest loads this module, so it imports nothing but what pytest has loaded, and what takes no time.
+Every run of pytest loads this module, so it imports only modules that are loaded already or are very small.
 """
 
 import argparse

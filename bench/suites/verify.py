@@ -1,4 +1,4 @@
-"""Runs a test inside a test suite: what is wrong is an AssertionError that shows it."""
+"""`splitbrain.verify` runs a test inside a test suite, and raises an AssertionError that shows the failure."""
 
 import sys
 import time

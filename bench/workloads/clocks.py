@@ -1,4 +1,4 @@
-"""What is asked of clocks: broadcasts in causal order, and what time it is."""
+"""Workloads for clocks, in which clients broadcast in causal order or read the time."""
 
 import random
 from itertools import count

@@ -1,7 +1,7 @@
-"""Consumers of logs like Kafka's, as Maelstrom's clients are.
+"""Clients that consume logs like Kafka's, as Maelstrom's clients do.
 
-Each client reads some of the logs at a time, each from where it has left off. It never asks for an offset beyond the
-one after the last that it was shown, and commits only what it was shown, right after that.
+Each client polls some of the logs at a time, and continues each log after the last offset that it received. It commits
+an offset right after receiving it, and commits no other offsets.
 """
 
 from collections import defaultdict

@@ -1,4 +1,4 @@
-"""What the Gossip Glomers ask: broadcasts, counters, unique ids, and logs like Kafka's."""
+"""The workloads of the Gossip Glomers: broadcasts, counters, unique ids, and logs like Kafka's."""
 
 import random
 from collections.abc import Callable

@@ -1,4 +1,4 @@
-"""A count that every client counts up by one, whatever protects it: no number may come twice, or be left out."""
+"""Clients increment one counter. No number may be returned twice or be skipped."""
 
 import random
 from collections.abc import Sequence

@@ -1,4 +1,4 @@
-"""Maelstrom's workloads, as far as they are not those of the bundled systems."""
+"""The workloads of Maelstrom that no bundled system has."""
 
 import random
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""A queue: elements go in, each once, and come out. In the end it is emptied."""
+"""Clients enqueue unique elements and dequeue them. At the end they drain the queue."""
 
 import random
 from itertools import count

@@ -1,4 +1,4 @@
-"""Registers, one per key: read, write and, but for `read_write`, compare-and-set, every written value unique."""
+"""Clients read, write and compare-and-set one register per key. Every written value is unique."""
 
 import random
 from collections.abc import Iterator

@@ -1,4 +1,4 @@
-"""A set per key: elements are added, each once, and read by everyone in the end, at every server."""
+"""Clients add unique elements to one set per key. At the end they read each set at every server."""
 
 import random
 from itertools import count

@@ -1,7 +1,7 @@
 """Strings in a sharded store, while its configuration changes: groups join and leave, shards are moved.
 
-Clients give these orders like any other operation, on a key of their own. The strings are judged; what the orders do
-is watched by the system's monitors.
+Clients request these changes like any other operation, on a separate key. Checkers judge the strings, and the system's
+monitors watch the changes.
 """
 
 import random

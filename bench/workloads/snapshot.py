@@ -1,4 +1,4 @@
-"""Snapshots: tokens are conserved in each, and nothing is received in it that was not sent in it."""
+"""Clients request snapshots. Each must have all tokens, and the sending of every message that it has as received."""
 
 import random
 

@@ -1,4 +1,4 @@
-"""What a workload is: the operations that clients ask for, and the checkers that judge the answers."""
+"""`Workload` has the operations that clients request, and the checkers that judge the answers."""
 
 import random
 from collections.abc import Callable, Mapping

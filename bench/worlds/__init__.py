@@ -1,1 +1,1 @@
-"""Where a system runs: simulated in one process, as processes here or on other machines, or as a database."""
+"""Worlds run the servers of a system: simulated in one process, or as processes of this or other machines."""

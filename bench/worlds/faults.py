@@ -1,6 +1,6 @@
-"""Begins and ends faults, at their times or triggers, and keeps account of what each did, in any world.
+"""Begins and ends faults at their times or triggers, and records the effect of each, in any world.
 
-How a node is killed, say, or a link cut, is up to the world (`Controls`, `Wire`).
+The world decides how a node is killed or a link is cut (`Controls`, `Wire`).
 """
 
 from collections.abc import Callable, Mapping, Sequence

@@ -1,4 +1,4 @@
-"""What the driver of a run needs of a world, and the worlds by name."""
+"""The interface through which the driver uses a world, and the choice of the world for a test."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager

@@ -1,4 +1,4 @@
-"""How much of a budget is left: all steps of a check share it."""
+"""Tracks the remaining budget, which all steps of a check share."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager

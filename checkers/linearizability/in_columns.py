@@ -1,4 +1,4 @@
-"""Judges registers in columns: of a long history, `Operation` objects are only made of few, to show what is wrong."""
+"""Judges registers in columns. `Operation` objects are created only for the few operations of the evidence."""
 
 from collections.abc import Mapping
 from contextlib import suppress

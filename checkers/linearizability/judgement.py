@@ -1,4 +1,4 @@
-"""What was found out about one object."""
+"""The result of checking one object."""
 
 from msgspec import Struct
 

@@ -1,4 +1,4 @@
-"""Makes histories smaller before an engine sees them: leaves out what cannot matter, and narrows what is certain."""
+"""Simplifies a history for the engines. Removes operations that cannot matter, and narrows intervals."""
 
 from collections.abc import Hashable, Sequence
 from heapq import heapify, heappop, heappush

@@ -1,4 +1,4 @@
-"""Checking while the run goes on: at which event its history stops being linearizable.
+"""Checks a history while it is recorded, and finds the event at which it stops being linearizable.
 
 All possible configurations are held: just-in-time linearization, as in engines/python/configurations.py, except that
 open operations have no answer yet. A configuration is a state; the open operations that took effect and changed it,

@@ -1,8 +1,8 @@
 """Histories ordered by a clock so coarse that clients return and call again within one time stamp.
 
-Of two such clients each was, for all that is known, the first; but each did its own things in order. No order of events
-says just that: in any, one comes first. So the order is looked for in which the history is linearizable, if there is
-one. That takes a model that remembers: what a client calls again is possible only after what it returned from.
+Either of two such clients may have been first, but the operations of each client are ordered. No single order of events
+expresses this, so this module searches for an order in which the history is linearizable. It wraps the model, so that a
+client's next operation is possible only after its previous one.
 """
 
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence

@@ -1,4 +1,4 @@
-"""Whether an order of operations is a linearization: linear time, and nothing shared with the engines."""
+"""Verifies in linear time that an order of operations is a linearization. Shares no code with the engines."""
 
 from collections.abc import Sequence
 

@@ -1,1 +1,1 @@
-"""What several checkers reason with: orders of operations that a history allows, and versions of objects."""
+"""Orders of operations and of versions, which several checkers use."""

@@ -1,4 +1,4 @@
-"""Directed graphs of numbered nodes: which nodes lie on a common cycle, and a short one of those."""
+"""Finds strongly connected components and short cycles in directed graphs of numbered nodes."""
 
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence

@@ -1,4 +1,4 @@
-"""What must have come before what in any sequential order of the operations, or a cycle that shows that there is none.
+"""Derives the precedences that every sequential order must have. A cycle among them proves that there is none.
 
 For registers with traceable values (versions.py). An operation comes after those before it in its process, and a read
 after the write that it found. If a write of the same key

@@ -1,4 +1,4 @@
-"""Which versions of a register are not newer than which, and why: what session guarantees and real time ask for."""
+"""The graph of precedences that session guarantees and real time demand between the versions of a register."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,4 +1,4 @@
-"""Which write each read got its value from, as far as that is certain.
+"""Finds the write from which each read got its value, where that is certain.
 
 A value is traceable if exactly one operation can have written it, or if nobody wrote it and it is the initial value.
 Weaker guarantees than linearizability are judged by what was read from whom (Gibbons & Korach, "Testing shared

@@ -1,4 +1,4 @@
-"""Orders of the writes of one register in which reads are as fresh as possible. See staleness.py for what is asked."""
+"""Orders the writes of one register so that reads are as fresh as possible, as staleness.py defines it."""
 
 from bisect import bisect_left
 from collections import deque

@@ -1,4 +1,4 @@
-"""What a step that can take long is told of the time that is left."""
+"""Lets a slow step of a model see how much time is left."""
 
 from __future__ import annotations
 

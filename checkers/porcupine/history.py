@@ -1,4 +1,4 @@
-"""What happened: operations with times, or events in order; and the validation of both."""
+"""Histories as operations with times or as events in order, and the validation of both forms."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a verbose check tells: partitions, their longest partial linearizations, and annotations to show with them."""
+"""The result of a verbose check: partitions, their longest partial linearizations, and annotations."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Where everything goes in the picture of one partition: rows, columns and the points of linearizations.
+"""Lays out the picture of one partition: rows, columns and the points of linearizations.
 
 A column is one instant at which something begins or ends: times are shown in order, not to scale, and only their exact
 text reaches the page. An operation covers the columns from its call to its return, both included, as its interval does.

@@ -1,1 +1,1 @@
-"""Databases: programs that people run, as servers on this machine."""
+"""Runs databases and other existing programs as servers on this machine."""

@@ -1,4 +1,4 @@
-"""Starts, stops and disturbs the servers of a database, and takes in what they and the clients have to say."""
+"""Starts, stops and disturbs the servers of a database, and receives the events of servers and clients."""
 
 import heapq
 from collections.abc import Callable, Iterator, Mapping, Sequence

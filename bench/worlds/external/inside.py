@@ -1,8 +1,8 @@
-"""Has client libraries that open sockets themselves connect from within the network of their client.
+"""Makes client libraries that open their own sockets connect from the network namespace of their client.
 
-The address of a server in a namespace means that server in its network only; from anywhere else it may be somebody
-else's machine. Clients that use an HTTP library, say, give it nothing but the address. So while a thread of a run lives
-in such a network, a socket that it connects to a server becomes one in the namespace of the node that it is.
+The address of a server is valid only inside its network of namespaces. Outside, the same address may belong to another
+machine. An HTTP library, for example, gets only the address. So when a thread of a run connects a socket to a server,
+the socket is replaced by one in the namespace of that thread's node.
 """
 
 import os

@@ -1,4 +1,4 @@
-"""What a server process is told when it starts."""
+"""The settings that a server process receives when it starts."""
 
 import msgspec
 

@@ -1,4 +1,4 @@
-"""Starts, stops and disturbs the nodes of the local world, and takes in what they have to say."""
+"""Starts, stops and disturbs the nodes of the local world, and receives their events."""
 
 import asyncio
 import time

@@ -1,7 +1,7 @@
 """A server's disk as a file: a log of writes, and of the syncs that made those before them durable.
 
-A write reaches the file at once, and would survive a kill of the process; that it was not synced is known from the
-log. Of these writes the next process keeps what the fault says that killed the one before.
+A write reaches the file at once, so it would survive a kill of the process. The log shows which writes were not synced.
+The fault that killed the process decides which of these writes the next process keeps.
 """
 
 import os

@@ -1,7 +1,6 @@
-"""What the bench and a server's process say to each other: typed data, as the server may be on another machine.
+"""The frames between the bench and a server process. They are typed data, because the server may be remote.
 
-The first frame is a `Boot` (boot.py). What a node itself can be told it is told in the bench's own process as well,
-where clients live.
+The first frame is a `Boot` (boot.py). Clients run in the bench's own process, and receive the same frames there.
 """
 
 import msgspec

@@ -1,4 +1,4 @@
-"""Where servers' processes run: on this machine, or on others (bench/worlds/remote)."""
+"""Starts the processes of servers on this machine. bench/worlds/remote does the same on other machines."""
 
 import os
 import signal

@@ -1,6 +1,7 @@
-"""Brings to the bench what a fault model asks about a node whose memory is in another process.
+"""Fetches the attributes that a fault model reads from a node in another process.
 
-Before a server is killed, say, a fault model may ask whether the system can do without its memory (systems/system.py).
+For example, before a server is killed, a fault model may check whether the system survives the loss of that server's
+memory (systems/system.py).
 """
 
 import pickle

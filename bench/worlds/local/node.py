@@ -1,7 +1,7 @@
 """A node on an event loop: the handlers, timers, storage and links of the node contract in real time.
 
-Servers run in processes of their own (host.py), clients in the bench's. A trigger that waits for a moment at the node
-is told to whoever made it by `moment`, which returns when the node may go on.
+Servers run in processes of their own (host.py), and clients in the bench's process. When a node reaches the moment that
+a trigger waits for, it calls `moment`, which returns when the node may go on.
 """
 
 import asyncio

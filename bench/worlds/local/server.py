@@ -1,4 +1,4 @@
-"""A server as the bench sees it: a process of its own, and what is known of the node in it."""
+"""A server as the bench sees it: its process, and the last known state of its node."""
 
 from collections.abc import Mapping
 from contextlib import suppress

@@ -1,4 +1,4 @@
-"""The clients of programs that speak Maelstrom's protocol: whom they ask, and what the answers amount to."""
+"""The clients of Maelstrom programs. They choose a node for each request, and turn its reply into an outcome."""
 
 from collections.abc import Mapping, Sequence
 from itertools import cycle

@@ -1,4 +1,4 @@
-"""Makes the command in `--bin` work from every node's own directory, though it names files from where the user is."""
+"""Rewrites the relative paths in the command of `--bin`, so that it works in each node's own directory."""
 
 import shlex
 import shutil

@@ -1,4 +1,4 @@
-"""How long it takes until what was added to a set is seen by everybody."""
+"""Measures how long it takes until an element that was added to a set is read at every node."""
 
 from collections.abc import Hashable
 

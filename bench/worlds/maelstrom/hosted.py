@@ -1,6 +1,6 @@
 """A bundled system as a node of Maelstrom: each process has one server, and clients that carry out requests.
 
-The nodes' own messages travel as bodies, so that whoever runs the processes sees and disturbs them like all others.
+The nodes' own messages travel as Maelstrom bodies, so the bench that runs the processes can record and disturb them.
 """
 
 import asyncio

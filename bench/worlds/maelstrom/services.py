@@ -1,6 +1,6 @@
 """The services that Maelstrom offers to nodes: stores of keys and a source of timestamps, as further nodes.
 
-What they do is decided by the random source that each is given.
+Each service draws its choices from the source of randomness that it is given.
 """
 
 from collections import deque

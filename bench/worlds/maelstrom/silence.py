@@ -1,4 +1,4 @@
-"""Which nodes run and answer nobody any more: often a thread of theirs has ended with an error."""
+"""Finds nodes that still run but no longer answer, often because one of their threads ended with an error."""
 
 from collections import defaultdict
 from collections.abc import Iterator

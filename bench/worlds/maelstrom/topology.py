@@ -1,4 +1,4 @@
-"""Who is whose neighbour, for the broadcast workload: what the message `topology` suggests."""
+"""The neighbours that the message `topology` suggests to each node in the broadcast workload."""
 
 import math
 from collections.abc import Callable, Mapping, Sequence

@@ -1,1 +1,1 @@
-"""What lies between nodes that are processes: proxies, or a network of the kernel's that can lose, delay and cut."""
+"""The networks between server processes: proxies or namespaces, which can lose, delay and cut traffic."""

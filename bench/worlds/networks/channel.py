@@ -1,7 +1,6 @@
-"""The line between the bench and one of its servers: frames as JSON, each after its length.
+"""The connection between the bench and one of its servers. Each frame is a length followed by JSON.
 
-The server may be on another machine, whose owner is not to be more than a server. So what arrives is data of types that
-are known, and nothing else is made of it.
+The server may be on a machine that is not trusted, so frames are decoded only into known types of data.
 """
 
 import select

@@ -1,6 +1,6 @@
-"""The networks of the local world by name, and what each can do to what passes through it.
+"""The names of the local world's networks, and the faults that each can inject.
 
-Apart from the networks themselves, since these need Linux, and every command asks what there is.
+Every command needs these names, but the networks themselves can be imported only on Linux.
 """
 
 from typing import Final

@@ -1,4 +1,4 @@
-"""What the nodes of the local world are connected by: the loopback interface, or a network of namespaces."""
+"""The network that connects the nodes of the local world: the loopback interface, proxies, or namespaces."""
 
 import shutil
 import socket

@@ -1,4 +1,4 @@
-"""What faults make of the packets on one direction between two nodes.
+"""Applies faults to the packets that one node sends to another.
 
 Draws come from the seed of the test, the unit and the direction: equal packets in equal order have equal fates.
 """

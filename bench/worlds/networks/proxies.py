@@ -2,9 +2,8 @@
 
     python -m splitbrain.bench.worlds.networks.proxies FILE_DESCRIPTOR
 
-Each direction has a port of its own, at which the other node is found. Faults act on what is read at once, here called
-a packet. Nothing in the middle of a connection is ever missing: what would be lost on a wire comes later, as TCP would
-send it again.
+Each direction has its own port, which leads to the other node. Faults act on the bytes of one read, here called a
+packet. A packet that a wire would lose is delivered later, because TCP would send it again.
 """
 
 import asyncio

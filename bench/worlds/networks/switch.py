@@ -2,8 +2,8 @@
 
     unshare --net python -m splitbrain.bench.worlds.networks.switch FILE_DESCRIPTOR
 
-The other ends of the nodes' interfaces are here. All frames pass through this process, which does to them what faults
-say (packets.py).
+This process holds the other ends of the nodes' interfaces. It forwards all frames, and applies faults to them
+(packets.py).
 """
 
 import select

@@ -1,11 +1,10 @@
 """Frames over TCP: four bytes of length, big-endian, and that many bytes.
 
-Whoever accepts a connection sends a challenge, random bytes. The first frame that comes back names the sender and the
-receiver, and proves by the challenge that it is from somebody who knows the secret of the run; every other one is a
-message. Nobody else is heard, and a frame that is too long ends the connection before it has arrived.
+The node that accepts a connection sends random bytes as a challenge. The first frame that comes back names the sender
+and the receiver, and proves that the sender knows the secret of the run. Every later frame is a message. A wrong proof
+ends the connection, and so does the length of a frame that is too long.
 
-What is sent to a node that cannot be reached is lost, and so is what is sent to one whose port has been given to
-another since.
+A message is lost if its receiver cannot be reached, or if another node now has the receiver's port.
 """
 
 import asyncio

@@ -1,1 +1,1 @@
-"""What hosts a node, in whatever world: its context, clock, links, and what a kill leaves of its disk."""
+"""The parts that host a node in every world: its context, clock, links and disk."""

@@ -1,4 +1,4 @@
-"""What a kill leaves of a disk."""
+"""Decides which unsynced writes survive when a node is killed."""
 
 from collections.abc import Callable
 

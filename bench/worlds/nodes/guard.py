@@ -1,9 +1,9 @@
-"""Keeps handlers to their ctx: the clock, randomness and threads of the machine are errors inside a simulation.
+"""Raises an error when a handler in the simulator uses the machine's clock, randomness or threads.
 
-While handlers run, such functions look different to their thread, and to no other: the modules get a class that
-answers that thread with functions that raise ContractError. What is in the modules is never touched, so nothing can be
-left behind in them. References that a node's module took before (`from time import time`), and what cannot be replaced
-(`datetime.now`), are found by a look at the code of its handlers.
+While handlers run, the modules of such functions get another class, which gives the handlers' thread functions that
+raise ContractError. Other threads and the content of the modules are not affected. An inspection of the handlers' code
+finds references that were taken earlier (`from time import time`) and functions that cannot be replaced
+(`datetime.now`).
 """
 
 import datetime

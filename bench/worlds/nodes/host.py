@@ -1,4 +1,4 @@
-"""One node, in any world: its memory, disk and timers, what it has yet to send, and the `Context` that handlers get."""
+"""One node, in any world: its memory, disk, timers and unsent messages, and the `Context` that handlers get."""
 
 import pickle
 import random

@@ -1,1 +1,1 @@
-"""Processes on this machine: started, watched, hampered, and never left behind."""
+"""Starts, watches, limits and cleans up processes on this machine."""

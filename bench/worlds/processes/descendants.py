@@ -1,7 +1,7 @@
 """Finds, stops and ends all processes of a server that is not ours.
 
-Programs start others, which may leave their process group and outlive them. All of them inherit the environment, so
-every process of a server is found by a mark in it; those that write their titles over it, by their session.
+A program may start processes that leave its process group and outlive it. They are found by a mark in the environment
+that they inherit. Processes that overwrite their environment with a title are found by their session.
 """
 
 import os

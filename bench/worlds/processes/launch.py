@@ -1,4 +1,4 @@
-"""What processes are started with."""
+"""The environment in which processes are started."""
 
 import os
 import shutil

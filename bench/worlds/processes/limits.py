@@ -1,4 +1,4 @@
-"""What can be done to processes while they run, whoever wrote them: a slow processor, and no more open files."""
+"""Limits the processor time and the open files of any running process."""
 
 import os
 import resource

@@ -1,4 +1,4 @@
-"""What a bench owns on this machine, written down before it is used, so that nothing outlives it.
+"""Records the processes and files of a run before they are used, so that they can be removed after a kill.
 
 Each local world has a workspace, a directory of its own, with a record of its processes. A process is known by its
 number and the time at which it started, so that a number that was given out again is never taken for it.

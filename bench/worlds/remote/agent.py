@@ -1,4 +1,4 @@
-"""What runs on a host: starts, stops and ends servers' processes, and passes on what they say.
+"""The program that runs on each host. It starts, pauses and kills server processes, and forwards their frames.
 
     python agent.py
 

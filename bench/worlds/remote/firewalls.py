@@ -1,4 +1,4 @@
-"""What is between the hosts of a remote world: a network that is not ours, or one that their firewalls can cut."""
+"""The network between the hosts of a remote world. Partitions are made with the hosts' firewalls."""
 
 import socket
 from collections.abc import Mapping, Sequence

@@ -1,4 +1,4 @@
-"""The bench's end of the line to a server on another machine: what a channel needs of a socket."""
+"""The bench's end of the connection to a remote server. A channel uses it in place of a socket."""
 
 import os
 import select

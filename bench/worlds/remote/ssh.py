@@ -1,4 +1,4 @@
-"""An SSH connection to a host, with everything that can go wrong in one line."""
+"""Opens an SSH connection to a host, and reports each failure in one line."""
 
 import logging
 import socket

@@ -1,4 +1,4 @@
-"""What a host needs to run servers, as an archive: this package, and the system's own where it is another."""
+"""Packs the code that a host needs into an archive: Splitbrain, and the package of the system under test."""
 
 import importlib
 import io

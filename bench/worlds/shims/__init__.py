@@ -1,4 +1,4 @@
-"""Wrong clocks and failing disks for programs that are not ours, by libraries of our own that they load first.
+"""Shims are preloaded libraries that give other programs wrong clocks and failing disks.
 
 `objection` says why a program cannot be treated in this way at all, `ClockShim` and `DiskShim` give the environment
 variables to start it with, and switch what goes wrong while it runs. `Snapshot` is a power failure for any program.

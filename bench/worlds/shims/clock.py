@@ -1,4 +1,4 @@
-"""Clocks of a program that is not ours, wrong by as much as is wanted while it runs."""
+"""Shifts the clocks of a running program."""
 
 import time
 from collections.abc import Mapping

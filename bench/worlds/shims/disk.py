@@ -1,4 +1,4 @@
-"""The disk of a program that is not ours, failing in the ways that are wanted while it runs."""
+"""Makes the disk operations of a running program fail."""
 
 import os
 import struct

@@ -1,4 +1,4 @@
-"""A file that this process and others have in memory: what one writes, the others see at once."""
+"""A file that several processes map into memory, so that each sees the writes of the others at once."""
 
 import mmap
 import os

@@ -1,4 +1,4 @@
-"""Which programs can be deceived by a library that they load first (LD_PRELOAD), and which cannot."""
+"""Finds out whether a preloaded library (LD_PRELOAD) has an effect on a program."""
 
 import os
 import shutil

@@ -1,4 +1,4 @@
-"""A power failure, for any program: its files as they were when the disk last kept what it was given."""
+"""Simulates a power failure for any program, by restoring an earlier copy of its files."""
 
 import os
 import shutil

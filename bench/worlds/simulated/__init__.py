@@ -1,6 +1,6 @@
 """The simulated world: all nodes in one process, virtual time, everything drawn from one seed.
 
-`Simulation` is loaded when it is used, since what it is made of serves processes that simulate nothing.
+`Simulation` is loaded on first use, because processes that do not simulate also import modules of this package.
 """
 
 from importlib import import_module

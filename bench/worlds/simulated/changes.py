@@ -1,4 +1,4 @@
-"""What differs between two states of a node, down to the keys and elements that changed."""
+"""Finds the keys and elements that differ between two states of a node."""
 
 from collections import deque
 from collections.abc import Iterator, Mapping

@@ -1,4 +1,4 @@
-"""What an object consists of, so that one can tell later whether it was changed."""
+"""Records the contents of an object, to detect later whether it was changed."""
 
 import functools
 import random

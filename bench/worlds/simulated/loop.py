@@ -1,4 +1,4 @@
-"""The loop of the simulator: a heap of events in virtual time, and what happens at each of them."""
+"""The loop of the simulator, which takes events from a heap in virtual time and calls their handlers."""
 
 import heapq
 import os

@@ -1,7 +1,7 @@
-"""Watches a simulated run from outside of its event log: what each handler changed, sent and set.
+"""Records the state changes, messages and timers of each handler in a simulated run.
 
-It takes time and memory, so a run is observed only when it is run once more, to be explained. Nothing that it does
-changes what happens: the event log has the same hash.
+This takes time and memory, so a run is observed only when it is repeated to be explained. The observer does not change
+the run, and the event log has the same hash.
 """
 
 from collections import defaultdict

@@ -1,4 +1,4 @@
-"""Events as people read them: JSON-like records, with a name for all that a message holds."""
+"""Converts events to JSON-like records for people, with the name of each field of a message."""
 
 from collections.abc import Iterable, Iterator
 from typing import Any

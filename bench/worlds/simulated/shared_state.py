@@ -1,8 +1,8 @@
 """Notices nodes that share memory, which servers on different machines could not.
 
-In the simulator all nodes live in one process. A dict in the body of their class, or in their module, would be one for
-all servers, and would survive kills and runs. But constants may lie there. So whatever the code of the nodes can reach
-is noted, and a run in which some of it changes ends with an error.
+In the simulator all nodes live in one process. A dict in their class or module would be shared by all servers, and
+would survive kills and runs. Constants may be shared, though. So this module records all objects that the nodes' code
+can reach, and ends a run with an error if one of them changes.
 """
 
 import builtins

@@ -1,4 +1,4 @@
-"""What can be done to the nodes of the simulator, by clients and by faults."""
+"""The actions that clients and faults apply to simulated nodes, such as invoke, kill and pause."""
 
 import heapq
 from collections.abc import Callable, Sequence

@@ -1,1 +1,1 @@
-"""How a history is decided: the engines, and which one is taken."""
+"""The engines that decide linearizability, and the choice among them."""

@@ -1,4 +1,4 @@
-"""Which engine decides the operations of an object."""
+"""Chooses the engine that decides the operations of an object."""
 
 from array import array
 from collections.abc import Mapping, Sequence

@@ -1,4 +1,4 @@
-"""What an engine is: it gets the operations of one object, and says whether they are linearizable."""
+"""The interface of an engine, which decides whether the operations of one object are linearizable."""
 
 from collections.abc import Callable, Sequence
 from typing import TypeAlias

@@ -1,4 +1,4 @@
-"""What a search may use, and how it is told to stop."""
+"""Counts the time, configurations and memory of a search, and stops it at a limit."""
 
 from collections.abc import Callable
 from enum import IntEnum

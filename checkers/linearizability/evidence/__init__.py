@@ -1,1 +1,1 @@
-"""Why a history is not linearizable: the few operations that show it, found, confirmed and named."""
+"""Finds, confirms and names the few operations that prove that a history is not linearizable."""

@@ -1,7 +1,7 @@
-"""Parts of a long history, around the place where it went wrong, that are still evidence.
+"""Cuts a part out of a long history, around the violation, so that the part is still evidence.
 
-A part holds operations in weaker forms (soundness.py). The point of it is a *point of certainty*: an operation whose
-answer says what the state was. Taken for a blind one that leaves this state, it hides everything before it.
+A part holds operations in weaker forms (soundness.py). It begins at a *point of certainty*, an operation whose answer
+shows the state. If that operation is treated as a blind write of this state, all earlier operations can be left out.
 """
 
 from collections.abc import Callable, Iterator, Sequence, Set

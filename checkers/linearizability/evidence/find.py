@@ -1,8 +1,8 @@
 """Evidence: a few operations that show why a history is not linearizable.
 
-For small objects every conflict is looked at, for the smallest evidence. For large ones the search begins around the
-operation at whose return it went wrong (excerpt.py). Either way what is found is made as small as it can be
-(reduce.py), checked (confirm.py) before it counts, and named (naming.py).
+For a small object the search examines every conflict, to find the smallest evidence. For a large object it begins
+around the first operation whose answer no order explains (excerpt.py). The evidence is then reduced (reduce.py),
+confirmed (confirm.py) and named (naming.py).
 """
 
 from collections.abc import Hashable, Iterable, Iterator, Sequence, Set

@@ -1,7 +1,7 @@
-"""Evidence for a register in columns, from the operations around what went wrong, and those on the same values.
+"""Finds evidence for a register in columns, among the operations near the violation and those on the same values.
 
-A read observes only who wrote its value. So where all is read or written, operations on other values can be left out,
-and need not be made, of which a long history has millions. A compare-and-set may observe one more at each step.
+A read observes only the writes of its value. So operations on other values can be left out, and no `Operation` objects
+are created for them. A compare-and-set may add one more value at each step.
 """
 
 from bisect import bisect_left

@@ -1,4 +1,4 @@
-"""Whether evidence proves anything about the history that it was taken from.
+"""Checks that evidence proves a violation in the whole history that it was taken from.
 
 Non-linearizable operations picked from a history prove nothing by themselves: a lone `read → 5` is not linearizable, in
 any history. Evidence may differ from the operations of its object only by steps that turn no linearizable history into

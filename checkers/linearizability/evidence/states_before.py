@@ -1,4 +1,4 @@
-"""What the state of an object can have been, just before it went wrong."""
+"""Computes the states that an object can have had just before a violation."""
 
 from dataclasses import replace
 from typing import Final

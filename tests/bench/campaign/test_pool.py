@@ -30,8 +30,8 @@ def jobs(system: str, seeds: int, operations: int = 100) -> list[Job]:
     ("system", "limits", "grade", "sentence"),
     [
         ("ends", Limits(), "died", "the process ended with code 7: panic: out of ideas"),
-        ("eats", Limits(bytes=500 * 1024**2), "out of memory", "it took more than 500 MiB of memory"),
-        ("hangs", Limits(seconds=3), "timed out", "it had not ended after 3 s"),
+        ("eats", Limits(bytes=500 * 1024**2), "out of memory", "the test took more than 500 MiB of memory"),
+        ("hangs", Limits(seconds=3), "timed out", "the test had not ended after 3 s"),
     ],
 )
 def test_each_test_has_one_row_whatever_it_does(system: str, limits: Limits, grade: str, sentence: str) -> None:

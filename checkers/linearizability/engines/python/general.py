@@ -1,8 +1,8 @@
 """The search for any model in Python: the twin of `_native/search.hpp`, used where native code was not built.
 
-Depth first, by repair (repair.py) and breadth first in turns (configurations.py says what from), so that it is never
-much slower than the best of them; and, whenever depth first is stuck, a look at whether the events around have an order
-at all (segments.py).
+Three searches take turns, so that the whole is never much slower than the best of them: depth first, by repair
+(repair.py) and breadth first. configurations.py has their rules. When depth first is stuck, segments.py checks whether
+the events around that point have any order.
 """
 
 from collections.abc import Sequence

@@ -1,12 +1,12 @@
 """Searching by repair: a single order, which is mended where it gets stuck. The twin of `_native/repair.hpp`.
 
-It finds linearizations of registers whose values come again, with many operations open at once. There the other
-searches go back to the last choice, and try all that is alike, while what was wrong is a hundred choices ago: the only
-write of a value was used up before somebody called who had to find it.
+This search is for registers with repeated values and many open operations. There the other searches go back to the last
+choice, although the mistake may be a hundred choices ago. For example, the only write of a value was used before the
+call of a read that needs it.
 
-So this one takes an operation when another returns that needs it, without looking ahead; asks, where there is none left
-to take, which choices stand in the way; changes one of these; and goes on from there. What it has learned is kept as a
-plan for each operation: to wait, or to hurry. Now and then it plans some at random, or it would run in circles.
+This search linearizes an operation only when another one returns that needs it. If no such operation is left, it finds
+the earlier choices that stand in the way, changes one of them, and goes on from there. It keeps a plan for each
+operation: to wait, or to hurry. It changes some plans at random, to avoid running in circles.
 
 It never finds that there is no linearization.
 """

@@ -1,7 +1,7 @@
 """Parts of a register history that must have an order by themselves; the twin in Python of `_native/segment.hpp`.
 
-Where a search is stuck, this shows soon that there is no order at all: it has to follow all that could come before
-otherwise, from the beginning on.
+When a search is stuck, a part without any order proves quickly that the whole history has none. Without this proof the
+search would have to try all orders of the earlier operations.
 """
 
 from array import array

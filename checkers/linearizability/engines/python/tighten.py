@@ -1,8 +1,8 @@
 """Makes register histories smaller without changing the answer; the twin in Python of `_native/tighten.hpp`.
 
-First, a pending operation is left out if no operation that certainly happened, or may have, finds what it
-wrote. Second, a value that only one operation can have written was written before anybody who found it had returned,
-and was found after its writer was called: intervals shrink to that. (prepare.py does the same for any model.)
+First, a pending operation is left out if no operation can have read its value. Second, if only one operation can have
+written a value, the write happened before any of its readers returned, and the reads happened after the call of the
+write. Their intervals shrink to these bounds. prepare.py does the same for any model.
 """
 
 from ..columns import CAS, DIFFERS, NEVER, READ, WRITE, RegisterColumns

@@ -1,7 +1,7 @@
 """A queue without an order whose values are enqueued once, decided in about linear time.
 
-What is got has to have been put in, and an answer that the queue is empty needs a gap between events at which no value
-has to be in it: each value can come as late, and leave as early, as it may.
+Every dequeued value must have been enqueued. An answer that the queue is empty needs a gap between events at which no
+value has to be in the queue, if each value comes as late and leaves as early as it can.
 """
 
 from bisect import bisect_left

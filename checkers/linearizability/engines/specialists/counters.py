@@ -1,9 +1,9 @@
 """A counter that goes in equal steps, decided in about linear time.
 
-The reads, ordered by what they answered, leave slots before, between and after them, and the answers say how many steps
-belong in each. What had returned and been called when confines each step to some of the slots; the slots are filled one
-after another with what has to be placed soonest. Where steps differ, this is a subset-sum problem (NP-hard): only
-answers out of bounds are found here, and sums.py searches.
+The reads, ordered by their answers, leave slots before, between and after them. The answers give the number of steps in
+each slot. Real time confines each step to some of the slots, and the slots are filled in order, the most urgent steps
+first. With unequal steps this is a subset-sum problem (NP-hard). Then this engine finds only answers that are out of
+bounds, and sums.py searches.
 """
 
 from bisect import bisect_left, bisect_right

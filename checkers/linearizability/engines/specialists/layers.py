@@ -1,4 +1,4 @@
-"""Operations whose answers force an order of groups of them, and whether real time allows that order."""
+"""Decides whether real time allows the order that the answers force on groups of operations."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass

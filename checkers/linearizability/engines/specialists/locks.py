@@ -1,8 +1,8 @@
 """A lock with owners, decided in about linear time.
 
-What one process does is in order, so each of its acquires goes with the release after it, and the process holds the
-lock at least from the return of the one to the call of the other. The history is linearizable exactly if these periods
-do not overlap.
+The operations of one process are ordered, so each acquire belongs to the next release of that process. The process
+holds the lock at least from the return of the acquire to the call of the release. The history is linearizable exactly
+if these periods do not overlap.
 """
 
 from collections.abc import Iterable, Sequence

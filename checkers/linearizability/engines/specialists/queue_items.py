@@ -1,4 +1,4 @@
-"""The values of a queue: who put each one in, and who got it out."""
+"""Pairs the enqueue and the dequeue of each value of a queue."""
 
 from bisect import bisect_right
 from collections.abc import Iterable, Sequence

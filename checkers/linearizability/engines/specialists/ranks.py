@@ -1,9 +1,8 @@
-"""A queue whose values may be enqueued more than once: whatever is the n-th to come is the n-th to leave.
+"""Decides queues with repeated values, by the rule that the n-th value to come is the n-th to leave.
 
-So the contents of the queue need not be guessed: the search takes one value after the other, and chooses which enqueue
-and which dequeue it belongs to. Of all that has come and left it only has to know which operations are used up, and
-when the last ones took effect at the earliest. Other searches follow every order in which the clients may have put
-their values in, long before a dequeue tells which it was.
+The search never guesses the contents of the queue. It takes one position after the other, and chooses an enqueue and a
+dequeue for it. Its state is the set of used operations, and the earliest times at which the last ones took effect.
+Other searches follow every possible order of the enqueues, long before a dequeue shows the right one.
 """
 
 from collections.abc import Hashable, Iterator, Sequence

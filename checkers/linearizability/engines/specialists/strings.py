@@ -1,9 +1,9 @@
 """A string that is replaced and appended to, with every text written once: decided in about linear time.
 
-A string that was found can be cut into the texts that it is made of in one way only. Those that begin with the same
-`put` (or with none) have to be prefixes of the longest; then the put, the appends and all who found something form a
-block in a forced order. Blocks exclude each other where both had to be there at one moment. What is acknowledged and
-was never found makes a block of its own. Whole strings are compared, and only the longest of a block is cut.
+A string that was read can be cut into the written texts in one way only. All strings that begin with the same `put` (or
+with none) must be prefixes of the longest. The put, the appends and the reads then form a block in a forced order. Two
+blocks conflict if both must hold the string at one moment. An acknowledged write that was never read is a block of its
+own. Whole strings are compared, and only the longest of a block is cut.
 """
 
 from bisect import bisect_left

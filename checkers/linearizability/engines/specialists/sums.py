@@ -1,11 +1,11 @@
 """A counter that only goes up, or only down, in steps of any size.
 
-The reads, ordered by what they answered, leave gaps between them, and the answers say what the steps in each gap add up
-to. So the search takes one step after the other, never past an answer that somebody still has to get, and of what came
-before it only has to know which steps are used up. Other searches follow every sum that the open steps allow.
+The reads, ordered by their answers, leave gaps between them, and the answers give the sum of the steps in each gap. The
+search takes one step after the other, and never passes a sum that a read still needs. Its state is the set of used
+steps. Other searches follow every sum that the open steps allow.
 
-It begins anew in another order when one has taken it nowhere for some time: what was wrong may have been an early
-choice, and to try all that came after it would take too long.
+When the search makes no progress for some time, it restarts in another order, because going back to an early wrong
+choice would take too long.
 """
 
 from bisect import bisect_right

@@ -1,8 +1,9 @@
-"""Values that left a queue in turn, as those that one drain got: what that says of when each of them came and left.
+"""Narrows the intervals of values that left a queue in a known order, such as the values of one drain.
 
-Who left before another one had come by then; and where values leave in the order in which they came, they came in turn
-as well. Intervals shrink to what this leaves of them. After that nobody has to think of turns, for whatever must come
-before a value of a drain must come before the later ones, too: taken in turn wherever there is a choice, they fit.
+A value that left before another value had been enqueued by then. In a FIFO queue the values were also enqueued in that
+order. The intervals shrink to these bounds. After that the engines can ignore the order, because an operation that must
+precede one value of a drain must also precede the later values. So the values fit if they are taken in their order
+wherever there is a choice.
 """
 
 from bisect import bisect_left

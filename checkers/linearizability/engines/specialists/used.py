@@ -1,4 +1,4 @@
-"""Which operations a search has used up."""
+"""The set of operations that a search has used."""
 
 from typing import NamedTuple
 
