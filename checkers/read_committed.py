@@ -22,7 +22,7 @@ from .transactions.checker import verdict_of
 from .transactions.columns import Transactions
 from .transactions.dependencies import Edges
 from .transactions.judgement import Judgement
-from .transactions.kernel import cycle
+from .transactions.kernel import short_cycle
 from .transactions.recorded import transactions_of
 from .transactions.verdict import judge
 from .verdict import Validity, Verdict
@@ -114,7 +114,7 @@ def circles(transactions: Sequence[Operation], given: Transactions, finals: Fina
     edges = Edges(array("i", [a for a, _ in pairs]), array("i", [b for _, b in pairs]))
     graph = judged.graph(LEVEL)
     for name, before in (("G0 (dirty write)", (edges,)), ("G1c (circular information flow)", (*graph.before, edges))):
-        circle = cycle(replace(graph, before=before))
+        circle = short_cycle(replace(graph, before=before))
         if circle:
             return [Finding(name, None, tuple(transactions[t] for t in circle))]
     return []

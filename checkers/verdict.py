@@ -51,7 +51,7 @@ class Evidence:
     these operations, and `answers` what it could have answered then: empty if that was not worked out.
 
     Of transactions, the checker itself says what is wrong, in `sentences`, the first of which sums it up. They call the
-    operations T1, T2, … in their order here. `circle` says why each comes before the next, the last before the first.
+    operations T1, T2, … in their order here. `cycle` says why each comes before the next, the last before the first.
     """
 
     key: Value
@@ -66,7 +66,7 @@ class Evidence:
     states: tuple[str, ...] = ()
     answers: tuple[str, ...] = ()
     sentences: tuple[str, ...] = ()
-    circle: tuple[Dependency, ...] = ()
+    cycle: tuple[Dependency, ...] = ()
 
     def __repr__(self) -> str:
         """What is wrong, and which operations show it, in a line."""

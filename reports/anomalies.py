@@ -153,7 +153,7 @@ MEANINGS: Final[Mapping[str, tuple[str, str]]] = {
 
 OF_TRANSACTIONS: Final[Mapping[str, tuple[str, str]]] = {
     "G0": (
-        "Transactions replace each other's writes in a circle.",
+        "Transactions replace each other's writes in a cycle.",
         "writes without locks until the end of the transaction",
     ),
     "G1a": (
@@ -165,15 +165,15 @@ OF_TRANSACTIONS: Final[Mapping[str, tuple[str, str]]] = {
         "reads that see uncommitted data",
     ),
     "G1c": (
-        "Each transaction in a circle read or replaced what the one before had written.",
+        "Each transaction in a cycle read or replaced what the one before had written.",
         "reads that see uncommitted data, or replicas that apply transactions in different orders",
     ),
     "G-single": (
-        "One transaction in a circle missed a write of the next one, which it must have seen by the others.",
+        "One transaction in a cycle missed a write of the next one, which it must have seen by the others.",
         "reads that are not all from one snapshot, or updates of a value that was replaced in between",
     ),
     "G-nonadjacent": (
-        "Several transactions in a circle missed a write of the next one, but no two in a row.",
+        "Several transactions in a cycle missed a write of the next one, but no two in a row.",
         "snapshots on different replicas that hold transactions in different orders",
     ),
     "G2-item": (
@@ -197,7 +197,7 @@ OF_TRANSACTIONS: Final[Mapping[str, tuple[str, str]]] = {
         "a transaction that was sent again and applied again",
     ),
     "cyclic versions": (
-        "The writes of a register would have to come before each other in a circle.",
+        "The writes of a register would have to come before each other in a cycle.",
         "reads that miss writes of transactions which they have seen",
     ),
     "no order": (

@@ -15,7 +15,7 @@ from ..histories.operation import Operation
 from ..histories.selection import concerning
 from .anomalies import about
 from .anomaly_context import Case
-from .circles import drawn
+from .cycles import cycle_svg
 from .faults import Span, active, in_words, spans
 from .headlines import headline
 from .meaning import READS, WRITERS
@@ -53,7 +53,7 @@ class Explanation:
     `about` says what the name of the anomaly means, and its usual causes; "" where that is not known.
 
     `rows` are the last operations of the evidence, `omitted` how many earlier ones are not among them. `faults` is ""
-    where nobody recorded the nemesis. `steps` are sentences that say why the first one holds, and `circle` a picture of
+    where nobody recorded the nemesis. `steps` are sentences that say why the first one holds, and `cycle` a picture of
     them, for transactions.
     """
 
@@ -65,7 +65,7 @@ class Explanation:
     faults: str
     about: str = ""
     steps: tuple[str, ...] = ()
-    circle: str = ""
+    cycle: str = ""
 
     def lines(self) -> tuple[str, ...]:
         """The explanation as aligned plain text, the sentence first."""
@@ -137,7 +137,7 @@ def _told(evidence: Evidence, faults: Sequence[Span] | None, origin: int) -> Exp
         faults=_faults_in_words(operations, faults, Clock(origin)),
         about=about(evidence.anomaly),
         steps=tuple(steps),
-        circle=drawn(evidence),
+        cycle=cycle_svg(evidence),
     )
 
 

@@ -25,7 +25,7 @@ PROCESS: Final = "process"
 REALTIME: Final = "realtime"
 
 NO_ORDER: Final = "no order"
-"""The name of what transactions on registers have that contradict each other in no simple circle."""
+"""The name of what transactions on registers have that contradict each other in no simple cycle."""
 
 
 class Reason(Struct, frozen=True):
@@ -50,9 +50,9 @@ class Reason(Struct, frozen=True):
 
 
 class Anomaly(Struct, frozen=True):
-    """What is wrong, with the transactions that show it: a circle of `reasons`, or a `problem` with one read.
+    """What is wrong, with the transactions that show it: a cycle of `reasons`, or a `problem` with one read.
 
-    `also` is what people call such a circle, "" if they have no word for it. `seen` has, for each transaction of
+    `also` is what people call such a cycle, "" if they have no word for it. `seen` has, for each transaction of
     unknown outcome, one that has read from it. A `tangle` are transactions that have no order at this `level`, whatever
     was written first. A problem is about the `value` that transaction `reader` has read from `key`; `others` are those
     that wrote it, or have read the key otherwise.
@@ -92,17 +92,17 @@ def anomaly_of(given: Transactions, found: Found) -> Anomaly:
         lists = [(k, given.versions[k + 1] - given.versions[k]) for k in sorted(used) if given.ordered[k] == LIST]
         readers = tuple(_reader(given, k, size) for k, size in lists if size)
         return Anomaly(NO_ORDER, tangle=found.tangle, level=found.level, others=readers)
-    circle = found.circle
-    missed = found.missed or (None,) * len(circle)
-    pairs = zip(circle, (*circle[1:], circle[0]), missed, strict=True)
+    cycle = found.cycle
+    missed = found.missed or (None,) * len(cycle)
+    pairs = zip(cycle, (*cycle[1:], cycle[0]), missed, strict=True)
     reasons = tuple(_reason(given, *pair, found.ways.get(pair[:2], ())) for pair in pairs)
     name, also = name_of(reasons)
-    seen = tuple((t, _seen(given, t)) for t in circle if given.outcome[t] != OK)
+    seen = tuple((t, _seen(given, t)) for t in cycle if given.outcome[t] != OK)
     return Anomaly(name, also, reasons, seen)
 
 
 def name_of(reasons: Sequence[Reason]) -> tuple[str, str]:
-    """The name of a circle, and what else people call it."""
+    """The name of a cycle, and what else people call it."""
     kinds = [each.kind for each in reasons]
     missed = kinds.count(RW)
     suffix = "-realtime" if REALTIME in kinds else "-process" if PROCESS in kinds else ""
@@ -118,7 +118,7 @@ def name_of(reasons: Sequence[Reason]) -> tuple[str, str]:
 
 
 def _name_of_single(reasons: Sequence[Reason]) -> str:
-    """What people call a circle in which one transaction has missed one write."""
+    """What people call a cycle in which one transaction has missed one write."""
     if len(reasons) != 2:
         return "causality violation" if {each.kind for each in reasons} <= {RW, WR, PROCESS} else ""
     missed, other = sorted(reasons, key=lambda each: each.kind != RW)

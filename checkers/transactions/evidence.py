@@ -1,4 +1,4 @@
-"""Anomalies as evidence, which reports show: the operations, what is wrong with them in words, and their circle."""
+"""Anomalies as evidence, which reports show: the operations, what is wrong with them in words, and their cycle."""
 
 from ...histories.history import History
 from ..models.values import canonical
@@ -24,14 +24,14 @@ def _evidence(given: Transactions, anomaly: Anomaly, history: History) -> Eviden
     reasons = telling.told
     missed = next((each.before for each in reasons if each.kind == RW), next(iter(telling.names)))
     keys = {canonical(each.key): each.key for each in reasons if each.key is not None}
-    circle = [Dependency(rows[each.before], rows[each.after], why(each)) for each in reasons]
+    cycle = [Dependency(rows[each.before], rows[each.after], why(each)) for each in reasons]
     if telling.left_out:
-        circle.insert(-1, Dependency(circle[-2].after, circle[-1].before, f"{telling.left_out:,} more steps"))
+        cycle.insert(-1, Dependency(cycle[-2].after, cycle[-1].before, f"{telling.left_out:,} more steps"))
     return Evidence(
         key=anomaly.key if anomaly.problem is not None else next(iter(keys.values())) if len(keys) == 1 else None,
         operations=history.at(rows[t] for t in telling.names),
         anomaly=anomaly.title,
         culprit=rows[anomaly.reader if anomaly.problem is not None else missed],
         sentences=(telling.summary, *telling.steps()),
-        circle=tuple(circle),
+        cycle=tuple(cycle),
     )

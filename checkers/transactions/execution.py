@@ -137,7 +137,7 @@ class Execution:
             self._push(other)
 
     def _wrong_order(self) -> tuple[int, int] | None:
-        """Two transactions, of which the first waits for the second in a circle, and should have come before it."""
+        """Two transactions, of which the first waits for the second in a cycle, and should have come before it."""
         parked = (node for group in self.parked.values() for node in group if self.place[node] < 0)
         node = min(parked, key=lambda each: (self.rank[self._transaction(each)], each), default=-1)
         seen: dict[int, int] = {}

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from .columns import OK, UNORDERED, Transactions
 from .dependencies import Dependencies, Edges
 from .graphs import Graph
-from .kernel import chronological, cycle, dependencies, missed, overtaking, schedule
+from .kernel import chronological, dependencies, missed, overtaking, schedule, short_cycle
 from .levels import EVERY, LEVELS, STRICT, stronger, weaker
 from .problems import OF_LEVEL, Problem
 from .visibility import TooLongError
@@ -36,10 +36,10 @@ class Found(Struct, frozen=True):
     """
 
     problem: tuple[Problem, int, int] | None = None
-    circle: tuple[int, ...] = ()
+    cycle: tuple[int, ...] = ()
     missed: tuple[bool, ...] = ()
     ways: Mapping[tuple[int, int], tuple[int, ...]] = {}
-    """For pairs of the circle that are only implied, transactions in their order that show why.
+    """For pairs of the cycle that are only implied, transactions in their order that show why.
 
     Where the first has not seen what the second wrote, they lead from whom it has read to the second. Else they lead
     from the first to somebody who read what the second wrote.
@@ -88,11 +88,11 @@ class Judgement:
             return Found(self.forbidden[level])
         if level in self.paths:
             path = self.paths[level]
-            return Found(circle=path, missed=(*[False] * (len(path) - 1), True))
+            return Found(cycle=path, missed=(*[False] * (len(path) - 1), True))
         if level in self.tangles:
             return Found(tangle=self.tangles[level], level=level)
         found = _found(self.graphs[level])
-        return self._with_ways(level, found.circle) if level in self.implied else found
+        return self._with_ways(level, found.cycle) if level in self.implied else found
 
     @cached_property
     def found(self) -> Dependencies:
@@ -226,8 +226,8 @@ class Judgement:
         more = self._registers.certain
         return Edges(known.source + more.source, known.target + more.target)
 
-    def _with_ways(self, level: str, circle: tuple[int, ...]) -> Found:
-        """The circle, with the ways that show why steps of it are implied."""
+    def _with_ways(self, level: str, cycle: tuple[int, ...]) -> Found:
+        """The cycle, with the ways that show why steps of it are implied."""
         implied = self.implied[level]
         seen = (self.found.reads,) if level == "read-atomic" else (self.found.reads, self._sessions)
         before: dict[int, list[int]] = {}
@@ -235,16 +235,16 @@ class Judgement:
             for source, target in zip(edges.source, edges.target, strict=True):
                 before.setdefault(target, []).append(source)
         ways = {}
-        for pair in zip(circle, (*circle[1:], circle[0]), strict=True):
+        for pair in zip(cycle, (*cycle[1:], cycle[0]), strict=True):
             if pair in implied and pair[0] != implied[pair]:
                 ways[pair] = _way(before, pair[0], implied[pair])
         if len(ways) != 1:
-            return Found(circle=circle, ways=ways)
+            return Found(cycle=cycle, ways=ways)
         # Then the reader itself has missed a write.
         ((first, second), way), *_ = ways.items()
-        begin = circle.index(second)
-        rest = circle[begin:] + circle[:begin]
-        return Found(circle=way, missed=(*[False] * (len(way) - 1), True), ways={(way[-1], first): rest})
+        begin = cycle.index(second)
+        rest = cycle[begin:] + cycle[:begin]
+        return Found(cycle=way, missed=(*[False] * (len(way) - 1), True), ways={(way[-1], first): rest})
 
     @cached_property
     def _schedules(self) -> "dict[str, array[int] | None]":
@@ -305,15 +305,15 @@ def _committed_writes(given: Transactions) -> Edges:
 def _found(graph: Graph) -> Found:
     """A cycle in the graph, as transactions."""
     late = schedule(graph)
-    path = cycle(graph) if late is None else overtaking(graph, late)
+    path = short_cycle(graph) if late is None else overtaking(graph, late)
     steps = list(zip(path, (*path[1:], path[0]), strict=True))
-    circle: list[int] = []
+    cycle: list[int] = []
     unseen: list[bool] = []
     for node, after in steps:
         t = node if node < graph.transactions else node - graph.nodes if node >= graph.nodes else -1
-        if t >= 0 and (not circle or circle[-1] != t):
-            circle.append(t)
+        if t >= 0 and (not cycle or cycle[-1] != t):
+            cycle.append(t)
             unseen.append(False)
         if graph.split and t >= 0:
             unseen[-1] = node < graph.transactions and after != graph.nodes + t
-    return Found(circle=tuple(circle), missed=tuple(unseen) if graph.split else ())
+    return Found(cycle=tuple(cycle), missed=tuple(unseen) if graph.split else ())

@@ -56,7 +56,7 @@ def schedule(graph: Graph) -> "array[int] | None":
     return None if late is None else _numbers(late)
 
 
-def cycle(graph: Graph) -> "array[int]":
+def short_cycle(graph: Graph) -> "array[int]":
     """A short cycle; empty if there is none."""
     return _numbers(_transactions.cycle(_packed(graph), graphs.STEPS)) if NATIVE else graphs.cycle(graph)
 

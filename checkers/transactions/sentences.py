@@ -10,16 +10,16 @@ from .columns import APPEND, OK, READS, Transactions
 from .problems import Problem
 
 SHOWN: Final = 6
-"""How many steps of a circle are told."""
+"""How many steps of a cycle are told."""
 
 FEW: Final = 4
-"""How many transactions are named where a circle is summed up."""
+"""How many transactions are named where a cycle is summed up."""
 
 
 class Telling:
     """What an anomaly is, in sentences that call its transactions T1, T2, …: `names` has them in this order.
 
-    Of a long circle, `told` has only some reasons, and `left_out` says how many others there are before the last.
+    Of a long cycle, `told` has only some reasons, and `left_out` says how many others there are before the last.
     """
 
     def __init__(self, given: Transactions, anomaly: Anomaly) -> None:
@@ -42,7 +42,7 @@ class Telling:
             return f"no order of {_listed([*self.names.values()])} explains what they have read"
         count = len(self.anomaly.reasons)
         if count > FEW:
-            return f"{count:,} transactions come before each other in a circle"
+            return f"{count:,} transactions come before each other in a cycle"
         first, *others = [self.names[each.before] for each in self.anomaly.reasons]
         return f"{first} comes before {', which comes before '.join((*others, first))}"
 

@@ -40,7 +40,7 @@ def test_a_level_is_asked_for(skew: str, capsys: pytest.CaptureFixture[str]) -> 
     assert run(["check", skew, "--model", "multi-register"]) == 1  # as before there were levels
 
 
-def test_all_levels_are_in_the_json_and_the_circle_on_the_page(
+def test_all_levels_are_in_the_json_and_the_cycle_on_the_page(
     skew: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     page = tmp_path / "page.html"
@@ -49,7 +49,7 @@ def test_all_levels_are_in_the_json_and_the_circle_on_the_page(
     levels = {name: each["verdict"] for name, each in found["details"]["levels"].items()}
     assert levels["strong-snapshot-isolation"] == "valid"
     assert levels["serializable"] == levels["strict-serializable"] == "invalid"
-    assert [each["why"] for each in found["evidence"][0]["circle"]] == ["x: missed 1", "y: missed 1"]
+    assert [each["why"] for each in found["evidence"][0]["cycle"]] == ["x: missed 1", "y: missed 1"]
     assert "<svg" in page.read_text()
 
 

@@ -1,4 +1,4 @@
-"""Transactions that come before each other in a circle, as a small picture."""
+"""Draws a dependency cycle of transactions as a small static SVG graph."""
 
 from collections.abc import Iterator, Sequence
 from html import escape
@@ -11,38 +11,43 @@ from .words import plain
 WIDTH: Final = 640
 HEIGHT: Final = 300
 RADIUS: Final = 20
-"""Of the picture, and of what stands for a transaction, in pixels."""
+"""The size of the graph and of a node, in pixels."""
+RED: Final = "var(--bad, #c62828)"
 
 Point = tuple[float, float]
 
 
-def drawn(evidence: Evidence) -> str:
-    """The circle as SVG, for a page that says how each part of it looks; "" if there is none."""
-    if not evidence.circle:
+def cycle_svg(evidence: Evidence) -> str:
+    """The cycle of the evidence as an `<svg>` element; "" if it has none.
+
+    It needs no style sheet. Text has the colour of the page, and lines have that of the CSS variable `--bad`.
+    """
+    if not evidence.cycle:
         return ""
     names = {each.index: f"T{number}" for number, each in enumerate(evidence.operations, 1)}
-    around = [each.before for each in evidence.circle]
+    around = [each.before for each in evidence.cycle]
     places = dict(zip(around, _places(len(around)), strict=True))
     height = HEIGHT if len(around) > 2 else HEIGHT // 2
-    parts = [part for each in evidence.circle for part in _arrow(each, places, height)]
+    parts = [part for each in evidence.cycle for part in _arrow(each, places, height)]
     parts += [part for index in around for part in _node(names[index], places[index], height)]
-    words = "; ".join(f"{names[each.before]} before {names[each.after]} ({each.why})" for each in evidence.circle)
+    words = "; ".join(f"{names[each.before]} before {names[each.after]} ({each.why})" for each in evidence.cycle)
     return (
-        f'<svg class="circle" viewBox="0 0 {WIDTH} {height}" width="{WIDTH}" height="{height}" role="img" '
+        f'<svg class="cycle" viewBox="0 0 {WIDTH} {height}" width="{WIDTH}" height="{height}" role="img" '
+        'font-size="13" fill="currentColor" '
         f'aria-label="{escape(plain(words, 400))}">{"".join(parts)}</svg>'
     )
 
 
 def _places(count: int) -> Sequence[Point]:
-    """Where transactions stand, from the left on: as parts of the width and the height."""
+    """The positions of the nodes, clockwise from the left, as fractions of the width and the height."""
     angles = [pi + 2 * pi * number / count for number in range(count)]
     return [(0.5 + 0.28 * cos(angle), 0.5 + 0.38 * sin(angle)) for angle in angles]
 
 
 def _node(name: str, place: Point, height: int) -> Iterator[str]:
     x, y = place[0] * WIDTH, place[1] * height
-    yield f'<circle cx="{x:.0f}" cy="{y:.0f}" r="{RADIUS}"/>'
-    yield f'<text class="name" x="{x:.0f}" y="{y:.0f}">{name}</text>'
+    yield f'<circle cx="{x:.0f}" cy="{y:.0f}" r="{RADIUS}" stroke="{RED}" fill="{RED}" fill-opacity=".1"/>'
+    yield f'<text text-anchor="middle" font-weight="600" dy=".35em" x="{x:.0f}" y="{y:.0f}">{name}</text>'
 
 
 def _arrow(each: Dependency, places: dict[int, Point], height: int) -> Iterator[str]:
@@ -50,17 +55,17 @@ def _arrow(each: Dependency, places: dict[int, Point], height: int) -> Iterator[
     (ax, ay), (bx, by) = ((x * WIDTH, y * height) for x, y in (places[each.before], places[each.after]))
     dx, dy = bx - ax, by - ay
     length = hypot(dx, dy)
-    # The side on which one is outside of the circle, going round it.
+    # The unit vector that points out of the cycle.
     out = (dy / length, -dx / length)
     bend = length * (0.3 if len(places) == 2 else 0.16)
     mx, my = (ax + bx) / 2 + out[0] * bend, (ay + by) / 2 + out[1] * bend
     sx, sy = _towards((ax, ay), (mx, my), RADIUS + 2)
     ex, ey = _towards((bx, by), (mx, my), RADIUS + 4)
-    yield f'<path d="M{sx:.1f} {sy:.1f}Q{mx:.1f} {my:.1f} {ex:.1f} {ey:.1f}"/>'
-    yield f'<polygon points="{_head((mx, my), (ex, ey))}"/>'
+    yield f'<path d="M{sx:.1f} {sy:.1f}Q{mx:.1f} {my:.1f} {ex:.1f} {ey:.1f}" fill="none" stroke="{RED}"/>'
+    yield f'<polygon points="{_head((mx, my), (ex, ey))}" fill="{RED}"/>'
     tx, ty = (ax + bx) / 4 + mx / 2 + out[0] * 8, (ay + by) / 4 + my / 2 + out[1] * 12
     anchor = "middle" if abs(out[0]) < 0.35 else "start" if out[0] > 0 else "end"
-    yield f'<text class="{anchor}" x="{tx:.0f}" y="{ty:.0f}">{escape(plain(each.why, 40))}</text>'
+    yield f'<text text-anchor="{anchor}" dy=".35em" x="{tx:.0f}" y="{ty:.0f}">{escape(plain(each.why, 40))}</text>'
 
 
 def _towards(begin: Point, end: Point, by: float) -> Point:
