@@ -74,7 +74,7 @@ def resolve(test: Test) -> tuple[System, Workload]:
         registry.bug(tested, test.bug)
     for name, value in test.options:
         registry.option(tested, name, value)
-    return within(tested, test), chosen.of(test)
+    return within(tested, test), chosen.of(test, tested.level(dict(test.options)))
 
 
 def deploy(system: System, test: Test) -> Deployment:

@@ -12,6 +12,9 @@ from ..histories.operation import Value
 from .database import Database
 from .node import ClientNode, Context, Message, Node
 
+TRANSACTIONAL: Final = ("append", "rw", "write_skew", "long_fork")
+"""The workloads of a system that runs `txn` operations on lists and registers."""
+
 Draw: TypeAlias = Callable[[Mapping[str, Any], Random], Value]
 """Draws the input of an administrative operation, given the servers that are up; None: there is nothing to do now."""
 
@@ -244,6 +247,8 @@ class System:
     settings that a user may choose, with the values that they can have, the default first. `defaults` are defaults of a
     test (time, rate, timeout, operations, clients, keys) that suit it better than the bench's. `processes` is the same
     system made of programs, which runs in its place in worlds where servers are processes.
+
+    `isolation` is the level by which its transactions are judged, or a level for each value of its option `isolation`.
     """
 
     name: str
@@ -259,6 +264,7 @@ class System:
     options: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     defaults: Mapping[str, int] = field(default_factory=dict)
     processes: "System | None" = None
+    isolation: str | Mapping[str, str] = "strict-serializable"
 
     def __post_init__(self) -> None:
         """Take a single workload. Raises UsageError for a fault model or monitors that are none."""
@@ -272,6 +278,17 @@ class System:
         for monitor in self.monitors:
             if not all(hasattr(monitor, name) for name in ("name", "initial", "events", "observe")):
                 raise mistaken("a monitor has `name`, `initial`, `events` and `observe`", monitor)
+
+    def level(self, options: Mapping[str, str]) -> str:
+        """The isolation level that the system promises with these options. Raises UsageError if it names none."""
+        from ..checkers.transactions import level_named
+
+        if isinstance(self.isolation, str):
+            return level_named(self.isolation)
+        chosen = options.get("isolation", self.options.get("isolation", ("",))[0])
+        if chosen not in self.isolation:
+            raise UsageError(f"{self.name}: `isolation` has no level for the option isolation={chosen}: add one")
+        return level_named(self.isolation[chosen])
 
     def __repr__(self) -> str:
         """Its name and summary in a line."""

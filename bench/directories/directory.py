@@ -192,6 +192,14 @@ def read_record(directory: Path) -> RunRecord | None:
         return None
 
 
+def read_checkers(directory: Path) -> tuple[str, ...]:
+    """The names of the checkers that judged the run of a run directory; none if it was not judged."""
+    try:
+        return tuple(each["checker"] for each in msgspec.json.decode((directory / RESULTS).read_bytes())["verdicts"])
+    except (OSError, msgspec.DecodeError, KeyError, TypeError):
+        return ()
+
+
 def read_plan(directory: Path) -> tuple[Fault, ...] | None:
     """The faults that were planned for the run of a run directory, None if they were not kept.
 

@@ -75,8 +75,8 @@ def run_of(file: str) -> "Path | None":
 
 def judges_of_run(history: History, run: "Path", engine: str | None = None) -> Judges:
     """The checkers of the workload of a run. What is not bundled is not imported: then it is as if nobody knew."""
-    from ..directories.directory import read_recorded
-    from ..registry import WORKLOADS, workload
+    from ..directories.directory import read_checkers, read_recorded
+    from ..registry import WORKLOADS, bundled, system, workload
 
     try:
         test = read_recorded(run).test
@@ -84,7 +84,11 @@ def judges_of_run(history: History, run: "Path", engine: str | None = None) -> J
         return _guessed(history, engine, str(error))
     name = test.workload
     if name in WORKLOADS:
-        return judges_of_workload(history, workload(name).of(test), engine)
+        # A user's system is not imported, but the checker of an isolation level has the name of that level.
+        levels = [each for each in read_checkers(run) if each in workload(name).weaker]
+        if not levels and workload(name).weaker and bundled(test.system):
+            levels = [system(test.system).level(dict(test.options))]
+        return judges_of_workload(history, workload(name).of(test, *levels[:1]), engine)
     return _guessed(
         history, engine, f"the workload {name} of this run is not loaded by itself; --workload {name} judges by it"
     )

@@ -35,8 +35,7 @@ class Workload:
     """What clients ask of a system, and who judges the answers.
 
     `calls(test, random)` is called once for each run. `interval` is the mean time between two invocations of the
-    fault phase (nanoseconds). `weaker` are the checkers for those who promise less, by the value of their option
-    `consistency`.
+    fault phase (nanoseconds). `weaker` has the checkers for systems that promise less, by the name of their level.
     """
 
     name: str
@@ -46,9 +45,9 @@ class Workload:
     interval: int = 30 * MILLISECOND
     weaker: Mapping[str, tuple[Checker, ...]] = field(default_factory=dict)
 
-    def of(self, test: "Test") -> "Workload":
-        """The workload with the checkers that the test's options ask for."""
-        level = dict(test.options).get("consistency", "")
+    def of(self, test: "Test", promised: str = "") -> "Workload":
+        """The workload with the checkers for the test's option `consistency`, or else for the promised level."""
+        level = dict(test.options).get("consistency", promised)
         return replace(self, checkers=self.weaker.get(level, self.checkers))
 
     def __post_init__(self) -> None:

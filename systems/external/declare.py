@@ -32,6 +32,7 @@ def external(
     tempo: float = 4.0,
     servers: int = 3,
     defaults: Mapping[str, int] = MappingProxyType({}),
+    isolation: str | Mapping[str, str] = System.isolation,
 ) -> System:
     """A database as a system: servers n1, n2, … that are all alike. See `System` and `FaultModel` for the arguments."""
     return System(
@@ -45,6 +46,7 @@ def external(
         servers=servers,
         database=database,
         options=options,
+        isolation=isolation,
         defaults={**DEFAULTS, **defaults},
     )
 

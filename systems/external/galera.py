@@ -7,15 +7,26 @@ from collections.abc import Sequence
 from ...histories.event import Invocation
 from ...histories.operation import Value
 from ...histories.units import SECOND
+from ...histories.value import to_value
 from ..database import Connection, Database, Program, Refused, Site, Unknown
-from ..system import Tolerance, one_or_minority
+from ..system import TRANSACTIONAL, Tolerance, one_or_minority
 from .commands import run, unprivileged
 from .declare import external, unequal
 from .mysqlwire import Failed, QueryResult, Session
+from .sql import transact
 
 PORT, GROUP = 3306, 4567
 INSTALL = "install MariaDB and Galera (Debian: mariadb-server galera-4 rsync lsof)"
 FLUSH = "innodb_flush_log_at_trx_commit"
+ISOLATION = {
+    "repeatable_read": "",
+    "snapshot": "set session innodb_snapshot_isolation = on",
+    "read_committed": "set session transaction isolation level read committed",
+}
+"""The statement that selects each value of the option `isolation`. Repeatable read is the server's default."""
+LEVELS = {"repeatable_read": "read-committed", "snapshot": "snapshot-isolation", "read_committed": "read-committed"}
+"""The isolation level of each setting. At InnoDB's repeatable read an update sees rows that are newer than the
+snapshot, unless `innodb_snapshot_isolation` is on."""
 ACCOUNTS, BALANCE = 6, 10
 """The accounts of the bank and what each holds at first, as the workload expects it."""
 TABLES = (
@@ -110,6 +121,8 @@ def session(site: Site) -> Session:
     try:
         opened = Session(site.connect(PORT), "root")
         opened.ask(f"set session wsrep_sync_wait = {site.options.get('wsrep_sync_wait', '7')}")
+        if statement := ISOLATION[site.options.get("isolation", "repeatable_read")]:
+            opened.ask(statement)
     except (Failed, Unknown) as error:
         if opened is not None:
             opened.close()
@@ -149,12 +162,12 @@ class Client:
             case "read", None if op.key is None:
                 return tuple(int(row[0] or 0) for row in ask("select element from splitbrain.elements").rows)
             case "read", None:
-                rows = ask(f"select value from splitbrain.registers where name = {name}").rows
-                return json.loads(rows[0][0] or "null") if rows else None
+                return self._step("r", op.key, None)
             case "write", value:
-                row = f"({name}, '{json.dumps(value)}') on duplicate key update value = values(value)"
-                ask(f"insert into splitbrain.registers values {row}")
+                self._step("w", op.key, value)
                 return None
+            case "txn", steps:
+                return transact(ask, self._step, steps, Failed)
             case "cas", (None, new):
                 row = f"({name}, '{json.dumps(new)}')"
                 return self._changes(f"insert ignore into splitbrain.registers values {row}")
@@ -172,6 +185,16 @@ class Client:
                 return None
             case _:
                 raise Refused(f"Galera is not asked to {op.f}")
+
+    def _step(self, f: str, key: Value, value: Value) -> Value:
+        """Read a key, write it, or append to it. Returns the value that was read or written."""
+        if f == "r":
+            rows = self._session.ask(f"select value from splitbrain.registers where name = '{key}'").rows
+            return to_value(json.loads(rows[0][0] or "null")) if rows else None
+        row = f"('{key}', '{json.dumps([value] if f == 'append' else value)}')"
+        new = "json_merge_preserve(value, values(value))" if f == "append" else "values(value)"
+        self._session.ask(f"insert into splitbrain.registers values {row} on duplicate key update value = {new}")
+        return value
 
     def _changes(self, statement: str) -> bool:
         """Whether the statement changes a row. It has a transaction, so that the node does not repeat it by itself."""
@@ -211,8 +234,14 @@ system = external(
     "lock what they read lose updates, and with innodb_flush_log_at_trx_commit=0 a crash of all nodes loses "
     "transactions",
     tolerance=Tolerance(pause=one_or_minority, cut=True),
-    workloads=("register", "bank", "set"),
-    options={"wsrep_sync_wait": ("7", "0"), "transfer": ("locking", "plain"), FLUSH: ("1", "0")},
+    workloads=("register", "bank", "set", *TRANSACTIONAL),
+    isolation=LEVELS,
+    options={
+        "wsrep_sync_wait": ("7", "0"),
+        "transfer": ("locking", "plain"),
+        FLUSH: ("1", "0"),
+        "isolation": tuple(ISOLATION),
+    },
     tempo=6.0,
     liveness=60 * SECOND,
     defaults={"timeout": 5 * SECOND},

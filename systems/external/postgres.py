@@ -6,10 +6,13 @@ from collections.abc import Sequence
 from ...errors import UsageError
 from ...histories.event import Invocation
 from ...histories.operation import Value
+from ...histories.value import to_value
 from ..database import Connection, Database, Program, Refused, Site, Unknown
+from ..system import TRANSACTIONAL
 from .commands import run, unprivileged
 from .declare import external
 from .pgwire import Failed, QueryResult, Session
+from .sql import transact
 
 PORT = 5432
 USER = "postgres"
@@ -20,6 +23,8 @@ ISOLATION = {
     "repeatable_read": "repeatable read",
     "read_committed": "read committed",
 }
+LEVELS = {"serializable": "serializable", "repeatable_read": "snapshot-isolation", "read_committed": "read-committed"}
+"""The isolation level that PostgreSQL documents for each setting."""
 ACCOUNTS, BALANCE = 6, 10
 """The accounts of the bank and what each holds at first, as the workload expects it."""
 TABLES = f"""
@@ -81,6 +86,7 @@ def server(site: Site, settings: dict[str, str]) -> Sequence[str]:
         "dynamic_shared_memory_type": "mmap",
         "shared_buffers": "16MB",
         "log_checkpoints": "off",
+        "deadlock_timeout": "50ms",
         **settings,
     }
     data = site.directory / "data"
@@ -134,12 +140,12 @@ class Client:
             case "read", None if op.key is None:
                 return tuple(int(row[0] or 0) for row in ask("select element from elements order by element").rows)
             case "read", None:
-                rows = ask(f"select value from registers where key = {_text(op.key)}").rows
-                return json.loads(rows[0][0] or "null") if rows else None
+                return self._step("r", op.key, None)
             case "write", value:
-                row = f"values ({_text(op.key)}, {_text(json.dumps(value))})"
-                ask(f"insert into registers {row} on conflict (key) do update set value = excluded.value")
+                self._step("w", op.key, value)
                 return None
+            case "txn", steps:
+                return transact(ask, self._step, steps, Failed)
             case "cas", (old, new):
                 return self._compare_and_set(_text(op.key), old, _text(json.dumps(new)))
             case "add", int() as element:
@@ -153,6 +159,16 @@ class Client:
                 return None
             case _:
                 raise Refused(f"PostgreSQL is not asked to {op.f}")
+
+    def _step(self, f: str, key: Value, value: Value) -> Value:
+        """Read a key, write it, or append to it. Returns the value that was read or written."""
+        if f == "r":
+            rows = self._session.ask(f"select value from registers where key = {_text(key)}").rows
+            return to_value(json.loads(rows[0][0] or "null")) if rows else None
+        row = f"values ({_text(key)}, {_text(json.dumps([value] if f == 'append' else value))})"
+        new = "(registers.value::jsonb || excluded.value::jsonb)::text" if f == "append" else "excluded.value"
+        self._session.ask(f"insert into registers {row} on conflict (key) do update set value = {new}")
+        return value
 
     def _compare_and_set(self, key: str, old: Value, new: str) -> bool:
         if old is None:
@@ -192,7 +208,8 @@ system = external(
     Postgres(),
     note="one server, down while it restarts; without synchronous commit the last transactions may be lost, and weaker "
     "isolation than serializable allows anomalies, as PostgreSQL documents",
-    workloads=("register", "bank", "set"),
+    workloads=("register", "bank", "set", *TRANSACTIONAL),
+    isolation=LEVELS,
     options={"synchronous_commit": ("on", "off"), "isolation": tuple(ISOLATION)},
     tempo=1.0,
     servers=1,
