@@ -84,7 +84,7 @@ def bug_name(_: str, given: object) -> str | None:
         return given
     if isinstance(given, Bug):
         return given.name
-    raise mistaken("a bug is the name of one, as `splitbrain list bugs` has them", given)
+    raise mistaken("a bug is given by its name, as `splitbrain list bugs` lists it", given)
 
 
 def fault_names(name: str, given: object) -> str:
@@ -123,7 +123,7 @@ def pairs(name: str, given: object) -> tuple[tuple[str, str], ...]:
 def _text(name: str, given: str) -> str:
     """The text, if a file can hold it: names of files need not be UTF-8."""
     if encodable(given) != given:
-        raise UsageError(f"{name}: {printable(given)} is no UTF-8 text, which a test is kept as: rename the file")
+        raise UsageError(f"{name}: {printable(given)} is not UTF-8 text, so the test cannot be stored: rename the file")
     return given
 
 

@@ -39,9 +39,11 @@ def require_possible(requests: Iterable[Request], clients: int, time: int) -> No
     """Raises UsageError that names the first request of a client that there is not, or of a time without faults."""
     for position, request in enumerate(requests):
         if request.thread is not None and request.thread >= clients:
-            raise UsageError(f"request {position} is of thread {request.thread}, and there are {clients}, from 0")
+            raise UsageError(
+                f"request {position} has thread {request.thread}, but the {clients} clients are numbered from 0"
+            )
         if request.at is not None and request.at >= time:
             raise UsageError(
-                f"request {position} comes at {request.at / SECOND:g} s, and faults end at {time / SECOND:g} s: "
-                "give the test more `time`, or leave out `at` for what comes after them"
+                f"request {position} comes at {request.at / SECOND:g} s, and faults end at {time / SECOND:g} s: give "
+                "the test more `time`, or leave out `at` to send the request after the faults"
             )

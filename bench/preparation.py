@@ -69,7 +69,7 @@ def resolve(test: Test) -> tuple[System, Workload]:
             f"choose {' or '.join(registry.served(tested))}, or give one of your own as module:attribute"
         )
     if not chosen.checkers:
-        raise UsageError(f"the workload {test.workload} has no checkers: nobody would judge what happens")
+        raise UsageError(f"the workload {test.workload} has no checkers: give it at least one in `checkers`")
     if test.bug is not None:
         registry.bug(tested, test.bug)
     for name, value in test.options:

@@ -121,7 +121,8 @@ def unpromised(system: System, deployment: Deployment) -> tuple[str, ...]:
         return ()
     named, others = (", ".join(map(repr, sorted(groups))) for groups in (promised - there, there - promised))
     return (
-        f"the fault model speaks of the group {named}, but the servers are in {others}: what it survives is not tested",
+        f"the fault model names the group {named}, but the servers are in {others}, so the faults allowed for that "
+        "group are not injected",
     )
 
 

@@ -439,7 +439,9 @@ class Runner:
         if not self._promised:
             return Liveness(promised=False, met=False, sentence="liveness after heal is not promised")
         if not self._probed:
-            return Liveness(promised=False, met=False, sentence="nothing was to be asked after heal")
+            return Liveness(
+                promised=False, met=False, sentence="the workload has no requests that test liveness after heal"
+            )
         if self._probes.missed:
             never = sorted(self._probes.kinds - self._answered) if self._drawn else []
             hint = f"; {' and '.join(never)} never was: is there a workload without it? (--workload)" if never else ""

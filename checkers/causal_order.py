@@ -25,7 +25,7 @@ class _CausalOrder:
             reads = [each for each in operations if each.f == "read" and isinstance(each.output, tuple)]
             wrong += [finding for read in reads for finding in _too_early(read, before)]
             count += len(reads)
-        return verdict(self.name, wrong, f"{count} reads have everything before what it caused")
+        return verdict(self.name, wrong, f"{count} reads list every value after the values that caused it")
 
 
 def causes(operations: Sequence[Operation]) -> dict[Hashable, dict[Hashable, Operation]]:

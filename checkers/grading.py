@@ -180,7 +180,7 @@ def headline(graded: Graded) -> str:
 
 def _in_words(graded: Graded) -> str:
     if not graded.traced:
-        return "not known, for no read found a value whose writer is certain"
+        return "not known, because no read found a value whose writer is certain"
     words = {"held": "kept", "broken": "broken", "broken-in-real-time": "broken if versions are in real-time order"}
     told = [f"{title} {words.get(state) or _excluded(state)}" for title, state in graded.guarantees.items()]
     if set(graded.guarantees.values()) == {"held"}:

@@ -61,8 +61,8 @@ def timeouts_that_failed(columns: Columns) -> Iterator[str]:
     if found:
         yield (
             f"{_counted(len(found), 'operation')} failed with an error that leaves the outcome open (first: operation "
-            f"{found[0]}, {show(columns.values[columns.error[found[0]]])}); record such as info, unless the system "
-            "says that nothing happened"
+            f"{found[0]}, {show(columns.values[columns.error[found[0]]])}); record such operations as info, unless "
+            "the system says that nothing happened"
         )
 
 
@@ -87,8 +87,8 @@ def failures_at_the_deadline(columns: Columns) -> Iterator[str]:
 
     if longest >= LONG * median(took[OK] or [0]):
         yield (
-            f"{at_the_end} operations failed after {longest / 1e9:.3g} s, like at a deadline; if that is one, nobody "
-            "knows whether they took effect: record such as info"
+            f"{at_the_end} operations failed after {longest / 1000000000.0:.3g} s, like at a deadline; operations "
+            "that time out may have taken effect, so record them as info"
         )
 
 
@@ -117,9 +117,9 @@ def failures_that_were_seen(columns: Columns) -> Iterator[str]:
     visible = [row for place, row in refused.items() if place in found and place not in written]
     if visible:
         yield (
-            f"{_counted(len(visible), 'operation')} failed, yet what {'they' if len(visible) > 1 else 'it'} would have "
-            f"written was found (first: operation {min(visible)}): either the system refuses what it does, or an "
-            "unknown outcome was recorded as fail"
+            f"{_counted(len(visible), 'operation')} failed, yet what {'they' if len(visible) > 1 else 'it'} would "
+            f"have written was found (first: operation {min(visible)}): either the system applies operations that it "
+            "refuses, or an unknown outcome was recorded as fail"
         )
 
 
@@ -171,8 +171,8 @@ def overlapping_processes(columns: Columns) -> Iterator[str]:
     last = max(before for before in range(row) if columns.process[before] == process)
     why = "is unknown" if columns.return_[last] == NEVER else "came later"
     yield (
-        f"process {process} invoked operation {row} although the outcome of its operation {last} "
-        f"{why}; a process does one at a time, and none after one of unknown outcome"
+        f"process {process} invoked operation {row} although the outcome of its operation {last} {why}; a process "
+        "does one operation at a time, and none after one of unknown outcome"
     )
 
 

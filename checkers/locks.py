@@ -42,7 +42,9 @@ class _Lock:
             wrong += [] if self.leases else held_by_two(key, operations)
         acquired = sum(each.f == "acquire" and each.outcome == "ok" for each in history.operations)
         unknown = "" if acquired else "the lock was never acquired"
-        return verdict(self.name, wrong, f"{acquired} times acquired, by one at a time", unknown=unknown)
+        return verdict(
+            self.name, wrong, f"the lock was acquired {acquired} times, by one process at a time", unknown=unknown
+        )
 
 
 def held_by_two(key: Value, operations: Sequence[Operation]) -> list[Finding]:

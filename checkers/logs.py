@@ -35,7 +35,7 @@ class _Log:
             wrong += commits_that_go_back(operations)
         polls = sum(each.f == "poll" and each.outcome == "ok" for each in history.operations)
         unknown = "" if polls else "no poll was ok, so nothing is known of the logs"
-        return verdict(self.name, wrong, f"{polls} polls agree with what was sent", unknown=unknown)
+        return verdict(self.name, wrong, f"{polls} polls agree with the messages that were sent", unknown=unknown)
 
 
 log: Checker = _Log()

@@ -40,7 +40,7 @@ class _LogInParts:
             wrong += never_committed(operations)
         polls = sum(map(polled, history.operations))
         unknown = "" if polls else "no poll was ok, so nothing is known of the logs"
-        return verdict(self.name, wrong, f"{polls} polls agree with what was sent", unknown=unknown)
+        return verdict(self.name, wrong, f"{polls} polls agree with the messages that were sent", unknown=unknown)
 
 
 log_in_parts: Checker = _LogInParts()

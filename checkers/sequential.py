@@ -99,7 +99,9 @@ def ruled_out(model: Model, register: Versions, graph: VersionGraph) -> Sequenti
     """What rules out any order of the operations on this key alone, in near linear time; None if nothing was found."""
     key = show(register.key)
     for read in register.unwritten:
-        what = f"{model.describe(read)} by process {read.process} on key {key} found what nobody can have written"
+        what = (
+            f"{model.describe(read)} by process {read.process} on key {key} found a value that nobody can have written"
+        )
         return Sequential(Validity.INVALID, what, operations=(read.index,), scope="one key")
     for one, two in _swapped_twice(register):
         both = " and ".join(f"{model.describe(each)} by process {each.process}" for each in (one, two))
@@ -158,8 +160,8 @@ def _told(model: Model, link: Link) -> str:
     if link.because == "read":
         return f"{before}, which was found by {after}"
     if link.because == "found-later":
-        return f"{before}, then {after}, for {_named(model, link.via)} is after the former and found the latter"
-    return f"{before}, then {after}, which replaced what the former found"
+        return f"{before}, then {after}, because {_named(model, link.via)} is after the former and found the latter"
+    return f"{before}, then {after}, which replaced the value that the former found"
 
 
 def _named(model: Model, operation: Operation | None) -> str:

@@ -61,7 +61,7 @@ FAMILIES: Final[Mapping[Family, About]] = {
         kills=True,
     ),
     "pause": About(
-        "servers stand still, and go on later with what arrived meanwhile",
+        "servers are paused, and later handle the messages that arrived meanwhile",
         ("node paused", "nodes paused"),
     ),
     "messages.loss": About(
@@ -131,12 +131,12 @@ FAMILIES: Final[Mapping[Family, About]] = {
         ("limit of open files lowered", "limits of open files lowered"),
     ),
     "files.errors": About(
-        "syncs of files fail; of programs that are not ours only",
+        "syncs of files fail (databases and other programs only)",
         ("sync failed", "syncs failed"),
         rate=(0.05, 1.0),
     ),
     "files.full": About(
-        "writes to files find no space; of programs that are not ours only",
+        "writes to files find no space (databases and other programs only)",
         ("write found no space", "writes found no space"),
         rate=(0.05, 1.0),
     ),
@@ -160,16 +160,16 @@ FAMILIES: Final[Mapping[Family, About]] = {
         rate=(0.01, 0.5),
     ),
     "packets.corrupt": About(
-        "each packet on the wire may have a bit turned over",
+        "each packet on the wire may have a bit flipped",
         ("packet corrupted", "packets corrupted"),
         rate=(0.005, 0.3),
     ),
     "packets.bandwidth": About(
-        "so many bytes pass in a second, and what has to wait too long is lost",
+        "the bytes per second are limited, and packets that wait too long are lost",
         ("packet slowed down", "packets slowed down"),
     ),
     "packets.reset": About(
-        "each packet may end its connection at once, and take with it what is on the way",
+        "each packet may reset its connection, which loses the data in transit",
         ("connection reset", "connections reset"),
         rate=(0.005, 0.3),
     ),

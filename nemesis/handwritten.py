@@ -133,7 +133,7 @@ def _moment(trigger: Trigger, nodes: Collection[str] | None, units: Collection[i
     if trigger.node not in ("", "primaries"):
         yield from _names(trigger.node, nodes, units, ("primaries",))
     if trigger.follows is not None and trigger.follows not in units:
-        yield f"follows unit {trigger.follows}, which there is none of"
+        yield f"follows unit {trigger.follows}, which does not exist"
     if trigger.moment in ("start", "stop") and trigger.follows is None:
         yield f"`{trigger.moment}` needs `follows`, the unit that begins or ends"
 

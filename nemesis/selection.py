@@ -8,7 +8,7 @@ from .family import DISKS, FAMILIES, LOSSY, PACKETS, PROCESSES, STOPS, Family
 
 PATTERNS: Mapping[str, str] = {
     "moving": "partitions in two or three parts, one after the other without a pause; or one server changes sides",
-    "leaders": "whoever leads is hit soon after, again and again, and may be back when the next one is hit",
+    "leaders": "each new leader is hit soon after its election, and may be back when the next leader is hit",
     "replies": "answers to clients are lost after execution, or come late and overtaken",
     "late": "messages are kept back until a server was away and is back, past a restart or a change of leader",
     "kinds": "messages of a few classes are kept back, late, doubled or lost, however rare they are",
@@ -72,7 +72,7 @@ def limit(family: Family, tolerance: Tolerance) -> int:
 
 
 def _number(share: Share) -> int:
-    assert isinstance(share, int), "what is tolerated depends on how many servers there are: ask FaultModel.among"
+    assert isinstance(share, int), "the tolerated faults depend on the number of servers: call FaultModel.among"
     return share
 
 

@@ -49,7 +49,7 @@ def check_message(message: type[Message]) -> None:
     except (NameError, TypeError) as error:
         raise ContractError(f"{message.__qualname__}: its annotations cannot be read: {error}") from error
     if not message.__struct_config__.frozen:
-        raise ContractError(f"{message.__qualname__} is not frozen: two nodes would share what one of them changes")
+        raise ContractError(f"{message.__qualname__} is not frozen: a change by one node would be seen by another")
     _sound.add(message)  # before its fields, which may be messages of the same class
     try:
         for name in message.__struct_fields__:
@@ -107,7 +107,9 @@ class Codec:
         except KeyError:
             raise ContractError(f"no node handles {envelope.tag}: add the method on_{envelope.tag}") from None
         except msgspec.MsgspecError as error:
-            raise ContractError(f"a {envelope.tag} was sent whose fields are not what they say: {error}") from error
+            raise ContractError(
+                f"a {envelope.tag} was sent whose fields do not have their declared types: {error}"
+            ) from error
 
 
 def tag(message: type[Message]) -> str:

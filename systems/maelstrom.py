@@ -115,11 +115,11 @@ system = System(
 restarting = replace(
     system,
     name="maelstrom_restarts",
-    summary="as maelstrom, a program that survives being killed and paused: what it needs is in files beside it",
+    summary="like maelstrom, for a program that keeps its state in files and survives kills and pauses",
     fault_model=replace(
         system.fault_model,
         groups={"server": Tolerance(kill=everyone, pause=everyone, cut=True)},
         swarm=("partition", "kill", "pause"),
-        note="any number of nodes may be killed or paused; what they wrote to their working directory stays",
+        note="any number of nodes may be killed or paused; the files in their working directories stay",
     ),
 )

@@ -90,7 +90,7 @@ def test_what_is_meant_counts(own: Workload, grade: str, reason: str) -> None:
     ("own", "message"),
     [
         (no_calls, r"the `calls` of workload .*:no_calls gave <.*Asking object .*, not a splitbrain.Calls"),
-        (unjudged, r"workload .*:unjudged has no checkers: nobody would judge what happens"),
+        (unjudged, r"workload .*:unjudged has no checkers: give it at least one in `checkers`"),
     ],
 )
 def test_a_workload_that_is_none_is_told_why(own: Workload, message: str) -> None:
@@ -137,5 +137,5 @@ def test_a_group_that_has_two_names_is_noticed() -> None:
     promises = {"servers": Tolerance(kill=1)}
     typo = replace(PING, fault_model=replace(PING.fault_model, groups=promises))
     (warning,) = unpromised(typo, deploy(typo, Test(system="ping_pong", seed=1)))
-    assert warning.startswith("the fault model speaks of the group 'servers', but the servers are in 'server'")
+    assert warning.startswith("the fault model names the group 'servers', but the servers are in 'server'")
     assert unpromised(PING, deploy(PING, Test(system="ping_pong", seed=1))) == ()

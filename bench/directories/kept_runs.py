@@ -36,7 +36,7 @@ def kept_runs(runs: Path) -> Iterator[KeptRun]:
         test = _read(path, _Recorded)
         results = _read(directory / RESULTS, _Results)
         if test is not None:
-            record = _Record("interrupted", "it did not come to an end") if results is None else results.record
+            record = _Record("interrupted", "the run did not finish") if results is None else results.record
             last = path if results is None else directory / RESULTS
             yield KeptRun(
                 directory, last.stat().st_mtime, test.test.system, test.test.seed, record.grade, record.sentence

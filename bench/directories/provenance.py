@@ -59,7 +59,7 @@ def differences(recorded: Provenance, current: Provenance) -> tuple[str, ...]:
         if before != now:
             found.append(f"{name} at commit {_short(before)}, now {_short(now)}")
         elif now and now.endswith("-dirty"):
-            found.append(f"{name} at commit {_short(now)}, which may be others")
+            found.append(f"{name} at commit {_short(now)}, which may differ")
     for name, version in current.dependencies.items():
         if recorded.dependencies.get(name) != version:
             found.append(f"{name} {recorded.dependencies.get(name)}, now {version}")

@@ -48,7 +48,7 @@ class Keeper:
                 self._place.remove_if_empty()
                 if self._place.has_events():
                     history = self._place.path / HISTORY
-                    error.add_note(f"what was recorded is kept; check it with: splitbrain check {history}")
+                    error.add_note(f"the recorded history is kept; check it with: splitbrain check {history}")
 
     @property
     def path(self) -> Path | None:

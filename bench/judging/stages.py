@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from ...checkers.grading import Graded
 
 EVIDENCE: Final = "looking for evidence"
-BEYOND: Final = "looking at what it still is"
+BEYOND: Final = "looking for weaker guarantees"
 
 
 class Judged(Struct, frozen=True):

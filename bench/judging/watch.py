@@ -27,7 +27,10 @@ class Watch:
     def warnings(self) -> tuple[str, ...]:
         """What checkers could not follow to the end of the run: that is judged only afterwards."""
         keys = ", ".join(show(key, 40) for stream in self._streams for key in stream.given_up)
-        too_many = f"too much was possible on {keys} to be followed: only the check after the run looked at all of it"
+        too_many = (
+            f"the check during the run gave up on {keys} because there were too many possible states; the check after "
+            "the run is complete"
+        )
         return (*self._failed, *((too_many,) if keys else ()))
 
     def event(self, event: Event) -> None:
@@ -38,7 +41,7 @@ class Watch:
             except Exception as error:
                 # A model may be anybody's, and an answer may be none: the check after the run looks at all of it.
                 self._streams.remove(stream)
-                self._failed += (f"the run was not followed to its end: {type(error).__name__}: {error}",)
+                self._failed += (f"the check during the run ended early: {type(error).__name__}: {error}",)
                 continue
             if violation is not None and not self.stopped:
                 self.stopped = f"stopped at the first violation: {violation}"

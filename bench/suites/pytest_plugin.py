@@ -20,8 +20,18 @@ END: Final = pytest.StashKey[float]()
 def pytest_addoption(parser: pytest.Parser) -> None:
     """The options of the plug-in."""
     group = parser.getgroup("splitbrain", "tests with @splitbrain.seeds")
-    group.addoption("--splitbrain-seed", type=int, metavar="N", help="Run them with this seed only.")
-    group.addoption("--splitbrain-time", type=_seconds, metavar="TIME", help="Skip those that are left after it: 10m")
+    group.addoption(
+        "--splitbrain-seed",
+        type=int,
+        metavar="N",
+        help="Run the tests that have @splitbrain.seeds with this seed only.",
+    )
+    group.addoption(
+        "--splitbrain-time",
+        type=_seconds,
+        metavar="TIME",
+        help="Skip the remaining seeds after this time, for example 10m.",
+    )
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:

@@ -21,7 +21,7 @@ def seeds(chosen: int | Iterable[int]) -> Callable[[F], F]:
     found = range(chosen) if isinstance(chosen, int) else tuple(chosen) if isinstance(chosen, Iterable) else ()
     if not found or not all(isinstance(seed, int) for seed in found):
         raise UsageError(
-            f"seeds() takes how many seeds there are, as in @splitbrain.seeds(200), or a list, not {chosen!r:.80}"
+            f"seeds() takes the number of seeds, as in @splitbrain.seeds(200), or a list, not {chosen!r:.80}"
         )
 
     def mark(function: F) -> F:

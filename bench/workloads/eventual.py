@@ -75,5 +75,5 @@ EVENTUAL = Workload(
 )
 CAUSAL = Workload("causal", "registers, read and written at any server", calls, (causal, converged_register))
 READ_COMMITTED = Workload(
-    "read_committed", "transactions that must not see what is not committed", transactions, (read_committed,)
+    "read_committed", "transactions that must not read uncommitted writes", transactions, (read_committed,)
 )

@@ -103,6 +103,6 @@ def logs(test: Test, random: random.Random) -> Calls:
 
 
 BROADCAST = Workload("broadcast", "values that must reach every server", broadcasts, (converged_set,))
-COUNTER = Workload("counter", "a counter that every server counts", additions, (converged_counter,))
-IDS = Workload("unique_ids", "ids that nobody else gives out", ids, (unique_ids,), interval=10 * MILLISECOND)
+COUNTER = Workload("counter", "a counter that is changed at every server", additions, (converged_counter,))
+IDS = Workload("unique_ids", "ids that must be unique", ids, (unique_ids,), interval=10 * MILLISECOND)
 LOGS = Workload("kafka", "logs with offsets", logs, (log,))

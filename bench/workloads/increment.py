@@ -41,7 +41,7 @@ def calls(test: Test, random: random.Random) -> Calls:
 
 WORKLOAD = Workload(
     name="increment",
-    summary="a count that everybody counts up",
+    summary="a counter that all clients increment",
     calls=calls,
     checkers=(linearizable(COUNT),),
 )

@@ -33,7 +33,7 @@ def calls(test: Test, random: random.Random) -> Calls:
 
 WORKLOAD = Workload(
     name="queue",
-    summary="enqueue and dequeue, and everything taken out in the end",
+    summary="enqueue and dequeue, and a drain at the end",
     calls=calls,
     checkers=(total_queue(at_most_once=False),),
 )

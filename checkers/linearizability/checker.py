@@ -48,7 +48,7 @@ LISTED = 1_000
 SHOWN = 6
 """How many operations of a conflict are named in its reason."""
 
-ADVICE = "give it more {}, or test with values that are written once, or with fewer clients on one key"
+ADVICE = "give the check more {}, or test with values that are written once, or with fewer clients on one key"
 
 UNSETTLED = "clients return and call again within one time stamp, and no order was found: record finer times"
 

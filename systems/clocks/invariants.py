@@ -1,4 +1,4 @@
-"""What holds of the posts whatever clients see: happens-before, kept by the monitor as sets, against the stamps."""
+"""Invariants that compare the stamps of posts with happens-before, which the monitor keeps as sets."""
 
 from operator import gt
 from typing import ClassVar

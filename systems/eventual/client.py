@@ -1,4 +1,4 @@
-"""The client: asks a server until it is answered, and carries what it has seen."""
+"""The client, which repeats a request until it is answered, and sends along the versions that it has seen."""
 
 from typing import Final, cast
 

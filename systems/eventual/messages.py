@@ -1,4 +1,4 @@
-"""What clients and servers say to each other, in all of these systems."""
+"""The messages that clients and servers send, in all of these systems."""
 
 from ..node import Message
 from ..replicated import Data, Scalar

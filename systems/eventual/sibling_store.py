@@ -1,4 +1,4 @@
-"""A store that keeps what was written at the same time: siblings, told apart by version vectors.
+"""A store that keeps concurrent writes as siblings, which version vectors tell apart.
 
 DeCandia et al., "Dynamo" (SOSP 2007), section 4.4, with a dot for every value (Preguiça et al., "Dotted version
 vectors", 2010). A server merges what another one tells it: it keeps what both have, and what one of them has and the

@@ -1,4 +1,4 @@
-"""The server: carries out requests at most once, and remembers on disk what it has done.
+"""The server, which executes each request at most once, and records executed requests on disk.
 
 At-most-once remote procedure calls (Birrell & Nelson, "Implementing remote procedure calls", ACM TOCS 1984): a client
 numbers its requests, and repeats one until it is answered; the server keeps its reply to the newest request of each

@@ -1,4 +1,4 @@
-"""A counter that merges: every server counts for itself, and what they know of each other's counts only grows.
+"""A counter that merges. Every server counts for itself, and keeps the highest known counts of the others.
 
 Shapiro et al., "Conflict-free replicated data types" (SSS 2011): a PN-counter, two grow-only vectors whose sums are
 subtracted. Merging takes the greater of two counts, so it may be done again, late and in any order.

@@ -1,4 +1,4 @@
-"""Who passes values on to whom: each server's neighbours, in both directions."""
+"""The neighbours to which each server forwards values. Links go in both directions."""
 
 from collections.abc import Callable, Mapping, Sequence
 from math import isqrt

@@ -1,4 +1,4 @@
-"""What is said between clients and the guarded resource. Locks are taken and given back by puts (systems/versioned)."""
+"""The messages between clients and the guarded resource. Locks are taken and given back by puts (systems/versioned)."""
 
 from ..node import Message
 

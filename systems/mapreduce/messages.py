@@ -1,4 +1,4 @@
-"""What is said between clients, the coordinator and the workers."""
+"""The messages between clients, the coordinator and the workers."""
 
 from typing import TypeAlias
 

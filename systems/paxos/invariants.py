@@ -1,4 +1,4 @@
-"""What holds at every moment of every run, whatever the clients happen to see of it.
+"""Invariants that hold at every moment of a run, even if no client could notice a violation.
 
 All are folds over what the replicas have in memory after a handler. That need not be on a disk yet, so none of them
 relies on it before somebody else has heard of it.

@@ -1,4 +1,4 @@
-"""What replicas say to each other, and the intervals. Every message of a leader carries its ballot."""
+"""The messages that replicas send, and the intervals. Every message of a leader carries its ballot."""
 
 from ...histories.units import MILLISECOND
 from ..node import Message

@@ -1,4 +1,4 @@
-"""What holds at every moment of every run, whatever the clients happen to see of it."""
+"""Invariants that hold at every moment of a run, even if no client could notice a violation."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace

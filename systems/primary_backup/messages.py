@@ -1,4 +1,4 @@
-"""What is said between clients, servers and the view service."""
+"""The messages between clients, servers and the view service."""
 
 from typing import TypeAlias
 

@@ -1,4 +1,4 @@
-"""Who changes the members of the group: servers join and leave it, and hand over to each other."""
+"""The administrator, which adds and removes servers, and transfers the leadership."""
 
 from collections.abc import Mapping
 from random import Random

@@ -1,4 +1,4 @@
-"""What holds at every moment of every run, whatever the clients happen to see of it (figure 3 of the paper, and more).
+"""Invariants that hold at every moment of a run: those of figure 3 of the paper, and more.
 
 All are folds over what the replicas have in memory after a handler. That need not be on a disk yet, so none of them
 relies on it before somebody else has heard of it.

@@ -1,4 +1,4 @@
-"""What replicas say to each other, what they keep, and the intervals. Every message carries its sender's term."""
+"""The messages and stored records of replicas, and the intervals. Every message carries its sender's term."""
 
 from ...histories.units import MILLISECOND
 from ..node import Message

@@ -1,4 +1,4 @@
-"""What every replica is, and the rules for all servers (figure 2 of the paper)."""
+"""The state of a replica, and the rules for all servers (figure 2 of the paper)."""
 
 from collections.abc import Collection, Sequence
 from typing import Literal

@@ -1,4 +1,4 @@
-"""What holds at every moment of every run, whatever the clients happen to see of it.
+"""Invariants that hold at every moment of a run, even if no client could notice a violation.
 
 A server that lags behind still serves, as far as it knows, what its group has given away; it can only not do anything
 about it. What counts is the front of each group: the state of whoever has executed most of the log.

@@ -1,4 +1,4 @@
-"""The two kinds of replicated log that master and groups can stand on, and what monitors ask of either."""
+"""The two replicated logs that the master and the groups can use, with one interface for the monitors."""
 
 from typing import TypeAlias
 

@@ -1,4 +1,4 @@
-"""What clients, groups and the shard master say to each other, and the intervals."""
+"""The messages that clients, groups and the shard master send, and the intervals."""
 
 from ...histories.units import MILLISECOND
 from ..key_value import Output, Snapshot

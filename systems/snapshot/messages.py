@@ -1,4 +1,4 @@
-"""What is said between clients and nodes."""
+"""The messages between clients and nodes."""
 
 from ..node import Message
 

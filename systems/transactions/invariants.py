@@ -1,4 +1,4 @@
-"""What holds of transactions at every moment of every run, whatever the clients happen to see of it.
+"""Invariants of transactions that hold at every moment of a run, even if no client could notice a violation.
 
 As for shards, a group is judged by its server that has executed most: others may be anywhere on the way there.
 """

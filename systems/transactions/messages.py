@@ -1,4 +1,4 @@
-"""What clients and groups say to each other about transactions, and the intervals. The rest is that of the shards."""
+"""The messages and intervals of transactions. All other messages are those of the sharded store."""
 
 from typing import TypeAlias
 

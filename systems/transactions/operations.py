@@ -1,4 +1,4 @@
-"""What a transaction does, as pure functions of the values that it finds.
+"""The effects of transactions, as pure functions of the values that they read.
 
 Which keys it touches is known before it begins (UW dslabs, lab 4, part 3: read and write sets).
 

@@ -1,4 +1,4 @@
-"""The state machine of a group: its shards, its locks, what it has promised and what it has decided.
+"""The state machine of a group: its shards, locks, promises and decisions.
 
 Two-phase commit in which every party is a replica group (UW dslabs, lab 4, part 3; Corbett et al., "Spanner", OSDI
 2012, section 4.2.1). What two-phase commit has on disk is in the group's log here, so that there is no recovery but

@@ -1,4 +1,4 @@
-"""What is said between clients, the transaction manager and the resource managers."""
+"""The messages between clients, the transaction manager and the resource managers."""
 
 from typing import TypeAlias
 

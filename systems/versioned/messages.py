@@ -1,4 +1,4 @@
-"""What is said between clients and the server."""
+"""The messages between clients and the server."""
 
 from ..node import Message
 from ..replicated import Data, Scalar

@@ -183,7 +183,7 @@ def test_2_for_an_interrupted_run_whose_history_can_be_checked() -> None:
         (["run", "faulty_systems:Echo"], "'Echo' in faulty_systems is a type: did you mean faulty_systems:"),
         (["run", "json:system"], "'system' in json does not exist: it must be a splitbrain.System"),
         (["run", "ping_pong", "--faults", "meteor"], "there is no 'meteor'"),
-        (["run", "maelstrom", "--bin", "./caf\udce9"], "./caf\\udce9 is no UTF-8 text"),
+        (["run", "maelstrom", "--bin", "./caf\udce9"], "./caf\\udce9 is not UTF-8 text"),
         (["run", "ping_pong", "--faults", "no.json"], "no.json: cannot be read"),
         (["run", "ping_pong", "--faults", HERE / "empty.json"], "empty.json: there is no fault in it"),
         (["run", "ping_pong", "--workload", "kvv"], "no workload named 'kvv': did you mean kv?"),

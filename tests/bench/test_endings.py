@@ -208,7 +208,7 @@ def test_who_interrupts_a_run_twice_is_told_where_its_history_is(
 
     monkeypatch.setattr("splitbrain.bench.run.warnings_of", interrupted)
     assert main.run(FAILING) == 2
-    command = capsys.readouterr().err.splitlines()[-1].partition("what was recorded is kept; check it with: ")[2]
+    command = capsys.readouterr().err.splitlines()[-1].partition("the recorded history is kept; check it with: ")[2]
     assert main.run(command.split()[1:]) == 1
 
 

@@ -44,7 +44,7 @@ def test_other_code(current: Provenance, difference: str) -> None:
 
 def test_uncommitted_changes_are_never_surely_the_same() -> None:
     dirty = changed(commits={"system": "c" * 40 + "-dirty"})
-    assert differences(dirty, dirty) == ("system at commit cccccccccc with uncommitted changes, which may be others",)
+    assert differences(dirty, dirty) == ("system at commit cccccccccc with uncommitted changes, which may differ",)
 
 
 def test_bundled_systems_have_no_commit_of_their_own() -> None:

@@ -95,7 +95,7 @@ def test_values_written_twice_tell_nothing_of_guarantees() -> None:
     history = of(
         (0, "write", "x", 1, None), (0, "write", "x", 1, None), (0, "write", "x", 2, None), (1, "read", "x", None, 1)
     )
-    told = "session guarantees: not known, for no read found a value whose writer is certain"
+    told = "session guarantees: not known, because no read found a value whose writer is certain"
     assert lines(grade(history, register(), Budget()))[1] == told
 
 

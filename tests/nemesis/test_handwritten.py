@@ -87,7 +87,7 @@ def test_an_empty_schedule_is_one(tmp_path: Path) -> None:
         ),
         ([{**CUT, "on": "unit:7"}], "fault 0: 'unit:7': there is no unit 7"),
         ([{**KILL, "at": {"moment": "role", "node": "s9"}}], "fault 0: no node 's9'; use primaries, role:…"),
-        ([{**KILL, "at": {"moment": "role", "follows": 3}}], "fault 0: follows unit 3, which there is none of"),
+        ([{**KILL, "at": {"moment": "role", "follows": 3}}], "fault 0: follows unit 3, which does not exist"),
         ([{**KILL, "at": {"moment": "start"}}], "fault 0: `start` needs `follows`, the unit that begins or ends"),
         ([{**CUT, "until": {"moment": "deliver", "n": 0}}], "fault 0: `n` counts from 1"),
         ([{**CUT, "unit": 1}, KILL], "two faults have the same `unit`"),

@@ -377,7 +377,7 @@ class LocalControls:
                 self.refresh_watch()
                 server.tell(Thaw())
             case State():
-                raise ContractError(f"{server.name} told its state, which nobody had asked for")
+                raise ContractError(f"{server.name} sent its state without a request")
 
     def _introduce(self, server: Server, port: int) -> None:
         """A process is ready. At first all wait for each other; time begins when all are there."""

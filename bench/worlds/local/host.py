@@ -90,7 +90,7 @@ class NodeProcess:
             case Thaw():
                 self._frozen -= 1
             case Boot():
-                raise ContractError("a server's process is told only once whose it is")
+                raise ContractError("a server's process received a second Boot frame")
             case _:
                 carry_out(command, self._node)
 
@@ -102,7 +102,7 @@ class NodeProcess:
         except ContractError as error:
             self._failed(error)
         except Exception as error:
-            self._failed(ContractError(f"{host.name}: its state cannot be told: {type(error).__name__}: {error}"))
+            self._failed(ContractError(f"{host.name}: its state cannot be sent: {type(error).__name__}: {error}"))
         else:
             self._channel.send(State(role, self._node.take_counts(), memory))
 

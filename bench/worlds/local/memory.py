@@ -18,8 +18,8 @@ Reader: TypeAlias = Callable[[bytes], Any]
 """Makes of what a server's process has said about its node what the questions are asked about."""
 
 WARNING: Final = (
-    "the fault model asks for the memory of servers, which does not leave their machines: it may be that none can be "
-    "spared, so pauses take the place of kills (FaultModel.excerpt mends that)"
+    "the fault model reads the memory of servers, which remote hosts do not send, so pauses replace kills; define "
+    "FaultModel.excerpt to allow kills"
 )
 
 

@@ -129,7 +129,7 @@ class Server:
                 raise self._strange(error) from None
 
     def _strange(self, error: Exception) -> ContractError:
-        return ContractError(f"{self.name} has said what no server says ({error}): see {self._log}")
+        return ContractError(f"{self.name} sent an invalid frame ({error}): see {self._log}")
 
     def kill(self) -> None:
         """End the process at once, whatever it does (SIGKILL), and wait until it is gone. No error if there is none."""

@@ -21,7 +21,7 @@ def command_of(program: str, chosen: Mapping[str, str]) -> list[str]:
     path = shutil.which(words[0]) or shutil.which(f"./{words[0]}")
     if path is None and Path(words[0]).is_file():
         raise UsageError(
-            f"--bin: {words[0]} may not be executed: chmod +x {shlex.quote(words[0])}, or name what runs it"
+            f"--bin: {words[0]} may not be executed: chmod +x {shlex.quote(words[0])}, or put its interpreter before it"
         )
     if path is None:
         raise UsageError(f"--bin: {chosen[program]} is not a program that can be run: is it there, and executable?")

@@ -170,7 +170,7 @@ def parsed(line: bytes, node: str) -> Message:
         shown = line.decode(errors="backslashreplace")
         shown = shown if len(shown) <= SHOWN else shown[:SHOWN] + "…"
         raise ContractError(
-            f"{node} wrote to standard output what is no message: {shown} ({error}); what is for people goes to "
-            "standard error"
+            f"{node} wrote a line to standard output that is not a message: {shown} ({error}); write logs to standard "
+            "error"
         ) from None
     return message

@@ -188,7 +188,7 @@ def _read_set(field: str) -> Kind:
 
     def twice(reply: Body) -> str:
         several = len(_elements(reply[field])) < len(reply[field] or ())
-        return f"{field} of read_ok has something more than once" if several else ""
+        return f"{field} of read_ok has an element more than once" if several else ""
 
     return Kind(lambda op: {"type": "read"}, {field: Many}, lambda op, reply: _elements(reply[field]), odd=twice)
 

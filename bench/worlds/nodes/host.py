@@ -234,7 +234,7 @@ class NodeContext:
         if outcome not in OUTCOMES:
             raise ContractError(f"{outcome!r} is no outcome: say ok, fail or info")
         if not isinstance(error, str | None):
-            raise ContractError(f"the error is a {type(error).__name__}: say it in words, or None")
+            raise ContractError(f"the error is a {type(error).__name__}: give a text, or None")
         check_value(output, f"the output of {op.f}")
         said = None if error is None else encodable(error)
         self._host.outputs.append((ANSWER, op, outcome, output, said))

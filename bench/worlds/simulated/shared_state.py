@@ -61,8 +61,8 @@ class Shared:
         for name, read, before in self._places:
             if not same(before, read()):
                 raise ContractError(
-                    f"{name} was changed by a node, and lies outside of all: servers, restarts and runs share it: "
-                    "keep it in self, and set it in __init__ or start"
+                    f"{name} was changed by a node, but all servers, restarts and runs share it: keep it in self, and "
+                    "set it in __init__ or start"
                 )
 
     def _look(self) -> None:

@@ -91,7 +91,7 @@ def test_a_host_that_answers_with_a_pickle_ends_the_run_and_nothing_else(tmp_pat
             return Liar(struct.pack(">I", len(pickled)) + pickled)
 
     with (
-        pytest.raises(ContractError, match=r"has said what no server says .* see .*s[12]\.log"),
+        pytest.raises(ContractError, match=r"sent an invalid frame .* see .*s[12]\.log"),
         world(system.fault_model, Lying),
     ):
         pass
@@ -128,4 +128,4 @@ def test_a_whole_node_is_asked_for_on_this_machine_only() -> None:
             "pause",
             "instead of kill, since the memory of s1 cannot be spared now",
         )
-        assert "does not leave their machines" in there.warnings[0]
+        assert "remote hosts do not send" in there.warnings[0]

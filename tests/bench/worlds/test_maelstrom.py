@@ -101,7 +101,7 @@ def test_nodes_are_killed_and_paused_where_the_program_survives_it() -> None:
 @pytest.mark.parametrize(
     ("program", "problem"),
     [
-        ("sh -c 'echo hello; cat'", "n. wrote to standard output what is no message: hello"),
+        ("sh -c 'echo hello; cat'", "n. wrote a line to standard output that is not a message: hello"),
         (
             "sh -c 'echo no library >&2; exit 3'",
             "n. ended by itself with code 3 before it had answered init: no library",

@@ -241,7 +241,7 @@ def test_what_does_no_harm_is_taken() -> None:
     _, _, odd = answer("g_set", op("add", 1), {"type": "add_ok", "value": 1})
     assert odd == "add_ok has the field value, which Maelstrom does not take"
     ended, problem, odd = answer("broadcast", op("read"), {"type": "read_ok", "messages": [3, 0, 3]})
-    assert (ended.output, problem, odd) == ((3, 0), "", "messages of read_ok has something more than once")
+    assert (ended.output, problem, odd) == ((3, 0), "", "messages of read_ok has an element more than once")
 
 
 def test_how_long_a_value_is_missing() -> None:

@@ -238,7 +238,9 @@ def test_messages_that_do_not_hold_what_they_say_are_found() -> None:
         simulate(Huge).event_log_hash()
     with pytest.raises(ContractError, match=r"s1 at 0 ns: .*Hello\(number=\d+\) cannot be encoded"):
         simulate(Huge, codec=True)
-    with pytest.raises(ContractError, match=r"s1 at 0 ns: a .*\.Hello was sent whose fields are not what they say"):
+    with pytest.raises(
+        ContractError, match=r"s1 at 0 ns: a .*\.Hello was sent whose fields do not have their declared types"
+    ):
         simulate(Mistyped, codec=True)
 
 

@@ -134,7 +134,7 @@ def test_what_constructors_share_is_outside_too() -> None:
     data: list[int] = []
     one = Takes([])
     for makers in ([lambda: Takes(data)], [functools.partial(Takes, data)], [lambda: one]):
-        with pytest.raises(ContractError, match="lies outside of all"):
+        with pytest.raises(ContractError, match="all servers, restarts and runs share it"):
             simulate(*makers)
     simulate(lambda: Takes([]), lambda: Takes([]))
 

@@ -35,7 +35,7 @@ def decide(model: Model, operations: Sequence[Operation]) -> Solution:
         conflict = _out_of_bounds(initial, reads, steps)
         if conflict is not None:
             return conflict
-        raise InapplicableError("it does not go in equal steps")
+        raise InapplicableError("the counter does not go in equal steps")
     step = changes.pop() if changes else 1
     groups: dict[int, list[Operation]] = {}
     for read in reads:

@@ -49,7 +49,7 @@ def placed(model: Model, operations: Sequence[Operation], *, in_order: bool) -> 
         return contents
     items, empties = contents.items, contents.empties
     if any(each.index in turns for each in contents.pending):
-        raise InapplicableError("it is not known what a drain got")
+        raise InapplicableError("the values that a drain took are unknown")
     drained = drains(turns, items, empties)
     conflict = narrow(drained, empties, in_order=in_order)
     if contents.pending and conflict is None:

@@ -40,7 +40,7 @@ def search(model: Model, operations: Sequence[Operation], limits: Limits) -> tup
         raise InapplicableError("nil is enqueued")
     dequeues = [each for each in operations if each.f == "dequeue"]
     if any(each.outcome != "ok" and each.return_ is not None for each in dequeues):
-        raise InapplicableError("somebody has got an unknown value")
+        raise InapplicableError("a dequeue took an unknown value")
     found = _Search(
         _Side(enqueues),
         _Side([(each, _got(each)) for each in dequeues if each.outcome != "ok" or each.output is not None], turns),

@@ -44,7 +44,7 @@ def search(model: Model, operations: Sequence[Operation], limits: Limits) -> tup
     reads, steps = parted[0], by_call(parted[1])
     sizes = [change(each) for each in steps]
     if any(size >= 0 for size in sizes) and any(size <= 0 for size in sizes):
-        raise InapplicableError("it goes up and down")
+        raise InapplicableError("the counter goes both up and down")
     up = 1 if not sizes or sizes[0] > 0 else -1
     groups: dict[int, list[Operation]] = {}
     for read in reads:
