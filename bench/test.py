@@ -194,7 +194,7 @@ class Test(msgspec.Struct, frozen=True, kw_only=True):
         def __init__(self, *, seed: int, **given: Unpack[Arguments]) -> None: ...
 
     def __post_init__(self) -> None:
-        left_out = [name for name in self.__struct_fields__ if getattr(self, name) is None]
+        left_out = [name for name in _OPTIONAL if getattr(self, name) is None]
         self._convert(name for name in self.__struct_fields__ if name not in left_out)
         if self.requests:
             force_setattr(self, "operations", len(self.requests))
@@ -235,6 +235,9 @@ OPTIONS: Final[Mapping[str, Option]] = {
     if name in Test.__struct_fields__
 }
 """The option of each field, in the order of the fields."""
+
+_OPTIONAL: Final = tuple(field.name for field in msgspec.structs.fields(Test) if field.default is None)
+"""The fields that may be None. For all other fields, None is a mistake."""
 
 
 def as_data(test: Test) -> dict[str, Any]:

@@ -194,7 +194,7 @@ TESTS: dict[str, tuple[dict[str, object], str]] = {
     "seconds in a fault": ({"schedule": replace(KILL, at=0.5)}, "schedule: fault 0: "),
     "an option without a name": ({"options": "serializable"}, "options and binaries have names"),
     "an option that is none": ({"options": {"reads": "fast"}}, "raft has no option 'reads'"),
-    "a word for a flag": ({"stop_on_violation": "no"}, "are True or False, not a str"),
+    "a word for a flag": ({"stop_on_violation": "no"}, "stop_on_violation is True or False, not a str"),
 }
 
 
