@@ -10,13 +10,16 @@ These methods may block, because the bench calls them from worker threads.
 import math
 import socket
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Final, Protocol
+from typing import TYPE_CHECKING, Final, Protocol
 
 from ..errors import ContractError
 from ..histories.event import Invocation
 from ..histories.operation import Value
+
+if TYPE_CHECKING:
+    from ssl import SSLContext
 
 READS: Final = frozenset({"read", "get"})
 """Operations that change nothing: whether they have happened does not matter."""
@@ -39,7 +42,11 @@ class Site:
     `name` is one of `addresses`, the addresses of all servers by name, in the order in which they were named.
     `directory` is the server's own and outlives its restarts. `options` are the settings of the run, `binaries` the
     programs to run by name. `dial` connects from where the client is, or the server itself. `timeout` is how long an
-    operation may take, in seconds.
+    operation may take, in seconds. `keys` are the keys that the run has used, when its data is compared or removed.
+
+    The other fields are for a cluster that already runs. `ports` has the port of each server. `prefix` is new in each
+    run, and begins the names of all its data. `settings` has `user`, `password`, `database` and the like, where they
+    were given. `tls` is None unless connections are encrypted.
     """
 
     name: str
@@ -49,6 +56,11 @@ class Site:
     binaries: Mapping[str, str]
     dial: Dial
     timeout: float
+    keys: Sequence[str] = ()
+    ports: Mapping[str, int] = field(default_factory=dict)
+    prefix: str = ""
+    settings: Mapping[str, str] = field(default_factory=dict, repr=False)
+    tls: "SSLContext | None" = None
 
     @property
     def address(self) -> str:
@@ -77,18 +89,28 @@ class Site:
             )
         return self.binaries[name]
 
-    def connect(self, port: int) -> socket.socket:
-        """A connection to a port of the server. What is read and written there has as long as an operation.
+    def connect(self, port: int = 0, *, plain: bool = False) -> socket.socket:
+        """A connection to a port of the server. Each read and write on it may take as long as an operation.
 
-        Raises OSError if nobody is there.
+        In a cluster that already runs, the port that the user gave for the server replaces `port`, and the connection
+        is encrypted if the user asked for TLS. A protocol that begins TLS later passes `plain`, and calls `secure`.
+
+        Raises OSError if the server cannot be reached.
         """
-        end = self.dial(self.address, port, self.timeout)
+        end = self.dial(self.address, self.ports.get(self.name, port), self.timeout)
         end.settimeout(self.timeout)
-        return end
+        return end if plain else self.secure(end)
+
+    def secure(self, end: socket.socket) -> socket.socket:
+        """Begin TLS on a connection to the server, if the user asked for TLS. Raises OSError if that fails."""
+        return end if self.tls is None else self.tls.wrap_socket(end, server_hostname=self.address)
 
 
 class Connection(Protocol):
-    """A client's connection to one server, used by one thread. Made when it is needed, and again after an error."""
+    """A client's connection to one server, used by one thread. Made when it is needed, and again after an error.
+
+    If it leads to another server than that of its site, an attribute `answered_by` names this server for the report.
+    """
 
     def invoke(self, op: Invocation) -> Value:
         """Carry out the operation, and give its output. No retries: they hide what happened.

@@ -6,6 +6,7 @@ runs/<campaign>/<run id>/       the next run of the same test is <run id>-2, and
     history.jsonl               what happened, written while it happens
     faults.jsonl                the plan, with what each fault hit and did; `replay` takes it from here
     messages.jsonl              every event of the simulation; messages.jsonl.gz if there are more than 100,000
+    servers.json                of databases: the server of each operation, roles over time, log lines with times
     nodes/<node>.log            what nodes logged
     data/<node>/                what a program had in its directory in the end, where it was asked for
     network.pcap                the packets that arrived, where they were asked for

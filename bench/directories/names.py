@@ -7,6 +7,7 @@ HISTORY: Final = "history.jsonl"
 FAULTS: Final = "faults.jsonl"
 EVENTS: Final = "messages.jsonl"
 COMPRESSED_EVENTS: Final = f"{EVENTS}.gz"
+SERVERS: Final = "servers.json"
 RESULTS: Final = "results.json"
 REPORT: Final = "report.html"
 

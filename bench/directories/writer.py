@@ -18,7 +18,7 @@ from ..exits import of_grade
 from ..interrupts import PRESSES
 from ..judging.stages import Judged
 from .directory import HISTORY, REPORT, RESULTS, Recorded, RunDirectory
-from .names import COMPRESSED_EVENTS, EVENTS, FAULTS
+from .names import COMPRESSED_EVENTS, EVENTS, FAULTS, SERVERS
 
 
 class Keeper:
@@ -105,10 +105,13 @@ class Keeper:
         try:
             PRESSES.hear()
             self._complete_journal(played.history)
+            servers = world.server_record()
             compressed = world.compressed_trace
             known = steps or (() if compressed else recorded(world.trace))
             self._write(lambda place: place.write(REPORT, render(record, played.history, judged.verdicts, known)))
             self._write(lambda place: place.write_lines(FAULTS, rows))
+            if servers is not None:
+                self._write(lambda place: place.write_lines(SERVERS, [servers]))
             self._write(lambda place: place.write_logs(world.logs))
             if compressed:
                 self._write(lambda place: place.write_bytes(COMPRESSED_EVENTS, compressed))

@@ -5,6 +5,7 @@ from typing import Any, Generic, TypeVar
 
 from ...nemesis.fault import Effect
 from ...reports.record import Finding
+from ...reports.server_record import ServerRecord
 from ..actions import Action, Arm, Discard, Heal, Inject, Injected, Invoke, Report, Undo, Undone
 from .faults import Controls, Faults
 
@@ -97,6 +98,10 @@ class BaseWorld(Generic[C]):
     def findings(self) -> Sequence[Finding]:
         """What is wrong in the end, when nothing is asked any more."""
         return ()
+
+    def server_record(self) -> ServerRecord | None:
+        """The server of each operation, and the servers' roles and logs; None unless the system is a database."""
+        return None
 
     def event_log_hash(self) -> str:
         """A hash of all events, equal for equal runs; "" where two runs differ in time."""

@@ -2,6 +2,7 @@
 
 import threading
 from collections.abc import Callable, Mapping
+from functools import partial
 from math import inf
 from queue import SimpleQueue
 from time import monotonic
@@ -22,6 +23,9 @@ REST = 0.05
 class Client:
     """A client, which asks one server. `connect` makes a connection, `tell` is given answers and unforeseen errors.
     `inside` is where the client is. After `longest_silence` seconds without an operation it connects anew.
+
+    `sent` is called with the number of each operation and the connection's `answered_by`, which is "" unless the
+    connection leads to another server than the client's own.
     """
 
     is_client = True
@@ -37,16 +41,15 @@ class Client:
         tell: Callable[[Completed | BaseException], None],
         inside: Inside,
         longest_silence: float = inf,
+        sent: Callable[[int, str], None] = lambda operation, server: None,
     ) -> None:
         self.name = name
         self.stopped_by: int | None = None
         self.links: Mapping[str, Wire] = {}
         self.open: int | None = None
-        self._connect = connect
         self._tell = tell
-        self._inside = inside
-        self._longest_silence = longest_silence
-        self._worker = _Worker(connect, self._answer, inside, longest_silence)
+        self._new_worker = partial(_Worker, connect, self._answer, inside, longest_silence, sent)
+        self._worker = self._new_worker()
 
     def believes(self) -> str:
         """Clients have no roles."""
@@ -61,7 +64,11 @@ class Client:
         """Give up what it does, and start afresh."""
         self.open = None
         self._worker.give_up()
-        self._worker = _Worker(self._connect, self._answer, self._inside, self._longest_silence)
+        self._worker = self._new_worker()
+
+    def reconnect(self) -> None:
+        """Use a new connection from the next operation on."""
+        self._worker.outdated = True
 
     def close(self) -> None:
         """End it."""
@@ -89,7 +96,10 @@ class _Worker:
         tell: Callable[[Completed | BaseException], None],
         inside: Inside,
         longest_silence: float,
+        sent: Callable[[int, str], None],
     ) -> None:
+        self.outdated = False
+        self._sent = sent
         self.queue: SimpleQueue[Invocation | None] = SimpleQueue()
         self._connect = connect
         self._tell = tell
@@ -126,23 +136,30 @@ class _Worker:
     def _carry_out(self, op: Invocation) -> Completed:
         now, before = monotonic(), self._asked
         self._asked = now
-        if now - before > self._longest_silence:
+        if self.outdated or now - before > self._longest_silence:
+            self.outdated = False
             self._disconnect()
+        self._sent(op.operation, "")
+        connection = self._connection
         try:
-            if self._connection is None:
-                self._connection = self._connect()
+            if connection is None:
+                connection = self._connection = self._connect()
         except (OSError, Refused, Unknown) as error:
             if out_of_files(error):
                 raise
             self._rest.wait(REST)
             return Completed(op.operation, "fail", error=f"no connection: {_words(error)}")
+        if self._given_up:  # while it connected; the run may be over, and its data removed
+            return Completed(op.operation, "fail", error="not sent")
         try:
-            return Completed(op.operation, "ok", self._connection.invoke(op))
+            return Completed(op.operation, "ok", connection.invoke(op))
         except Refused as error:
             return Completed(op.operation, "fail", error=_words(error))
         except (Unknown, OSError) as error:
             self._disconnect()
             return Completed(op.operation, "fail" if op.f in READS else "info", error=_words(error))
+        finally:
+            self._sent(op.operation, getattr(connection, "answered_by", ""))
 
     def _disconnect(self) -> None:
         connection, self._connection = self._connection, None

@@ -20,6 +20,7 @@ from ..processes.hampered import Hampered
 from ..processes.workspace import Workspace
 from .client import Client
 from .faults import DatabaseFaults
+from .recorder import Recorder
 from .server import Server
 
 Handle: TypeAlias = Server | Client
@@ -64,6 +65,9 @@ class DatabaseControls:
     ) -> None:
         self.reports: list[Report] = []
         self.notes: list[str] = []
+        self.recorder = Recorder(clock)
+        self.keys: set[str] = set()
+        """The keys of all operations so far."""
         self._servers = servers
         self._clock = clock
         self._workspace = workspace
@@ -96,6 +100,8 @@ class DatabaseControls:
 
     def tell(self, what: Completed | Server | BaseException) -> None:
         """Say that something has happened. For other threads."""
+        if isinstance(what, Server):
+            self.recorder.role(what.name, what.role)
         self._inbox.put(what)
 
     def wait(self, until: int | None) -> None:
@@ -140,6 +146,7 @@ class DatabaseControls:
             excuse = self._faults.excuse(server.name)
             self.reports.append(Crashed(server.name, what, excuse))
             server.kill()
+            self.recorder.role(server.name, "")
             if excuse:
                 self.call(AGAIN, self._start_again, server)
 
@@ -151,6 +158,8 @@ class DatabaseControls:
         """Hand an operation to a client."""
         assert isinstance(host, Client)
         self._open[op.operation] = host, op.f
+        if op.key is not None:
+            self.keys.add(str(op.key))
         host.invoke(op)
         self._faults.fire("invoke", op.f, host)
 
@@ -175,16 +184,19 @@ class DatabaseControls:
         assert isinstance(host, Server)
         self._hampered.suspend(host)
         host.kill()
+        self.recorder.role(host.name, "")
 
     def pause(self, host: Handle) -> None:
         """Stop a server."""
         assert isinstance(host, Server)
         self._hampered.suspend(host)
         host.pause()
+        self.recorder.role(host.name, "")
 
     def resume(self, host: Handle) -> None:
         """Let a server go on."""
         assert isinstance(host, Server)
+        self.recorder.role(host.name, host.role)
         host.resume()
         self._hampered.go_on(host)
 

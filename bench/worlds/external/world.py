@@ -15,6 +15,7 @@ from ....errors import ContractError, UsageError
 from ....histories.units import SECOND
 from ....nemesis.family import CLOCKS, DISKS, Family
 from ....reports.record import Finding
+from ....reports.server_record import ServerRecord
 from ....systems.database import Refused, Site, Unknown, programs_of
 from ....systems.streams import derive
 from ....systems.system import Deployment, System
@@ -108,6 +109,7 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
         )
         self._faults.by_hand = bool(test.schedule)
         self._healing = False
+        self._ended = 0
         wanted = _wanted(test)
         if wanted:
             self._deceive(wanted, test.seed)
@@ -165,9 +167,14 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
         problem = self._workspace.problem
         return (*self._controls.notes, *((problem,) if problem else ()))
 
+    def server_record(self) -> ServerRecord:
+        logs = {name: server.log for name, server in self._servers.items()}
+        return self._controls.recorder.record(logs, self._ended or self.now)
+
     def findings(self) -> tuple[Finding, ...]:
         """What is wrong with the servers now that nothing is asked any more."""
-        sites = [replace(server.site, timeout=ANSWER) for server in self._servers.values()]
+        keys = sorted(self._controls.keys)
+        sites = [replace(server.site, timeout=ANSWER, keys=keys) for server in self._servers.values()]
         try:
             with being(self._inside(self._names[0])):
                 sentence = self._database.differences(sites)
@@ -181,6 +188,7 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
     @PRESSES.held()
     def close(self) -> None:
         """End all processes, and remove what was on disk. Nothing happens the second time."""
+        self._ended = self._ended or self.now
         for client in self._clients:
             client.close()
         self._controls.close()
@@ -242,6 +250,7 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
             lambda what: self._controls.tell(what),
             self._inside(name),
             self._database.longest_silence,
+            lambda operation, other: self._controls.recorder.sent(server, operation, other),
         )
 
     def _deceive(self, families: Collection[Family], seed: int) -> None:
