@@ -43,6 +43,7 @@ def pasted(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", [command for command in COMMANDS if not command.endswith("registers")])
 def test_the_commands_of_the_page_run_in_a_folder_with_its_files(pasted: Path, command: str) -> None:
     words = [word.strip('"') for word in re.findall(r'"[^"]*"|\S+', command)]
@@ -74,6 +75,7 @@ def test_with_an_entry_point_a_system_has_a_name(pasted: Path, tmp_path: Path) -
     assert "registers  " in called(site, "splitbrain", "list", "systems")
 
 
+@pytest.mark.slow
 def test_new_projects_pass_their_own_tests(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     for kind in KINDS:
         place = tmp_path / f"a {kind}"

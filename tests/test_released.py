@@ -42,6 +42,7 @@ def test_a_program_prints_what_it_printed(release: Path, tmp_path: Path) -> None
 
 
 @pytest.mark.skipif(not RELEASES, reason=f"nothing released is in {RELEASED} (set SPLITBRAIN_RELEASED)")
+@pytest.mark.slow
 @pytest.mark.parametrize(("release", "command", "code"), list(commands()))
 def test_a_command_line_ends_as_it_ended(release: Path, command: str, code: int, tmp_path: Path) -> None:
     done = subprocess.run(
