@@ -1,4 +1,7 @@
-"""Clients that each have a server of their own, which they ask until it answers: for systems that need no leader."""
+"""A client that is pinned to one server, and repeats each request until it is answered.
+
+This module must keep its name, because the delays of recorded runs are drawn from the full names of its messages.
+"""
 
 from typing import Final, cast
 

@@ -5,7 +5,7 @@ from pathlib import Path
 import click
 
 from .. import registry
-from ..worlds.maelstrom.hosted import serve
+from ..worlds.maelstrom.bundled_node import serve
 
 
 @click.command()

@@ -21,13 +21,13 @@ from ..models.catalogue import model_of
 from ..models.model import Model
 from ..models.values import show
 from ..verdict import Evidence, Validity, Verdict
-from .clock import Clock
 from .engines import choose, kernel
 from .engines.engine import EngineResult, InapplicableError
 from .evidence.first_failure import CONFIGURATIONS, PER_OPERATION, culprit_of
 from .in_columns import FIRST_LOOK, MORE, Known, from_columns
 from .judgement import Judgement
 from .prepare import relevant
+from .remaining_budget import Clock
 from .verify import is_linearization
 
 REPORTED = 3

@@ -10,12 +10,12 @@ from ...histories.history import History
 from ...histories.operation import Value
 from ..models.model import Model
 from ..verdict import Evidence, Validity
-from .clock import Clock
 from .engines import choose
 from .engines.engine import EngineResult
 from .engines.meter import SpentError
 from .engines.registers import Register, is_register, registers
 from .judgement import Judgement
+from .remaining_budget import Clock
 
 FIRST_LOOK = 20_000
 MORE = 4

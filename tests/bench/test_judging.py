@@ -7,7 +7,7 @@ import pytest
 from splitbrain.bench.cli import main
 from splitbrain.bench.judging.stages import judging
 from splitbrain.checkers.checker import Budget
-from splitbrain.checkers.linearizability import checker, clock, linearizable
+from splitbrain.checkers.linearizability import checker, linearizable, remaining_budget
 from splitbrain.checkers.models import by_name
 from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.history import History
@@ -64,7 +64,7 @@ def test_the_verdict_is_shown_before_anybody_looks_for_evidence(
 
 def test_time_between_the_stages_does_not_count(stale: str, monkeypatch: pytest.MonkeyPatch) -> None:
     now = 0.0
-    monkeypatch.setattr(clock, "monotonic", lambda: now)
+    monkeypatch.setattr(remaining_budget, "monotonic", lambda: now)
     stages = linearizable(by_name("register")).stages(load(stale), Budget(seconds=1))  # type: ignore[attr-defined]
     next(stages)
     now = 100.0

@@ -16,7 +16,7 @@ from ...crash import ending, tail_of
 from ..faults import AGAIN, Faults, Wire
 from ..networks.network import Network
 from ..nodes.clock import MonotonicClock
-from ..processes.hampered import Hampered
+from ..processes.resource_faults import Hampered
 from ..processes.workspace import Workspace
 from .client import Client
 from .faults import DatabaseFaults

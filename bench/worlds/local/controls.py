@@ -20,7 +20,7 @@ from ..networks.channel import LostError
 from ..networks.network import Network
 from ..networks.wires import Place
 from ..nodes.clock import MonotonicClock
-from ..processes.hampered import Hampered
+from ..processes.resource_faults import Hampered
 from .boot import Boot
 from .frames import (
     Cut,

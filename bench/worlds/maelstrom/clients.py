@@ -8,7 +8,7 @@ from ....histories.event import Invocation
 from ....systems.node import Node as Contract
 from ...actions import InvariantBroken, Report
 from ..nodes.links import Link
-from .everywhere import Everywhere
+from .propagation import Everywhere
 from .requests import Body, answer, request
 
 ADDED: Final[Mapping[str, str]] = {"broadcast": "values", "g_set": "elements"}

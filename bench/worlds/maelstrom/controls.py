@@ -21,7 +21,7 @@ from ...crash import cause_of, ending
 from ..faults import AGAIN, Faults
 from ..nodes.clock import MonotonicClock
 from ..nodes.links import Link, log_uniform, pick
-from ..processes.hampered import Hampered
+from ..processes.resource_faults import Hampered
 from ..processes.workspace import Workspace
 from .clients import Answers, Client
 from .links import Links

@@ -25,6 +25,8 @@ from .registers import Register
 _SEARCHES: Final = {"queues": "ranks", "counters": "sums"}
 """The searches for one model only, by the specialist that is asked first."""
 
+_SEARCH_MODULES: Final = {"ranks": "repeated_value_queues", "sums": "unequal_step_counters"}
+
 ENGINES: Final = (
     *("zones", "strings", "sets", "counters", "queues", "bags", "locks"),
     *_SEARCHES.values(),
@@ -115,7 +117,9 @@ def _decide_by_its_own(
 
 
 def _searched(engine: str, model: Model, operations: Sequence[Operation], limits: Limits) -> EngineResult:
-    order, work = import_module(f".specialists.{engine}", __package__).search(model, operations, limits)
+    order, work = import_module(f".specialists.{_SEARCH_MODULES[engine]}", __package__).search(
+        model, operations, limits
+    )
     if order is None:
         return EngineResult(Validity.INVALID, work=work, engine=engine)
     return EngineResult(Validity.VALID, tuple(operation.index for operation in order), work=work, engine=engine)

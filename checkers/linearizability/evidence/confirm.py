@@ -8,9 +8,9 @@ from ....histories.operation import Operation
 from ...checker import Budget
 from ...models.model import Model
 from ...verdict import Evidence, Validity
-from ..clock import UNLIMITED, Clock
 from ..engines import choose
 from ..engines.porcupine_engine import search
+from ..remaining_budget import UNLIMITED, Clock
 from .soundness import omissions_are_sound
 
 REFERENCE: Final = Budget(seconds=None, configurations=200_000, bytes=None)

@@ -15,10 +15,10 @@ from ...checker import Budget
 from ...models.model import Model
 from ...models.values import canonical
 from ...verdict import Evidence, Validity
-from ..clock import UNLIMITED, Clock
 from ..engines import choose
 from ..engines.engine import Conflict, EngineResult
 from ..prepare import relevant
+from ..remaining_budget import UNLIMITED, Clock
 from .confirm import REFERENCE, is_evidence, when
 from .excerpt import Part, prefix, windows
 from .naming import called, with_anomaly

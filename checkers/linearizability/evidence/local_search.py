@@ -12,10 +12,10 @@ from ....histories.operation import Operation
 from ....histories.selection import concerning
 from ...models.model import Model
 from ...verdict import Evidence
-from ..clock import Clock
 from ..engines.columns import READ, WRITE
 from ..engines.engine import EngineResult
 from ..engines.registers import Register
+from ..remaining_budget import Clock
 from .excerpt import LOOK_BACK, SIZES
 from .find import evidence_for
 from .first_failure import CONFIGURATIONS, PER_OPERATION, culprit_at

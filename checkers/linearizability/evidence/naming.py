@@ -8,9 +8,9 @@ from ....histories.operation import Operation
 from ...models.model import Model, unnamed
 from ...models.values import canonical
 from ...verdict import Evidence, Validity, weakened
-from ..clock import Clock
 from ..engines import choose
 from ..engines.engine import Conflict
+from ..remaining_budget import Clock
 from .confirm import LOOK, is_evidence, when
 from .states_before import with_states_before
 

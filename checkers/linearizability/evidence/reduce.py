@@ -8,8 +8,8 @@ from ....histories.operation import Operation
 from ...checker import Budget
 from ...models.model import Model
 from ...verdict import Validity
-from ..clock import Clock
 from ..engines import choose
+from ..remaining_budget import Clock
 from .observation import Observation
 
 ATTEMPT: Final = Budget(seconds=None, configurations=20_000, bytes=None)

@@ -6,7 +6,7 @@ from typing import Final
 from ...models.model import ANY, Model, State
 from ...models.values import canonical, same, show
 from ...verdict import Evidence
-from ..clock import Clock
+from ..remaining_budget import Clock
 
 MOST: Final = 8
 """How many states are worth telling."""

@@ -19,7 +19,7 @@ from splitbrain.bench.test import Test
 from splitbrain.bench.workloads.consumers import CaughtUp, Consumers
 from splitbrain.bench.worlds.maelstrom.clients import clients_of
 from splitbrain.bench.worlds.maelstrom.command import command_of, folders_of
-from splitbrain.bench.worlds.maelstrom.everywhere import Everywhere
+from splitbrain.bench.worlds.maelstrom.propagation import Everywhere
 from splitbrain.bench.worlds.maelstrom.requests import answer, request
 from splitbrain.bench.worlds.maelstrom.services import NAMES, services
 from splitbrain.bench.worlds.maelstrom.silence import Silence

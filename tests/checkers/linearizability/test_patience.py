@@ -6,9 +6,9 @@ import evidence as benchmark
 import pytest
 
 from splitbrain.checkers.checker import Budget, stages
-from splitbrain.checkers.linearizability import checker, clock, linearizable
-from splitbrain.checkers.linearizability.clock import Clock
+from splitbrain.checkers.linearizability import checker, linearizable, remaining_budget
 from splitbrain.checkers.linearizability.evidence.confirm import is_evidence
+from splitbrain.checkers.linearizability.remaining_budget import Clock
 from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.history import History
 
@@ -39,7 +39,7 @@ def test_no_step_of_the_search_for_evidence_goes_on_when_the_time_is_up(monkeypa
     history = History(tuple(benchmark.broken(kind, benchmark.made(kind, 1_000))))
     judged = stages(linearizable(kind.model), history, Budget(seconds=60))
     assert next(judged).validity is Validity.INVALID
-    monkeypatch.setattr(clock, "thread_time", count(0, 10).__next__)
+    monkeypatch.setattr(remaining_budget, "thread_time", count(0, 10).__next__)
     verdict = next(judged)
     assert (verdict.validity, verdict.evidence) == (Validity.INVALID, ())
     assert "no evidence was found in the time for it" in verdict.reason

@@ -9,7 +9,7 @@ from small_objects import Shape, histories, is_linearizable
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability.engines.choose import decide
 from splitbrain.checkers.linearizability.engines.meter import NO_LIMITS, Limits, SpentError
-from splitbrain.checkers.linearizability.engines.specialists.ranks import search
+from splitbrain.checkers.linearizability.engines.specialists.repeated_value_queues import search
 from splitbrain.checkers.linearizability.prepare import relevant
 from splitbrain.checkers.linearizability.verify import is_linearization
 from splitbrain.checkers.models import queue

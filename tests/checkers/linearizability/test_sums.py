@@ -12,7 +12,7 @@ from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability.engines.choose import decide
 from splitbrain.checkers.linearizability.engines.engine import InapplicableError
 from splitbrain.checkers.linearizability.engines.meter import NO_LIMITS, Limits, SpentError
-from splitbrain.checkers.linearizability.engines.specialists.sums import search
+from splitbrain.checkers.linearizability.engines.specialists.unequal_step_counters import search
 from splitbrain.checkers.linearizability.prepare import relevant
 from splitbrain.checkers.linearizability.verify import is_linearization
 from splitbrain.checkers.models import counter

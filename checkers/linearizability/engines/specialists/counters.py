@@ -3,7 +3,7 @@
 The reads, ordered by their answers, leave slots before, between and after them. The answers give the number of steps in
 each slot. Real time confines each step to some of the slots, and the slots are filled in order, the most urgent steps
 first. With unequal steps this is a subset-sum problem (NP-hard). Then this engine finds only answers that are out of
-bounds, and sums.py searches.
+bounds, and unequal_step_counters.py searches.
 """
 
 from bisect import bisect_left, bisect_right
@@ -17,7 +17,7 @@ from .....histories.operation import Operation
 from ....models.counters import change
 from ....models.model import Model
 from ..engine import Conflict, InapplicableError, Solution
-from .layers import by_call, call_of, end_of, first_disorder
+from .group_order import by_call, call_of, end_of, first_disorder
 
 
 def decide(model: Model, operations: Sequence[Operation]) -> Solution:

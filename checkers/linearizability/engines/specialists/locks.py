@@ -11,7 +11,7 @@ from itertools import chain, pairwise
 from .....histories.operation import Operation
 from ....models.model import Model
 from ..engine import Conflict, InapplicableError, Solution
-from .layers import by_call, end_of
+from .group_order import by_call, end_of
 
 
 def decide(model: Model, operations: Sequence[Operation]) -> Solution:

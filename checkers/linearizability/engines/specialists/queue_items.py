@@ -7,7 +7,7 @@ from itertools import accumulate
 from math import inf
 
 from .....histories.operation import Operation
-from .layers import end_of
+from .group_order import end_of
 
 LATE = 2.0**60
 """Stands for the return of a dequeue that took effect and never returned: after all events, but not never."""

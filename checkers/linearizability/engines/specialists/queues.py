@@ -18,9 +18,9 @@ from .....histories.operation import Operation
 from ....models.model import Model
 from ....models.values import canonical
 from ..engine import Conflict, InapplicableError, Solution
-from .layers import end_of
+from .drain_order import drains, narrow, plain, settle
+from .group_order import end_of
 from .queue_items import Item, Occupied, assign
-from .turns import drains, narrow, plain, settle
 
 
 def decide(model: Model, operations: Sequence[Operation]) -> Solution:

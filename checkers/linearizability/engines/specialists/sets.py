@@ -14,7 +14,7 @@ from ....models.grow_only_sets import elements_of
 from ....models.model import Model
 from ....models.values import canonical
 from ..engine import Conflict, InapplicableError, Solution
-from .layers import by_call, first_disorder
+from .group_order import by_call, first_disorder
 
 
 def decide(model: Model, operations: Sequence[Operation]) -> Solution:

@@ -14,7 +14,7 @@ from .....histories.operation import Operation
 from ....models.key_values import text
 from ....models.model import Model
 from ..engine import Conflict, InapplicableError, Solution
-from .layers import Block, Exclusion, arrange, by_call, first_disorder
+from .group_order import Block, Exclusion, arrange, by_call, first_disorder
 
 Cut = Callable[[str], list[str] | None]
 """Cuts a string into texts, in the one way there is; None if there is none."""

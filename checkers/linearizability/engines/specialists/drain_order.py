@@ -17,7 +17,7 @@ from .....histories.operation import Operation
 from ....models.drains import InTurn, Turns
 from ....models.model import Model
 from ..engine import Conflict
-from .layers import end_of
+from .group_order import end_of
 from .queue_items import Item
 
 

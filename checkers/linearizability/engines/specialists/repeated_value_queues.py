@@ -15,9 +15,9 @@ from ....models.model import Model
 from ....models.values import canonical
 from ..engine import InapplicableError
 from ..meter import Limits, Meter, Reason, SpentError
-from .layers import end_of
-from .turns import plain
-from .used import Used
+from .drain_order import plain
+from .group_order import end_of
+from .used_operations import Used
 
 ANYTHING: Final = object()
 """What a dequeue got that never returned."""

@@ -20,8 +20,8 @@ from ....models.model import Model
 from ..engine import Conflict, InapplicableError
 from ..meter import Limits, Meter, Reason, SpentError
 from .counters import reads_and_steps, windows_of
-from .layers import by_call, call_of, end_of, first_disorder
-from .used import Used
+from .group_order import by_call, call_of, end_of, first_disorder
+from .used_operations import Used
 
 AT_FIRST: Final = 500
 """How many sets of steps are looked at before the first new beginning; after that, half as many again each time."""
