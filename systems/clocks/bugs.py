@@ -121,7 +121,7 @@ CAUSAL: Planted = {
             StandingClock,
             Bug(
                 "standing-clock",
-                "Lamport's clock does not advance when a message is received: what was caused by it has a smaller "
+                "Lamport's clock does not advance when a message is received, so a later event can have a smaller "
                 "stamp (Lamport 1978: rule IR2 left out).",
             ),
         ),
@@ -129,16 +129,16 @@ CAUSAL: Planted = {
             TakesOver,
             Bug(
                 "takes-over",
-                "A vector is replaced by the one received instead of joined with it: what else was known is forgotten "
-                "(Mattern 1989: the supremum; a classic mistake).",
+                "A vector is replaced by the one received instead of joined with it, so its other entries are "
+                "forgotten (Mattern 1989: the supremum; a classic mistake).",
             ),
         ),
         (
             DeliversAtOnce,
             Bug(
                 "delivers-at-once",
-                "Posts are delivered as they come: answers before what they answer (Birman, Schiper & Stephenson "
-                "1991: the delay rule left out).",
+                "Posts are delivered as they arrive, so a reply can come before its question (Birman, Schiper & "
+                "Stephenson 1991: the delay rule left out).",
             ),
         ),
         (
@@ -215,7 +215,7 @@ BERKELEY: Planted = {
             FullTrip,
             Bug(
                 "full-trip",
-                "The whole round trip is added to what another clock showed instead of half (a classic mistake; "
+                "The whole round trip is added to the reading of another clock instead of half (a classic mistake; "
                 "Gusella & Zatti 1989, section III).",
             ),
         ),
@@ -224,7 +224,7 @@ BERKELEY: Planted = {
             Bug(
                 "late-readings",
                 "A reading that comes late is taken for one of the present round, before a clock was corrected (RFC "
-                "5905: why answers carry what they answer).",
+                "5905: why answers name their request).",
             ),
         ),
     )

@@ -220,7 +220,8 @@ LWW = dict(
         bug(
             "arrival-order",
             Nodes(ArrivalOrder),
-            "What arrives last wins: servers end with different values (Dynamo, section 4.4: no versions).",
+            "The write that arrives last wins, so servers end with different values (Dynamo, section 4.4: no "
+            "versions).",
         ),
         bug(
             "no-tie-break",
@@ -231,8 +232,8 @@ LWW = dict(
         bug(
             "no-repair",
             Nodes(NoRepair),
-            "What a partition swallows never comes: no hinted hand-off, no anti-entropy (Dynamo, sections 4.6 and "
-            "4.7).",
+            "Writes that a partition drops never arrive, because there is neither hinted hand-off nor anti-entropy "
+            "(Dynamo, sections 4.6 and 4.7).",
         ),
         bug(
             "hints-alone",
@@ -242,7 +243,7 @@ LWW = dict(
         bug(
             "one-way",
             Nodes(OneWay),
-            "Anti-entropy goes one way: the last server never gets what others have (Demers 1987).",
+            "Anti-entropy goes one way, so the last server never gets the values of the others (Demers 1987).",
         ),
         bug(
             "no-tombstones",
@@ -266,7 +267,7 @@ CAUSAL = dict(
         bug(
             "ignores-dependencies",
             Nodes(IgnoresDependencies),
-            "A value is visible before what it depends on (the comment before the photo; COPS, SOSP 2011, section 2).",
+            "A value is visible before its dependencies (the comment before the photo; COPS, SOSP 2011, section 2).",
         ),
         bug(
             "repairs-out-of-order",
@@ -277,8 +278,8 @@ CAUSAL = dict(
         bug(
             "nearest-dependencies",
             Nodes(NearestDependencies),
-            "Clients depend on what they read and not on its past, which a newer value elsewhere does not bring (COPS, "
-            "section 4.1.2, taken further than it goes).",
+            "Clients depend on the value that they read and not on its past, which a newer value elsewhere does not "
+            "bring (COPS, section 4.1.2, taken further than it goes).",
         ),
         bug(
             "never-at-once",
@@ -289,14 +290,14 @@ CAUSAL = dict(
         bug(
             "answers-anybody",
             Nodes(AnswersAnybody),
-            "A server answers clients whose past it does not know: they do not find what they wrote elsewhere (Terry "
-            "et al., PDIS 1994: read your writes).",
+            "A server answers clients whose past it does not know, so they miss their own writes at other servers "
+            "(Terry et al., PDIS 1994: read your writes).",
         ),
         bug(
             "forgets-reads",
             Nodes(CausalStore, ForgetsReads),
-            "A client does not carry what it has read: its next read is older, its next write depends on too little "
-            "(Terry et al., PDIS 1994: monotonic reads, writes follow reads).",
+            "A client does not carry the versions that it has read, so its next read is older, and its next write "
+            "depends on too little (Terry et al., PDIS 1994: monotonic reads, writes follow reads).",
         ),
     )
 )
@@ -310,7 +311,7 @@ SIBLINGS = dict(
         bug(
             "vector-first",
             Nodes(VectorFirst),
-            "What is heard of counts as known before it is taken over (Preguiça et al. 2010).",
+            "A received version counts as known before its value is stored (Preguiça et al. 2010).",
         ),
         bug(
             "reuses-dots",

@@ -130,16 +130,16 @@ PLANTED: dict[str, tuple[Nodes, Bug]] = {
             Nodes(server=VolatileTable),
             Bug(
                 "volatile-table",
-                "The data are on disk, the table is not: what was done before a restart is done again after it (RIFL, "
-                "SOSP 2015, section 3: the record must be as durable as the effect).",
+                "The data are on disk, the duplicate table is not, so a request from before a restart is executed "
+                "again after it (RIFL, SOSP 2015, section 3: the record must be as durable as the effect).",
             ),
         ),
         (
             Nodes(server=AnswersUnlogged),
             Bug(
                 "answers-unlogged",
-                "Answers do not wait for the disk: what was acknowledged is lost when the server is killed (Redis with "
-                "appendfsync everysec).",
+                "Answers do not wait for the disk, so acknowledged writes are lost when the server is killed (Redis "
+                "with appendfsync everysec).",
             ),
         ),
         (

@@ -174,7 +174,11 @@ def bug(name: str, node: Callable[..., Node], breaks: str) -> tuple[str, tuple[C
 
 BROADCAST = dict(
     (
-        bug("no-resend", NoResend, "A value is passed on once: what a partition swallows is lost (Gossip Glomers 3c)."),
+        bug(
+            "no-resend",
+            NoResend,
+            "A value is passed on once, so it is lost if a partition drops the message (Gossip Glomers 3c).",
+        ),
         bug("one-way", OneWay, "Values from neighbours are not passed on: distant servers never hear of them (3b)."),
         bug("acknowledges-unsynced", AcknowledgesUnsynced, "A value is acknowledged before it is on disk, and lost."),
         bug("any-acknowledgement", AnyAcknowledgement, "One neighbour's acknowledgement is taken for everybody's."),

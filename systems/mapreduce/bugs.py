@@ -98,8 +98,8 @@ PLANTED: dict[str, tuple[Nodes, Bug]] = {
             Nodes(worker=CountsTwice),
             Bug(
                 "counts-twice",
-                "A piece of map output that arrives twice is counted twice (MIT 6.5840 lab 1: what is not idempotent "
-                "meets a repeated message).",
+                "A piece of map output that arrives twice is counted twice (MIT 6.5840 lab 1: a handler that is not "
+                "idempotent meets a repeated message).",
             ),
         ),
         (

@@ -229,8 +229,8 @@ PLANTED: dict[str, tuple[Callable[[Sequence[str]], Server], Bug]] = {
             partial(Server, replica=HastyHoles),
             Bug(
                 "hasty-holes",
-                "A new leader takes a slot for a hole unless everybody who promised has voted in it, and fills over "
-                "what was chosen (UW dslabs, lab 3: logs with holes).",
+                "A new leader takes a slot for a hole unless everybody who promised has voted in it, and overwrites "
+                "a chosen value (UW dslabs, lab 3: logs with holes).",
             ),
         ),
         (
@@ -245,8 +245,8 @@ PLANTED: dict[str, tuple[Callable[[Sequence[str]], Server], Bug]] = {
             partial(Server, replica=SmallQuorum),
             Bug(
                 "small-quorum",
-                "A leader takes for chosen what one acceptor less than a majority has voted for: two quorums need not "
-                "meet (a classic mistake in MIT 6.824, lab 3: counting oneself twice).",
+                "A leader takes a value for chosen with one vote less than a majority, so two quorums need not meet "
+                "(a classic mistake in MIT 6.824, lab 3: counting oneself twice).",
             ),
         ),
         (
@@ -261,8 +261,8 @@ PLANTED: dict[str, tuple[Callable[[Sequence[str]], Server], Bug]] = {
             partial(Server, replica=LearnsFromAnyVote),
             Bug(
                 "learns-from-any-vote",
-                "A replica takes its vote for what was chosen, though the leader that says so has proposed something "
-                "else since (as Raft's commit index beyond the matching prefix).",
+                "A replica takes its vote for the chosen value, though the leader that says so has proposed "
+                "something else since (as Raft's commit index beyond the matching prefix).",
             ),
         ),
         (
@@ -285,8 +285,8 @@ PLANTED: dict[str, tuple[Callable[[Sequence[str]], Server], Bug]] = {
             partial(Server, replica=ClearsEarly),
             Bug(
                 "clears-early",
-                "The log is compacted when a majority has executed it: who lags behind cannot be told any more what "
-                "was chosen (UW dslabs, lab 3: garbage collection).",
+                "The log is compacted when a majority has executed it, so a replica that lags behind can no longer "
+                "learn the chosen values (UW dslabs, lab 3: garbage collection).",
             ),
         ),
         (
@@ -301,8 +301,8 @@ PLANTED: dict[str, tuple[Callable[[Sequence[str]], Server], Bug]] = {
             partial(Server, replica=RestoresAnything),
             Bug(
                 "restores-anything",
-                "A replica takes over a late snapshot over newer state, and loses what it had executed since (a "
-                "handler that is not idempotent; MIT 6.5840, CondInstallSnapshot).",
+                "A replica takes over a late snapshot over newer state, and loses the commands that it had executed "
+                "since (a handler that is not idempotent; MIT 6.5840, CondInstallSnapshot).",
             ),
         ),
         (
@@ -324,8 +324,8 @@ PLANTED: dict[str, tuple[Callable[[Sequence[str]], Server], Bug]] = {
             partial(Server, store=SnapshotWithoutDuplicates),
             Bug(
                 "snapshot-without-duplicates",
-                "Snapshots leave out the duplicate table: after a restart a repeated command takes effect again "
-                "(MIT 6.5840, lab 4C: snapshots must hold what detects duplicates).",
+                "Snapshots leave out the duplicate table: after a restart a repeated command takes effect again (MIT "
+                "6.5840, lab 4C: snapshots must hold the duplicate table).",
             ),
         ),
     )

@@ -73,8 +73,8 @@ system = System(
         },
         liveness=5 * SECOND,
         note="any number of servers may be down or unreachable, and fewer than half may stop for good; one disk at a "
-        "time may be lost while all the others are there, and who has lost one counts as stopped; nobody is served "
-        "without a majority",
+        "time may be lost while all the others are there, and a server that has lost its disk counts as "
+        "stopped; nobody is served without a majority",
         spare=spare,
         spare_disk=spare_disk,
         excerpt=disk_of,

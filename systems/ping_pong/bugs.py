@@ -30,5 +30,5 @@ ANY_PONG = Bug(
 )
 PREVIOUS_PING = Bug(
     name="previous-ping",
-    breaks="a server answers with what the ping before it carried, since it keeps state between requests",
+    breaks="a server answers with the number of the previous ping, because it keeps state between requests",
 )

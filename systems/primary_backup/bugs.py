@@ -204,8 +204,8 @@ PLANTED: dict[str, tuple[Nodes, Bug]] = {
             Nodes(server=RepeatedTransfer),
             Bug(
                 "transfer-repeated",
-                "A state transfer that arrives twice is loaded twice: the backup loses what it had accepted since, and "
-                "with it, once promoted, everybody does (a handler that is not idempotent).",
+                "A state transfer that arrives twice is loaded twice, so the backup loses the writes that it had "
+                "accepted since, and they are gone once it is promoted (a handler that is not idempotent).",
             ),
         ),
         (
@@ -220,16 +220,16 @@ PLANTED: dict[str, tuple[Nodes, Bug]] = {
             Nodes(server=FollowsAnyView),
             Bug(
                 "accepts-old-view",
-                "A promoted backup still accepts what the old primary forwards: two primaries answer at once "
-                "(MIT 6.824 lab 2, delayed requests to an old primary).",
+                "A promoted backup still accepts forwards of the old primary, so two primaries answer at once (MIT "
+                "6.824 lab 2, delayed requests to an old primary).",
             ),
         ),
         (
             Nodes(server=FollowsInAnyOrder),
             Bug(
                 "any-order",
-                "The backup follows forwards in the order in which they arrive: what was overtaken is lost when it is "
-                "promoted (UW dslabs lab 2, forwards in reverse order).",
+                "The backup follows forwards in the order in which they arrive, so an overtaken write is lost when "
+                "the backup is promoted (UW dslabs lab 2, forwards in reverse order).",
             ),
         ),
         (

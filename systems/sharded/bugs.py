@@ -221,16 +221,16 @@ PLANTED: dict[str, tuple[Servers, Bug]] = {
             (partial(GroupServer, store=ServesAtOnce), MasterServer),
             Bug(
                 "serves-at-once",
-                "The new owner serves a shard before its values have arrived (MIT 6.824, lab 4: what was put is "
-                "not there after a join).",
+                "The new owner serves a shard before its values have arrived (MIT 6.824, lab 4: values are missing "
+                "after a join).",
             ),
         ),
         (
             (partial(GroupServer, store=ServesOn), MasterServer),
             Bug(
                 "serves-on",
-                "The old owner goes on serving what it has given away: two groups own the shard (UW dslabs, lab 4: "
-                "shards really move).",
+                "The old owner goes on serving a shard that it has given away, so two groups own the shard (UW "
+                "dslabs, lab 4: shards really move).",
             ),
         ),
         (
@@ -253,8 +253,8 @@ PLANTED: dict[str, tuple[Servers, Bug]] = {
             (HandsOverEarly, MasterServer),
             Bug(
                 "hands-over-early",
-                "A leader hands a shard over when it hears of the configuration, before its log has come to it: what "
-                "is written in between is lost (MIT 6.824, lab 4: reconfiguration outside of the log).",
+                "A leader hands a shard over when it hears of the configuration, before its log has come to it, so "
+                "the writes in between are lost (MIT 6.824, lab 4: reconfiguration outside of the log).",
             ),
         ),
         (
@@ -269,39 +269,40 @@ PLANTED: dict[str, tuple[Servers, Bug]] = {
             (partial(GroupServer, store=NeverDeletes), MasterServer),
             Bug(
                 "never-deletes",
-                "The old owner keeps, and sends, what others have received long ago (MIT 6.824, lab 4, challenge 1).",
+                "The old owner keeps, and sends, shards that others have received long ago (MIT 6.824, lab 4, "
+                "challenge 1).",
             ),
         ),
         (
             (partial(AcceptsLateTransfers, store=ReceivesAnything), MasterServer),
             Bug(
                 "accepts-late-transfers",
-                "A transfer that comes once more, or late, replaces what was written since; an empty shard is brought "
-                "back over a full one (a handler that is not idempotent; MIT 6.824, lab 4).",
+                "A transfer that comes once more, or late, replaces newer writes; an empty shard is brought back "
+                "over a full one (a handler that is not idempotent; MIT 6.824, lab 4).",
             ),
         ),
         (
             (partial(GroupServer, store=ChecksOnce), MasterServer),
             Bug(
                 "checks-once",
-                "Whether the shard is served is looked at when a request comes, not when it is carried out: what is "
-                "behind a reconfiguration in the log is written to nowhere (MIT 6.824, lab 4).",
+                "Whether the shard is served is checked when a request comes, not when it is carried out, so a write "
+                "that follows a reconfiguration in the log is lost (MIT 6.824, lab 4).",
             ),
         ),
         (
             (partial(Overlaps, store=OverlapsInStore), MasterServer),
             Bug(
                 "overlaps",
-                "A group changes to the next configuration while shards of this one are on their way: it gives away "
-                "what it has not received (MIT 6.824, lab 4: overlapping reconfigurations).",
+                "A group changes to the next configuration while shards of this one are on their way, so it gives "
+                "away shards that it has not received (MIT 6.824, lab 4: overlapping reconfigurations).",
             ),
         ),
         (
             (partial(GroupServer, store=ForgetsMoves), MasterServer),
             Bug(
                 "forgets-moves",
-                "Snapshots leave out what has yet to be handed over: after a restart the shard is nowhere (MIT 6.824, "
-                "2015, lab 5: recovery from disk).",
+                "Snapshots leave out shards that have yet to be handed over, so after a restart the shard is nowhere "
+                "(MIT 6.824, 2015, lab 5: recovery from disk).",
             ),
         ),
         (
@@ -316,8 +317,8 @@ PLANTED: dict[str, tuple[Servers, Bug]] = {
             (ReadsLocally, MasterServer),
             Bug(
                 "reads-locally",
-                "Any server of a group answers reads from its own state: one that lags behind reads what its group "
-                "has given away (Consul and etcd 0.4.1 by Jepsen: stale reads).",
+                "Any server of a group answers reads from its own state, so a server that lags behind reads shards "
+                "that its group has given away (Consul and etcd 0.4.1 by Jepsen: stale reads).",
             ),
         ),
         (

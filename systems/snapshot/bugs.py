@@ -103,7 +103,8 @@ PLANTED: dict[str, tuple[Callable[..., Node], Bug]] = {
         (
             OneSnapshot,
             Bug(
-                "one-snapshot", "Two snapshots at once share what they record (Princeton COS418, concurrent snapshots)."
+                "one-snapshot",
+                "Two snapshots at once share their recorded state (Princeton COS418, concurrent snapshots).",
             ),
         ),
     )

@@ -208,8 +208,8 @@ PLANTED: dict[str, tuple[Callable[..., TransactionServer], Bug]] = {
             partial(TransactionServer, store=IgnoresLocks),
             Bug(
                 "ignores-locks",
-                "Transactions that need one group only are executed past the locks of those that need several: what "
-                "they write is overwritten by what the others have computed before (lost update).",
+                "Transactions that need one group only are executed past the locks of those that need several, so "
+                "their writes are overwritten by values that were computed earlier (lost update).",
             ),
         ),
         (
@@ -232,40 +232,40 @@ PLANTED: dict[str, tuple[Callable[..., TransactionServer], Bug]] = {
             partial(TransactionServer, store=KeepsLocks),
             Bug(
                 "keeps-locks",
-                "A participant does not release the locks of what is aborted: the keys can never be used again (UW "
-                "dslabs, lab 4: no progress after an abort).",
+                "A participant does not release the locks of an aborted transaction, so the keys can never be used "
+                "again (UW dslabs, lab 4: no progress after an abort).",
             ),
         ),
         (
             AnnouncesEarly,
             Bug(
                 "announces-early",
-                "A coordinator announces its decision before it is in its log: who leads after it decides anew (Mohan "
-                "et al. 1986: the commit record is forced).",
+                "A coordinator announces its decision before it is in its log, so the next leader decides anew "
+                "(Mohan et al. 1986: the commit record is forced).",
             ),
         ),
         (
             partial(TransactionServer, store=ForgetsDecisions),
             Bug(
                 "forgets-decisions",
-                "Snapshots of a coordinator leave out its decisions: after a restart it presumes that what was "
-                "committed was aborted (Gray & Lamport 2006, section 3).",
+                "Snapshots of a coordinator leave out its decisions, so after a restart it presumes that committed "
+                "transactions were aborted (Gray & Lamport 2006, section 3).",
             ),
         ),
         (
             partial(TransactionServer, store=ForgetsPromises),
             Bug(
                 "forgets-promises",
-                "Snapshots of a participant leave out what it is prepared for: after a restart it has no locks, and "
-                "does not do what is decided (Gray & Lamport 2006, section 3: the prepared state is stable).",
+                "Snapshots of a participant leave out its prepared transactions, so after a restart it has no locks, "
+                "and does not apply their decisions (Gray & Lamport 2006, section 3: the prepared state is stable).",
             ),
         ),
         (
             PresumesFromMemory,
             Bug(
                 "presumes-from-memory",
-                "Any server of the coordinator takes what it does not know for aborted, one that lags behind its log "
-                "too (Mohan et al. 1986: abort is presumed of what the log does not have, not of what memory has not).",
+                "Any server of the coordinator takes an unknown transaction for aborted, one that lags behind its "
+                "log too (Mohan et al. 1986: abort is presumed from the log, not from memory).",
             ),
         ),
         (

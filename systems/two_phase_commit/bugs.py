@@ -107,8 +107,8 @@ PLANTED: dict[str, tuple[Nodes, Bug]] = {
             Nodes(manager=AnswersTwice),
             Bug(
                 "answers-twice",
-                "What clients were told is not on disk: a repeated request is carried out again after a restart of the "
-                "manager (a payment that is made twice).",
+                "The answers to clients are not on disk, so a repeated request is carried out again after a restart "
+                "of the manager (a payment that is made twice).",
             ),
         ),
         (
@@ -131,8 +131,8 @@ PLANTED: dict[str, tuple[Nodes, Bug]] = {
             Nodes(resource=ForgetsPromises),
             Bug(
                 "forgets-promises",
-                "A resource manager votes before its promise is on disk: killed, it does not know what it has "
-                "promised, and its part is never done (Gray & Lamport 2006, section 3: the prepared state is stable).",
+                "A resource manager votes before its promise is on disk, so after a kill it has forgotten the "
+                "promise, and its part is never done (Gray & Lamport 2006, section 3: the prepared state is stable).",
             ),
         ),
         (
