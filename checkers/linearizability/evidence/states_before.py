@@ -49,6 +49,8 @@ def with_states_before(model: Model, evidence: Evidence, clock: Clock) -> Eviden
     """The evidence with the states before its culprit returned, and what the culprit should have answered in them."""
     states = states_before(model, evidence, clock)
     culprit = next(each for each in evidence.operations if each.index == evidence.culprit)
+    if any(model.after(state, culprit) for state in states):
+        return evidence  # its answer is wrong only together with others, for example with the rest of its drain
     answers: set[str] = set()
     for state in states:
         for output, _ in model.step(state, culprit):

@@ -130,3 +130,11 @@ def test_a_drain_of_unknown_outcome_may_have_taken_anything() -> None:
     empty: Step = (2, "dequeue", None, None, "ok", 6, 7)
     assert check(build([*steps, crashed, empty])).validity == "valid"
     assert check(build([*steps, empty])).validity == "invalid"
+
+
+def test_the_answer_of_a_wrong_drain_is_not_named_as_a_right_one() -> None:
+    steps: list[Step] = [(0, "enqueue", 1, None, "ok", 0, 1), (0, "enqueue", 2, None, "ok", 2, 3)]
+    verdict = check(
+        build([*steps, (0, "drain", None, (2, 1), "ok", 4, 6), (1, "dequeue", None, None, "info", 5, None)])
+    )
+    assert [evidence.answers for evidence in verdict.evidence] == [()]
