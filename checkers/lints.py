@@ -1,12 +1,12 @@
 """Signs that a history was recorded in a way that makes verdicts wrong or weak. Warnings, never a verdict."""
 
 import re
+from array import array
 from collections.abc import Callable, Hashable, Iterator
-from itertools import compress, islice, pairwise
-from operator import gt
+from itertools import islice, pairwise
 from typing import Final
 
-from ..histories.column_functions import distinct, first_overlap
+from ..histories.column_functions import distinct, first_overlap, kinds, picked, rows_with, times_rise
 from ..histories.columns import NEVER, NO_TIME, OUTCOMES, Columns
 from ..histories.history import History
 from ..histories.operation import Value, is_of_lock
@@ -140,10 +140,14 @@ def values_reused(columns: Columns) -> Iterator[str]:
     """Unique values make verdicts fast and evidence short."""
     names = {"write", "put", "enqueue", "append", *(["add"] if _adds_elements(columns) else [])}
     mutators = {each for each in distinct(columns.f) if columns.values[each] in names}
-    are_writes = [f in mutators for f in columns.f[:LOOKED_AT]]
-    keys = list(compress(columns.key, are_writes))
-    written = all_canonical([*map(columns.values.__getitem__, compress(columns.input, are_writes))])
-    total, again = len(keys), len(keys) - len({*zip(keys, written, strict=True)})
+    rows = rows_with(columns.f[:LOOKED_AT], mutators)
+    given = picked(columns.input, rows)
+    of_rows, first = kinds(given)
+    written = all_canonical([*map(columns.values.__getitem__, picked(given, first))])
+    if len({*written}) < len(written):  # a value has several numbers
+        numbers = {value: number for number, value in enumerate(written)}
+        given = picked(array("i", map(numbers.__getitem__, written)), of_rows)
+    total, again = len(rows), len(rows) - len(kinds(picked(columns.key, rows), given)[1])
     if again > REUSED * total:
         yield (
             f"{again} of {total} writes write a value that was written before; with unique values checks are "
@@ -178,10 +182,11 @@ def overlapping_processes(columns: Columns) -> Iterator[str]:
 
 def clock_backwards(columns: Columns) -> Iterator[str]:
     """Times that contradict the order of events are of no use, and may mean that events were merged wrongly."""
-    times = _times(columns)
-    if not any(map(gt, times, islice(times, 1, None))):
+    events = columns.call, columns.invoked, columns.return_, columns.completed
+    times = [] if times_rise(*(column[:LOOKED_AT] for column in events)) else _times(columns)
+    place = next((place for place, (time, then) in enumerate(pairwise(times), 1) if then < time), None)
+    if place is None:
         return
-    place = next(place for place, (time, then) in enumerate(pairwise(times), 1) if then < time)
     both = list(islice(zip(columns.call, columns.return_, strict=True), LOOKED_AT))
     ranks = sorted({rank for each in both for rank in each} - {NEVER})
     row = next(row for row, (call, end) in enumerate(both) if ranks[place] in (call, end))

@@ -102,14 +102,15 @@ PyObject* read(PyObject*, PyObject* arguments) {
 template <class Element>
 class Column {
 public:
-    explicit Column(PyObject* given) {
-        if (PyObject_GetBuffer(given, &view_, PyBUF_SIMPLE) < 0) throw PythonError{};
+    explicit Column(PyObject* given, int access = PyBUF_SIMPLE) {
+        if (PyObject_GetBuffer(given, &view_, access) < 0) throw PythonError{};
     }
     Column(const Column&) = delete;
     Column& operator=(const Column&) = delete;
     ~Column() { PyBuffer_Release(&view_); }
 
-    const Element* data() const { return static_cast<const Element*>(view_.buf); }
+    Element* data() const { return static_cast<Element*>(view_.buf); }
+    size_t width() const { return static_cast<size_t>(view_.itemsize); }
     size_t size() const { return static_cast<size_t>(view_.len) / sizeof(Element); }
 
 private:
@@ -165,22 +166,105 @@ PyObject* pairs_in(PyObject*, PyObject* arguments) {
     });
 }
 
+// Runs the body, and turns its exceptions into those of Python.
+template <class Body>
+PyObject* guarded(Body body) {
+    try {
+        return body();
+    } catch (const PythonError&) {
+    } catch (const std::out_of_range&) {
+        PyErr_SetString(PyExc_IndexError, "a number is out of range");
+    } catch (const std::exception&) {
+        PyErr_NoMemory();
+    }
+    return nullptr;
+}
+
+// Calls the body with a column of type `B` or `i`.
+template <class Body>
+auto with_column(PyObject* given, Body body) {
+    const size_t width = Column<uint8_t>(given).width();
+    if (width == 1) return body(Column<uint8_t>(given));
+    if (width == 4) return body(Column<int32_t>(given));
+    PyErr_SetString(PyExc_TypeError, "the column is not of type B or i");
+    throw PythonError{};
+}
+
 PyObject* first_overlap_in(PyObject*, PyObject* arguments) {
     PyObject *processes, *calls, *returns;
     if (!PyArg_ParseTuple(arguments, "OOO", &processes, &calls, &returns)) return nullptr;
-    try {
+    return guarded([&] {
         const Column<int64_t> process(processes);
         const Column<int32_t> call(calls), returned(returns);
         const size_t size = rows_of(process, call, returned);
         return PyLong_FromLongLong(first_overlap(process.data(), call.data(), returned.data(), size));
-    } catch (const PythonError&) {
-        return nullptr;
-    } catch (const std::exception&) {
-        return PyErr_NoMemory();
-    }
+    });
+}
+
+PyObject* times_rise_in(PyObject*, PyObject* arguments) {
+    PyObject* given[4];
+    if (!PyArg_ParseTuple(arguments, "OOOO", &given[0], &given[1], &given[2], &given[3])) return nullptr;
+    return guarded([&] {
+        const Column<int32_t> call(given[0]), returned(given[2]);
+        const Column<int64_t> invoked(given[1]), completed(given[3]);
+        const size_t size = rows_of(call, invoked, returned, completed);
+        return PyBool_FromLong(times_rise(call.data(), invoked.data(), returned.data(), completed.data(), size));
+    });
+}
+
+PyObject* kinds_in(PyObject*, PyObject* columns) {
+    return guarded([&] {
+        std::vector<int32_t> kinds, first;
+        for (Py_ssize_t i = 0; i < PyTuple_Size(columns); ++i)
+            first = with_column(PyTuple_GetItem(columns, i), [&](const auto& column) {
+                kinds.resize(i ? rows_of(column, kinds) : column.size());
+                return refine(kinds, column.data());
+            });
+        return Py_BuildValue("NN", bytes_of(kinds), bytes_of(first));
+    });
+}
+
+PyObject* rows_with_in(PyObject*, PyObject* arguments) {
+    PyObject *given, *flags;
+    if (!PyArg_ParseTuple(arguments, "OO", &given, &flags)) return nullptr;
+    return guarded([&] {
+        const Column<uint8_t> wanted(flags);
+        return with_column(given, [&](const auto& column) {
+            return bytes_of(rows_with(column.data(), column.size(), wanted.data(), wanted.size()));
+        });
+    });
+}
+
+PyObject* pick_in(PyObject*, PyObject* arguments) {
+    PyObject *given, *numbers, *target;
+    if (!PyArg_ParseTuple(arguments, "OOO", &given, &numbers, &target)) return nullptr;
+    return guarded([&] {
+        const Column<int32_t> rows(numbers);
+        return with_column(given, [&](const auto& column) {
+            const std::decay_t<decltype(column)> picked(target, PyBUF_WRITABLE);
+            pick(column.data(), column.size(), rows.data(), rows_of(rows, picked), picked.data());
+            return Py_BuildValue("");
+        });
+    });
+}
+
+PyObject* grouped_in(PyObject*, PyObject* arguments) {
+    PyObject* given;
+    unsigned groups;
+    if (!PyArg_ParseTuple(arguments, "OI", &given, &groups)) return nullptr;
+    return guarded([&] {
+        const Column<int32_t> column(given);
+        const auto [rows, ends] = grouped(column.data(), column.size(), groups);
+        return Py_BuildValue("NN", bytes_of(rows), bytes_of(ends));
+    });
 }
 
 PyMethodDef methods[] = {
+    {"kinds", kinds_in, METH_VARARGS, "Numbers for the distinct rows of some columns, and the first row of each."},
+    {"rows_with", rows_with_in, METH_VARARGS, "The rows that hold one of some numbers."},
+    {"pick", pick_in, METH_VARARGS, "Copy some rows of a column into another column."},
+    {"grouped", grouped_in, METH_VARARGS, "The rows in the order of their numbers."},
+    {"times_rise", times_rise_in, METH_VARARGS, "Whether times agree with the order of events."},
     {"distinct", distinct_in, METH_O, "The numbers in a column."},
     {"pairs", pairs_in, METH_VARARGS, "How often numbers of two columns stand beside each other."},
     {"first_overlap", first_overlap_in, METH_VARARGS, "The first row that overlaps the one before of its process."},

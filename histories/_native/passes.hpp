@@ -1,7 +1,10 @@
 // Passes over whole columns, which take long in Python: see column_functions.py, which does the same without native code.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
+#include <queue>
+#include <stdexcept>
 #include <unordered_map>
 #include <utility>
 #include <vector>
@@ -21,6 +24,36 @@ void distinct(const int32_t* column, size_t size, Found found) {
     }
 }
 
+// Numbers keys from 0, in the order of their first appearance.
+class Numbering {
+public:
+    int32_t number(int32_t high, int32_t low) {
+        const uint64_t key = uint64_t{static_cast<uint32_t>(high)} << 32 | static_cast<uint32_t>(low);
+        int32_t& slot = slot_of(key);
+        if (slot >= 0) return slot;
+        const int32_t fresh = slot = static_cast<int32_t>(keys_.size());
+        keys_.push_back(key);
+        if (4 * keys_.size() > slots_.size()) grow();
+        return fresh;
+    }
+
+private:
+    int32_t& slot_of(uint64_t key) {
+        const uint64_t hash = (key ^ key >> 29) * 0x9e3779b97f4a7c15;
+        size_t at = hash >> 32 & (slots_.size() - 1);
+        while (slots_[at] >= 0 && keys_[slots_[at]] != key) at = (at + 1) & (slots_.size() - 1);
+        return slots_[at];
+    }
+
+    void grow() {
+        slots_.assign(4 * slots_.size(), -1);
+        for (size_t i = 0; i < keys_.size(); ++i) slot_of(keys_[i]) = static_cast<int32_t>(i);
+    }
+
+    std::vector<uint64_t> keys_;
+    std::vector<int32_t> slots_ = std::vector<int32_t>(256, -1);
+};
+
 // How often each number of the column stands beside each small one, in the order in which they first appear.
 struct Beside {
     int32_t number;
@@ -30,20 +63,73 @@ struct Beside {
 
 inline std::vector<Beside> beside(const int32_t* column, const uint8_t* small, size_t size) {
     std::vector<Beside> found;
-    std::unordered_map<uint64_t, size_t> places;
-    uint64_t last = UINT64_MAX;  // most rows are like the one before, or like few others
-    size_t place = 0;
+    Numbering places;
     for (size_t row = 0; row < size; ++row) {
-        const uint64_t pair = static_cast<uint64_t>(static_cast<uint32_t>(column[row])) << 8 | small[row];
-        if (pair != last) {
-            const auto [at, is_new] = places.try_emplace(pair, found.size());
-            if (is_new) found.push_back({column[row], small[row], 0});
-            last = pair;
-            place = at->second;
-        }
+        const auto place = static_cast<size_t>(places.number(column[row], small[row]));
+        if (place == found.size()) found.push_back({column[row], small[row], 0});
         ++found[place].times;
     }
     return found;
+}
+
+// Splits the kinds of rows further by one column. Returns the first row of each new kind.
+template <class Element>
+std::vector<int32_t> refine(std::vector<int32_t>& kinds, const Element* column) {
+    std::vector<int32_t> first;
+    Numbering numbering;
+    for (size_t row = 0; row < kinds.size(); ++row) {
+        kinds[row] = numbering.number(kinds[row], column[row]);
+        if (static_cast<size_t>(kinds[row]) == first.size()) first.push_back(static_cast<int32_t>(row));
+    }
+    return first;
+}
+
+// The rows whose number has a byte in `wanted` that is not 0.
+template <class Element>
+std::vector<int32_t> rows_with(const Element* column, size_t size, const uint8_t* wanted, size_t numbers) {
+    std::vector<int32_t> rows(size);
+    size_t found = 0;
+    for (size_t row = 0; row < size && numbers; ++row) {  // without a branch, which could not be predicted
+        const auto number = static_cast<size_t>(column[row]);
+        rows[found] = static_cast<int32_t>(row);
+        found += (number < numbers) & (wanted[std::min(number, numbers - 1)] != 0);
+    }
+    rows.resize(found);
+    return rows;
+}
+
+template <class Element>
+void pick(const Element* column, size_t size, const int32_t* rows, size_t many, Element* picked) {
+    for (size_t i = 0; i < many; ++i) {
+        if (static_cast<size_t>(rows[i]) >= size) throw std::out_of_range("no such row");
+        picked[i] = column[rows[i]];
+    }
+}
+
+// All rows in the order of their numbers, which are below `groups`, and where the rows of each number end.
+inline std::pair<std::vector<int32_t>, std::vector<int32_t>> grouped(const int32_t* column, size_t size, size_t groups) {
+    std::vector<int32_t> rows(size), ends(groups);
+    for (size_t row = 0; row < size; ++row) ++ends.at(static_cast<size_t>(column[row]));
+    int32_t begin = 0;
+    for (int32_t& end : ends) begin += std::exchange(end, begin);
+    for (size_t row = 0; row < size; ++row) rows[ends[column[row]]++] = static_cast<int32_t>(row);
+    return {std::move(rows), std::move(ends)};
+}
+
+// Whether no event has an earlier time than the event before it. Calls are in order.
+inline bool times_rise(const int32_t* call, const int64_t* invoked, const int32_t* returned, const int64_t* completed,
+                       size_t size) {
+    using Event = std::pair<int32_t, int64_t>;
+    std::priority_queue<Event, std::vector<Event>, std::greater<>> open;
+    int64_t now = INT64_MIN;
+    const auto reach = [&](int64_t time) { return std::exchange(now, time) <= time; };
+    for (size_t row = 0;; ++row) {
+        for (; !open.empty() && (row == size || open.top().first < call[row]); open.pop())
+            if (!reach(open.top().second)) return false;
+        if (row == size) return true;
+        if (!reach(invoked[row])) return false;
+        if (returned[row] != INT32_MAX) open.emplace(returned[row], completed[row]);
+    }
 }
 
 // The first row whose process had not returned from its last operation when it called; -1 if there is none.

@@ -48,3 +48,27 @@ def test_processes_that_overlap() -> None:
 def test_columns_of_unequal_length_are_refused() -> None:
     with pytest.raises(ValueError, match="not of one length"):
         column_functions.pairs(array("i", [1, 2]), array("B", [1]))
+
+
+def test_selections_of_rows_are_the_same_in_native_code_and_in_python(monkeypatch: pytest.MonkeyPatch) -> None:
+    def results(seed: int) -> tuple[object, ...]:
+        draw = Random(seed)
+        size = draw.choice((0, 1, 4, 400))
+        wide, small = array("i", draw.choices(range(90), k=size)), array("B", draw.choices(range(3), k=size))
+        rows = column_functions.rows_with(wide, {*draw.sample(range(99), draw.randrange(40))})
+        call = array("i", range(0, 2 * size, 2))
+        end = array("i", [draw.choice((each + 3, 2**31 - 1)) for each in call])
+        invoked, completed = (array("q", [each + draw.randrange(3) for each in column]) for column in (call, end))
+        return (
+            column_functions.kinds(small, wide),
+            column_functions.rows_with(small, {1}),
+            (rows, column_functions.picked(wide, rows), column_functions.picked(small, rows)),
+            column_functions.grouped(wide, 92),
+            column_functions.times_rise(call, invoked, end, completed),
+        )
+
+    with pytest.raises(IndexError):
+        column_functions.picked(array("i", [5]), array("i", [1]))
+    found = [*map(results, range(100))]
+    monkeypatch.setattr(column_functions, "NATIVE", False)
+    assert found == [*map(results, range(100))]
