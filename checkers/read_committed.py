@@ -1,8 +1,9 @@
 """Read committed, for stores whose servers must also agree in the end.
 
-What transactions must not see of each other is judged as everywhere (`transactions`). The order in which a register was
-written is not recorded, but what every server answers at last was written last: who wrote the key before comes before
-that. A `txn` has steps as input, and if it was ok as output: (`read`, key, value), (`write`, key, value), (`abort`, …).
+The package `transactions` judges the isolation level. This module adds the final reads: all servers must return the
+same value, and every other write of the key comes before the write of that value.
+
+A `txn` has steps as input, and if it was ok as output: (`read`, key, value), (`write`, key, value), (`abort`, …).
 The last reads of the run name a server instead of a value in their input.
 """
 
@@ -18,12 +19,12 @@ from ..histories.operation import Operation, Value
 from .checker import Budget, Checker
 from .findings import Finding, verdict
 from .models.values import canonical, show
-from .transactions.checker import verdict_of
+from .transactions.checker import isolation
 from .transactions.columns import Transactions
 from .transactions.dependencies import Edges
 from .transactions.judgement import Judgement
 from .transactions.kernel import short_cycle
-from .transactions.recorded import transactions_of
+from .transactions.steps import transactions_of
 from .transactions.verdict import judge
 from .verdict import Validity, Verdict
 
@@ -40,13 +41,14 @@ class _ReadCommitted:
 
     def check(self, history: History, budget: Budget) -> Verdict:
         transactions = [each for each in history.operations if each.f == "txn"]
-        given = transactions_of(history.with_operations(map(_without_abort, transactions)))
+        plain = history.with_operations(map(_without_abort, transactions))
+        given = transactions_of(plain)
         found = judge(given, (LEVEL,))
         if found.levels[LEVEL].validity is Validity.INVALID:
-            return verdict_of(found, LEVEL)
+            return isolation(LEVEL).check(plain, budget)
         finals, unanswered = last_reads(transactions)
         finals = settled(transactions, finals)
-        wrong = disagreements(finals) or circles(transactions, given, finals)
+        wrong = disagreements(finals) or cycles(transactions, given, finals)
         fine = f"{sum(each.outcome == 'ok' for each in transactions)} transactions read what was committed"
         unknown = found.levels[LEVEL].reason
         if not finals:
@@ -106,17 +108,16 @@ def disagreements(finals: Finals) -> list[Finding]:
     return wrong
 
 
-def circles(transactions: Sequence[Operation], given: Transactions, finals: Finals) -> list[Finding]:
+def cycles(transactions: Sequence[Operation], given: Transactions, finals: Finals) -> list[Finding]:
     """Transactions that come before each other, given which values were the last."""
     judged = Judgement(given)
     last = {canonical(key): canonical(value) for (_, key), (_, value) in finals.items() if value is not None}
-    pairs = list(_replaced(given, last, judged.found.happened))
-    edges = Edges(array("i", [a for a, _ in pairs]), array("i", [b for _, b in pairs]))
+    edges = Edges.of(list(_replaced(given, last, judged.found.happened)))
     graph = judged.graph(LEVEL)
     for name, before in (("G0 (dirty write)", (edges,)), ("G1c (circular information flow)", (*graph.before, edges))):
-        circle = short_cycle(replace(graph, before=before))
-        if circle:
-            return [Finding(name, None, tuple(transactions[t] for t in circle))]
+        cycle = short_cycle(replace(graph, before=before))
+        if cycle:
+            return [Finding(name, None, tuple(transactions[t] for t in cycle))]
     return []
 
 

@@ -14,15 +14,16 @@ From Python:
     found.headline                                # "snapshot isolation holds; serializable is violated (write skew)"
     found.strongest, found.weakest_violated       # "snapshot-isolation", "serializable"
     found.levels["causal"].validity               # valid, invalid or unknown; see also reason and anomaly
-    found.anomalies["G2-item"].reasons            # who comes before whom, and why; transactions are numbers
+    found.anomalies["G2-item"].reasons            # the edges of the cycle; transactions are numbers
     found.transactions.rows[t]                    # the place of transaction t among the operations of the history
     found.explain()                               # the same in sentences
 
     isolation("snapshot-isolation")               # a checker, for a workload: .check(history, budget) -> Verdict
 
-The way of a history: `recorded` and `assembly` put it into columns (`columns`), `dependencies` finds who comes before
-whom, `judgement` decides each of the `levels` by a graph, `anomalies` names what speaks against it, `verification`
-confirms that from the recorded steps, and `sentences` tells it.
+`reader`, or `steps` and `assembly`, put a history into `columns`. `dependencies` finds the edges, and `judgement`
+decides each of the `levels` with a graph. For `registers`, `polygraph` searches for an order of writes, and `inference`
+finds a cycle if there is none. `anomalies` names a violation, `verification` confirms it from the recorded steps, and
+`sentences` explains it.
 """
 
 from typing import TYPE_CHECKING
@@ -30,7 +31,7 @@ from typing import TYPE_CHECKING
 from .checker import Isolation, isolation
 from .columns import Transactions
 from .levels import EVERY, LEVELS, level_named
-from .recorded import are_transactions, transactions_of
+from .steps import are_transactions, transactions_of
 from .verdict import IsolationVerdict, LevelVerdict, judge
 
 if TYPE_CHECKING:

@@ -1,12 +1,11 @@
-"""What speaks against a level of isolation, as people read it: an anomaly with a name, and a reason for each step of
-it.
+"""Names a violation, and gives the reason for each of its edges.
 
-Names are those of Adya, as Elle has them: G0 (writes alone), G1c (writes and reads), G-single (one transaction has
-missed a write), G-nonadjacent (several, but never two in a row), G2-item (two in a row). `-process` and `-realtime`
-say that the order of a process, or of real time, is needed too.
+The names are Adya's, as Elle uses them: G0 (only writes), G1c (writes and reads), G-single (one missed write),
+G-nonadjacent (several, but never two in a row), G2-item (two in a row). The suffixes `-process` and `-realtime` mean
+that the cycle needs the order of a process, or of real time.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import Final
 
@@ -15,8 +14,9 @@ from msgspec import Struct
 from ...histories.operation import Value
 from ..models.values import same
 from .columns import FAIL, LIST, OK, READ, READS, UNORDERED, UNWRITTEN, WRITE, Transactions
-from .judgement import Found
-from .problems import NAMES, Problem
+from .judgement import Violation
+from .problems import COMMON_NAMES, NAMES, Problem
+from .versions import rank
 
 WW: Final = "ww"
 WR: Final = "wr"
@@ -36,7 +36,8 @@ class Reason(Struct, frozen=True):
     process ran both in this order. `realtime`: it had returned before the other was called.
 
     `via` has more reasons where nobody has recorded in which order a register was written. With `rw` they lead from the
-    writer of `value` to `after`; with `ww` from `before` to the `witness`, who has read `later` all the same.
+    writer of `value` to `after`; with `ww` from `before` to the `witness`, who has read `later` all the same, or
+    without a witness to `after`. `versions` are those of `value` and `later`, if the database ordered them.
     """
 
     before: int
@@ -47,6 +48,7 @@ class Reason(Struct, frozen=True):
     later: Value = None
     witness: int = -1
     via: "tuple[Reason, ...]" = ()
+    versions: tuple[Value, ...] = ()
 
 
 class Anomaly(Struct, frozen=True):
@@ -83,7 +85,7 @@ class Anomaly(Struct, frozen=True):
         return tuple(dict.fromkeys((*self.others, self.reader)))
 
 
-def anomaly_of(given: Transactions, found: Found) -> Anomaly:
+def anomaly_of(given: Transactions, found: Violation) -> Anomaly:
     """The anomaly in what was found."""
     if found.problem is not None:
         return _problem(given, *found.problem)
@@ -95,22 +97,60 @@ def anomaly_of(given: Transactions, found: Found) -> Anomaly:
     cycle = found.cycle
     missed = found.missed or (None,) * len(cycle)
     pairs = zip(cycle, (*cycle[1:], cycle[0]), missed, strict=True)
-    reasons = tuple(_reason(given, *pair, found.ways.get(pair[:2], ())) for pair in pairs)
-    name, also = name_of(reasons)
-    seen = tuple((t, _seen(given, t)) for t in cycle if given.outcome[t] != OK)
-    return Anomaly(name, also, reasons, seen)
+    reasons = tuple(reason_between(given, *pair, found.ways.get(pair[:2], ())) for pair in pairs)
+    return anomaly_in(given, _as_seen(reasons) if found.by_visibility else reasons)
+
+
+def anomaly_in(given: Transactions, cycle: Sequence[Reason]) -> Anomaly:
+    """The anomaly of a cycle, which then ends with a missed write if it has one."""
+    end = max((at for at, each in enumerate(cycle, 1) if each.kind == RW), default=0)
+    reasons = _without_detours((*cycle[end:], *cycle[:end]))
+    involved = dict.fromkeys(t for each in flattened(reasons) for t in (each.before, each.after))
+    return Anomaly(*name_of(reasons), reasons, tuple((t, _seen(given, t)) for t in involved if given.outcome[t] != OK))
+
+
+def _as_seen(reasons: Sequence[Reason]) -> tuple[Reason, ...]:
+    """The reasons along a path of visibility. Overwriting is not seeing, so such a step is one of a process."""
+    return tuple(Reason(each.before, each.after, PROCESS) if each.kind == WW else each for each in reasons)
+
+
+def _without_detours(reasons: Sequence[Reason]) -> tuple[Reason, ...]:
+    """The reasons, with successive steps of one process as a single step."""
+    kept: list[Reason] = []
+    for each in reasons:
+        joined = kept and kept[-1].kind == each.kind == PROCESS
+        kept.append(Reason(kept.pop().before, each.after, PROCESS) if joined else each)
+    return tuple(kept)
+
+
+def flattened(reasons: Sequence[Reason]) -> Iterator[Reason]:
+    """The reasons, each after the ones that it rests on."""
+    for each in reasons:
+        yield from flattened(each.via)
+        yield each
+
+
+def last_written(given: Transactions, t: int, key: Value) -> Value:
+    """The last value that a transaction wrote to a key."""
+    return [value for f, on, value, *_ in given.steps_of(t) if f not in READS and same(on, key)][-1]
 
 
 def name_of(reasons: Sequence[Reason]) -> tuple[str, str]:
     """The name of a cycle, and what else people call it."""
     kinds = [each.kind for each in reasons]
     missed = kinds.count(RW)
-    suffix = "-realtime" if REALTIME in kinds else "-process" if PROCESS in kinds else ""
+    used = {each.kind for each in flattened(reasons)}
+    suffix = "-realtime" if REALTIME in used else "-process" if PROCESS in used else ""
     if not missed and any(each.via for each in reasons):
         return f"cyclic versions{suffix}", ""
     if not missed:
-        return f"{'G1c' if WR in kinds else 'G0'}{suffix}", "" if WR in kinds else "dirty write"
+        return (
+            f"{'G1c' if WR in kinds else 'G0'}{suffix}",
+            "" if suffix else "circular information flow" if WR in kinds else "dirty write",
+        )
     if any(a == b == RW for a, b in zip(kinds, (*kinds[1:], kinds[0]), strict=True)) and len(kinds) > 1:
+        if kinds == [RW, RW] and same(reasons[0].key, reasons[1].key):
+            return f"G2-item{suffix}", "lost update"
         return f"G2-item{suffix}", "write skew" if missed == len(kinds) else ""
     if missed > 1:
         return f"G-nonadjacent{suffix}", "long fork" if sorted(kinds) == [RW, RW, WR, WR] else ""
@@ -127,7 +167,9 @@ def _name_of_single(reasons: Sequence[Reason]) -> str:
     return "fractured read" if other.kind == WR else "stale read"
 
 
-def _reason(given: Transactions, before: int, after: int, missed: bool | None, way: Sequence[int] = ()) -> Reason:
+def reason_between(
+    given: Transactions, before: int, after: int, missed: bool | None, way: Sequence[int] = ()
+) -> Reason:
     """Why one transaction comes before the other: `missed` says whether that is because it has not seen its write."""
     if way:
         return _implied(given, before, after, way)
@@ -147,19 +189,28 @@ def _reason(given: Transactions, before: int, after: int, missed: bool | None, w
         kind = RW if given.kind[step] == READ else WW
         if given.ordered[k] != UNORDERED:
             later = next((place for place in written[k] if not place or place > at), None)
+        elif missed in (None, kind == RW) and (versions := _reported(given, k, at, written[k][-1])):
+            old, new = (given.elements_of(k)[place - 1] for place in (at, written[k][-1]))
+            return Reason(before, after, kind, given.key_named(k), old, new, versions=versions)
         else:  # Only the first version is known to come before others, and what their own transactions had read.
             known = kind == RW and (not at or (k, at) in _first_reads(given, after))
             later = written[k][-1] if known else None
         if later is not None and (kind == RW or at) and missed in (None, kind == RW):
             return _of_key(given, before, after, kind, k, at, later)
-    if given.process[before] == given.process[after] and before < after:
+    if given.in_session(before, after):
         return Reason(before, after, PROCESS)
     return Reason(before, after, REALTIME)
 
 
+def _reported(given: Transactions, k: int, at: int, later: int) -> tuple[Value, ...]:
+    """The versions that the database gave to two values of a register, if they are in this order."""
+    old, new = given.revisions.get((k, at)), given.revisions.get((k, later))
+    return (old, new) if old is not None and new is not None and rank(old) < rank(new) else ()
+
+
 def _implied(given: Transactions, before: int, after: int, way: Sequence[int]) -> Reason:
     """The reason that only those transactions give that lead from one to another one, after which it follows."""
-    via = tuple(_reason(given, *pair, missed=False) for pair in pairwise(way))
+    via = _without_detours([reason_between(given, *pair, missed=False) for pair in pairwise(way)])
     missed = way[-1] == after
     reader, writer, other = (before, way[0], after) if missed else (way[-1], after, before)
     written = _last_writes(given, other)
@@ -170,7 +221,7 @@ def _implied(given: Transactions, before: int, after: int, way: Sequence[int]) -
             found, new = values[at - 1], values[written[k][-1] - 1]
             if missed:
                 return Reason(before, after, RW, given.key_named(k), found, new, via=via)
-            return Reason(before, after, WW, given.key_named(k), new, found, reader, via)
+            return Reason(before, after, WW, given.key_named(k), new, found, reader, _as_seen(via))
     raise AssertionError(way)
 
 
@@ -258,4 +309,9 @@ def _problem(given: Transactions, problem: Problem, t: int, step: int) -> Anomal
                 break
     elif problem == Problem.MISPLACED:
         others = (_reader(given, k, at),)
-    return Anomaly(NAMES[problem], problem=problem, reader=t, key=key, value=value, others=others)
+    also = COMMON_NAMES.get(problem, "")
+    if problem == Problem.INTERNAL and all(
+        given.kind[s] == READ for s in range(given.first[t], step) if given.key[s] == k
+    ):
+        also = "non-repeatable read"
+    return Anomaly(NAMES[problem], also, problem=problem, reader=t, key=key, value=value, others=others)

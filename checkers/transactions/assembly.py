@@ -2,7 +2,6 @@
 
 from array import array
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
-from itertools import pairwise
 from typing import Any, cast
 
 from ...histories.columns import NEVER
@@ -17,7 +16,6 @@ from .columns import (
     READS,
     UNORDERED,
     UNWRITTEN,
-    VERSIONED,
     WRITE,
     Step,
     Transactions,
@@ -32,7 +30,7 @@ class Assembly:
         """`registers` are the keys that are written whole. All others are lists."""
         self.registers = registers
         self.written_whole = False
-        """Whether something was written to a key that is not among the registers."""
+        """Whether a key that is not among the registers was used as a register."""
         self.process = array("q")
         self.outcome = bytearray()
         self.call = array("i")
@@ -49,8 +47,7 @@ class Assembly:
         """Of each list the elements in their order, of each register the values in the order in which they came."""
         self.slots: list[dict[Hashable, int] | None] = []
         """Of each register the number of each value; None of a list."""
-        self.given: list[dict[int, int]] = []
-        """Of each register the version that the database gave to each value."""
+        self.revisions: dict[tuple[int, int], Value] = {}
         self.written: list[tuple[int, int, Hashable]] = []
         """Transaction, step, element: appends."""
 
@@ -93,6 +90,8 @@ class Assembly:
                 place = 0
                 if key in registers:
                     place = 0 if value is None else self._slot(k, value)
+                elif type(value) is not list:
+                    self.written_whole = self.written_whole or value is not None
                 elif value:
                     place, order = len(value), found[k]
                     if place <= len(order):
@@ -107,17 +106,16 @@ class Assembly:
                 key_column.append(k)
         self.last[t] = len(kinds)
 
-    def give(self, key: Hashable, value: Hashable, version: int) -> None:
+    def give(self, key: Hashable, value: Hashable, version: Value) -> None:
         """The database says which version of a register the value is."""
         k = self.keys[key]
-        self.given[k].setdefault(self._slot(k, value), version)
+        self.revisions.setdefault((k, self._slot(k, value)), version)
 
     def _new_key(self, key: Hashable) -> int:
         """The number of a key that was not used before."""
         self.keys[key] = len(self.found)
         self.found.append([])
         self.slots.append({} if key in self.registers else None)
-        self.given.append({})
         return len(self.found) - 1
 
     def _slot(self, k: int, value: Hashable) -> int:
@@ -148,7 +146,6 @@ class Assembly:
         if self.registers:
             self._place_writes(versions, writers)
         ordered = array("B", [LIST if slots is None else UNORDERED for slots in self.slots])
-        self._sort_given(versions, writers, ordered)
         return Transactions(
             process=self.process,
             outcome=array("B", self.outcome),
@@ -168,6 +165,7 @@ class Assembly:
             key_named=lambda k: original(names[k]),
             elements_of=lambda k: [*map(original, self.found[k])],
             rows=range(len(self.process)) if rows is None else rows,
+            revisions=self.revisions,
         )
 
     def _place_appends(self, versions: "array[int]", writers: "array[int]") -> None:
@@ -215,37 +213,6 @@ class Assembly:
         elif self.outcome[t] != FAIL:
             writers[version] = AMBIGUOUS
             self.odd.extend((Problem.AMBIGUOUS, t, step))
-
-    def _sort_given(self, versions: "array[int]", writers: "array[int]", ordered: "array[int]") -> None:
-        """Put the values of registers into the order that the database gave them, where it gave one to all."""
-        if not any(self.given):
-            return
-        read = {(k, at) for kind, k, at in zip(self.kind, self.key, self.place, strict=True) if kind == READ}
-        moved: dict[int, list[int]] = {}
-        for k, given in enumerate(self.given):
-            base, size = versions[k], len(self.found[k])
-            if not given:
-                continue
-
-            def happened(slot: int, base: int = base, k: int = k) -> bool:
-                writer = writers[base + slot - 1]
-                return (k, slot) in read or writer == AMBIGUOUS or (writer >= 0 and self.outcome[writer] == OK)
-
-            slots = list(filter(happened, range(1, size + 1)))
-            if not all(slot in given for slot in slots):
-                continue
-            slots.sort(key=given.__getitem__)
-            pairs = pairwise(slots)
-            if any(given[a] == given[b] and writers[base + a - 1] != writers[base + b - 1] for a, b in pairs):
-                continue
-            slots += sorted({*range(1, size + 1)}.difference(slots))
-            writers[base : base + size] = array("i", [writers[base + slot - 1] for slot in slots])
-            self.found[k] = [self.found[k][slot - 1] for slot in slots]
-            moved[k] = [0, *(place for _, place in sorted(zip(slots, range(1, size + 1), strict=True)))]
-            ordered[k] = VERSIONED
-        for step, k in enumerate(self.key):
-            if k in moved:
-                self.place[step] = moved[k][self.place[step]]
 
 
 def original(value: Hashable) -> Value:

@@ -6,10 +6,11 @@ from dataclasses import dataclass, replace
 from ...histories.collector import without_collector
 from ...histories.history import History
 from ..checker import Budget, Checker
+from ..linearizability.remaining_budget import Clock
 from ..verdict import Validity, Verdict
 from .columns import OK
-from .levels import EVERY, LEVELS, STRICT, in_words, level_named
-from .recorded import transactions_of
+from .levels import LEVELS, STRICT, in_words, level_named
+from .steps import transactions_of
 from .verdict import IsolationVerdict, judge
 
 
@@ -25,20 +26,21 @@ class Isolation:
         return self.level
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        """Judge the transactions of a history. The search is linear, so that the budget is not needed."""
+        """Judge the transactions of a history. The budget limits the searches that registers need."""
         *_, verdict = self.stages(history, budget)
         return verdict
 
     def stages(self, history: History, budget: Budget) -> Iterator[Verdict]:
-        """The verdict, then with evidence. What does not hold is told with all levels, for a reader will ask."""
+        """The verdict, and then the verdict with evidence."""
+        clock = Clock(budget)
         with without_collector():
             given = transactions_of(history)
-            found = judge(given, (self.level,))
-            if found.levels[self.level].validity is not Validity.VALID:
-                found = judge(given, [level for level in EVERY if level in LEVELS or level == self.level])
+            found = judge(given, (*LEVELS, self.level), self.level, clock.spent)
             verdict = verdict_of(found, self.level)
+        if verdict.validity is Validity.UNKNOWN and given.omitted:
+            verdict = _by_linearizability(history, verdict, clock.left())
         yield verdict
-        if verdict.validity is Validity.INVALID:
+        if found.levels[self.level].anomaly:
             from .evidence import evidence_of
 
             yield replace(verdict, evidence=evidence_of(found, self.level, history))
@@ -56,9 +58,37 @@ def verdict_of(found: IsolationVerdict, level: str) -> Verdict:
     validity, reason = own.validity, found.headline
     if validity is Validity.VALID:
         reason = f"{in_words(level)} holds for {count:,} transactions"
+        if found.strongest and found.strongest != level:
+            reason += f", and so does {in_words(found.strongest)}"
+        if found.weakest_violated:
+            reason += f"; {found.levels[found.weakest_violated].clause}, but is not required"
+    elif validity is Validity.UNKNOWN:
+        reason = own.clause + (f"; {in_words(found.strongest)} holds" if found.strongest else "")
+        reason += ": write each value only once to a key" if given.omitted else ""
     if not count:
         validity, reason = Validity.UNKNOWN, "no transaction was ok"
     return Verdict(level, validity, reason, details=_details(found))
+
+
+def _by_linearizability(history: History, unknown: Verdict, budget: Budget) -> Verdict:
+    """Decide by a search through states, which needs no unique values but knows only strict serializability."""
+    from ..linearizability import linearizable
+    from ..models.multi_register import is_transaction, multi_register
+
+    answers = (each.output for each in history.operations if each.outcome == "ok")
+    if history.initial is not None or not all(
+        map(is_transaction, (*answers, *(op.input for op in history.operations)))
+    ):
+        return unknown
+    model = multi_register()
+    found = linearizable(model).check(model.adapt(model, history).history, budget)
+    if found.validity is Validity.VALID:
+        levels = {name: {"verdict": found.validity, "reason": "", "anomaly": None} for name in LEVELS}
+        return Verdict(unknown.checker, found.validity, f"{in_words(STRICT)} holds", details={"levels": levels})
+    if found.validity is Validity.INVALID and unknown.checker == STRICT:
+        why = unknown.reason.partition(" because ")[2]
+        return replace(found, reason=f"{in_words(STRICT)} is violated; weaker levels are unknown because {why}")
+    return unknown
 
 
 def _details(found: IsolationVerdict) -> Mapping[str, object]:

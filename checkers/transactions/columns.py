@@ -1,12 +1,11 @@
-"""Transactions in columns: who did what to which key, and which versions of it were found.
+"""Transactions in columns of integers: their steps, keys and versions.
 
-The elements of a list are in the order in which they were appended: the longest read of the list shows it. A register
-has no such order, unless the database has given a version with each value.
+The longest read of a list shows the order of its appends. A register has no recorded order of writes.
 """
 
 from array import array
 from bisect import bisect_right
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from msgspec import Struct
@@ -15,7 +14,7 @@ from ...histories.columns import NEVER
 from ...histories.operation import Value
 
 if TYPE_CHECKING:
-    from .told import Told
+    from .outline import Outline
 
 OK: Final = 0
 FAIL: Final = 1
@@ -33,8 +32,7 @@ APPEND: Final = "append"
 
 UNORDERED: Final = 0
 LIST: Final = 1
-VERSIONED: Final = 2
-"""What a key is: a register, a list, or a register whose values the database has given versions."""
+"""Kinds of keys: a register or a list."""
 
 Step: TypeAlias = tuple[str, Value, Value]
 """A step as it was recorded: `r`, `w` or `append`, a key, and a value."""
@@ -51,12 +49,15 @@ class Transactions(Struct, frozen=True, dict=True):
 
     `writers` has the transaction that wrote each version, key by key: those of key k from `versions[k]` until
     `versions[k + 1]`. Where nobody wrote it, it is UNWRITTEN, and AMBIGUOUS where several may have. `ordered` says of
-    each key whether its versions are in order: LIST, VERSIONED, or UNORDERED.
+    each key whether its versions are in order: LIST or UNORDERED.
 
     `steps_of(t)` gives the steps as they were recorded, `key_named(k)` the key itself, and `elements_of(k)` what its
     versions hold. `standing` has the transactions in the order in which their steps stand. `rows` has the number of
     each transaction among the operations of the history. `odd` has what was found while reading: the number of a
-    Problem, of a transaction, and of a step, one after the other. `told` gives what else a text says of them.
+    Problem, of a transaction, and of a step, one after the other. `outline()` has times, nodes and errors.
+
+    `revisions` has the versions that the database reported, by key and place. `omitted` says why some steps are missing
+    from the columns; then no level can be shown to hold. If `coarse`, equal times count as concurrent.
     """
 
     process: "array[int]"
@@ -77,7 +78,10 @@ class Transactions(Struct, frozen=True, dict=True):
     key_named: Callable[[int], Value]
     elements_of: Callable[[int], Sequence[Value]]
     rows: Sequence[int]
-    told: "Callable[[], Told | None] | None" = None
+    outline: "Callable[[], Outline | None] | None" = None
+    revisions: Mapping[tuple[int, int], Value] = {}
+    omitted: str = ""
+    coarse: bool = False
 
     def __len__(self) -> int:
         return len(self.process)
@@ -85,6 +89,10 @@ class Transactions(Struct, frozen=True, dict=True):
     def owner(self, step: int) -> int:
         """The transaction that has the step."""
         return self.standing[bisect_right(self.standing, step, key=self.first.__getitem__) - 1]
+
+    def in_session(self, one: int, other: int) -> bool:
+        """Whether one process ran the two transactions in this order."""
+        return self.process[one] == self.process[other] and one < other
 
     def precedes(self, one: int, other: int) -> bool:
         """Whether a transaction had returned before the other was called."""

@@ -1,11 +1,11 @@
-"""What must come before what, where the order of versions is known: in lists, and in registers with given versions.
+"""Finds write-write, write-read and read-write dependencies. For registers it finds only write-read ones.
 
-An append that nobody has read comes after all that was read of its list: every read shows the beginning of the list.
-A transaction that failed, or whose outcome nobody knows and of which nobody has seen anything, is left out.
+An append that was never read comes after all elements that were read, because every read shows a prefix of the list.
+Failed transactions are left out, and so are transactions of unknown outcome whose writes were never read.
 """
 
 from array import array
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from itertools import pairwise
 
 from msgspec import Struct
@@ -20,6 +20,11 @@ class Edges(Struct, frozen=True):
 
     source: "array[int]"
     target: "array[int]"
+
+    @classmethod
+    def of(cls, pairs: Collection[tuple[int, int]]) -> "Edges":
+        """The pairs in two columns."""
+        return cls(array("i", [a for a, _ in pairs]), array("i", [b for _, b in pairs]))
 
     def __len__(self) -> int:
         return len(self.source)
@@ -86,7 +91,7 @@ class _Search:
         for k, (first, last) in enumerate(pairwise(versions)):
             if self.given.ordered[k] == UNORDERED:
                 continue
-            clean = self.given.ordered[k] != LIST
+            clean = False
             before = -1
             for place in range(first, last):
                 writer = writers[place]
@@ -111,7 +116,7 @@ class _Search:
                 k, at = key[step], place[step]
                 if writer[k] == t:
                     before = latest[k]
-                    if before:
+                    if before and happened[t]:
                         self.replaced[versions[k] + before - 1] = 1
                     if at and (not before or at <= before) and happened[t] and given.ordered[k] != UNORDERED:
                         self.problems.extend((Problem.MISPLACED, t, step))
@@ -174,7 +179,7 @@ class _Search:
                     ):
                         self._find_dirty(t, step, k, at)
                     if writer == t:
-                        if not own[k] or own_last[k] < at:
+                        if not any(kind[s] == WRITE and key[s] == k and place[s] == at for s in range(first, step)):
                             problems.extend((Problem.FUTURE, t, step))
                     elif writer >= 0 and happened[writer]:
                         if replaced[version - 1]:

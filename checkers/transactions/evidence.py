@@ -1,4 +1,4 @@
-"""Anomalies as evidence, which reports show: the operations, what is wrong with them in words, and their cycle."""
+"""Converts anomalies to the evidence that reports show: operations, sentences and a cycle."""
 
 from ...histories.history import History
 from ..models.values import canonical
@@ -6,7 +6,7 @@ from ..verdict import Dependency, Evidence
 from .anomalies import RW, Anomaly
 from .columns import Transactions
 from .levels import weaker
-from .sentences import Telling, why
+from .sentences import Explanation, why
 from .verdict import IsolationVerdict
 
 
@@ -16,22 +16,24 @@ def evidence_of(found: IsolationVerdict, level: str, history: History) -> tuple[
     anomalies = {
         each.anomaly.name: each.anomaly for name, each in found.levels.items() if each.anomaly and name in forbidden
     }
+    for each in found.further:
+        anomalies.setdefault(each.name, each)
     return tuple(_evidence(found.transactions, anomaly, history) for anomaly in anomalies.values())
 
 
 def _evidence(given: Transactions, anomaly: Anomaly, history: History) -> Evidence:
-    telling, rows = Telling(given, anomaly), given.rows
-    reasons = telling.told
-    missed = next((each.before for each in reasons if each.kind == RW), next(iter(telling.names)))
+    explanation, rows = Explanation(given, anomaly), given.rows
+    reasons = explanation.shown
+    missed = next((each.before for each in reasons if each.kind == RW), next(iter(explanation.names)))
     keys = {canonical(each.key): each.key for each in reasons if each.key is not None}
     cycle = [Dependency(rows[each.before], rows[each.after], why(each)) for each in reasons]
-    if telling.left_out:
-        cycle.insert(-1, Dependency(cycle[-2].after, cycle[-1].before, f"{telling.left_out:,} more steps"))
+    if explanation.left_out:
+        cycle.insert(-1, Dependency(cycle[-2].after, cycle[-1].before, f"{explanation.left_out:,} more steps"))
     return Evidence(
         key=anomaly.key if anomaly.problem is not None else next(iter(keys.values())) if len(keys) == 1 else None,
-        operations=history.at(rows[t] for t in telling.names),
+        operations=history.at(rows[t] for t in explanation.names),
         anomaly=anomaly.title,
         culprit=rows[anomaly.reader if anomaly.problem is not None else missed],
-        sentences=(telling.summary, *telling.steps()),
+        sentences=(explanation.summary, *explanation.steps()),
         cycle=tuple(cycle),
     )

@@ -1,6 +1,7 @@
 """Loads histories of transactions from files: quickly where the text is plain, else as any other history."""
 
 import os
+import re
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from functools import cached_property
@@ -13,11 +14,11 @@ from ...histories.event import NemesisEvent
 from ...histories.history import History, InColumns
 from ...histories.operation import Operation, Outcome, Value
 from .columns import OK, READS, Transactions
-from .records import with_steps
-from .text import read
+from .reader import read
+from .step_objects import with_steps
 
 if TYPE_CHECKING:
-    from .told import Told
+    from .outline import Outline
 
 BEGINNING = 1 << 16
 """How many bytes of a file show whether it may hold transactions."""
@@ -28,6 +29,10 @@ def load(path: str | os.PathLike[str], format: str | None = None, fields: str = 
     if format is not None or fields or not os.path.isfile(path):
         return store.load(path, format, fields)
     begin = files.read(path, BEGINNING)
+    if re.match(rb"[-=\s]*[rw](\(\d+(, ?-?\d+){3}\)| \d+ \d+)\r?\n", begin):
+        from .session_files import read_sessions
+
+        return read_sessions(os.fspath(path), files.read(path).decode(errors="replace"))
     if b"append" not in begin and b"txn" not in begin and b'"ops"' not in begin and not _has_steps(begin):
         return store.load(path)
     data = files.read(path)
@@ -94,18 +99,18 @@ class TransactionFile(InColumns):
         return self.whole.columns
 
     @cached_property
-    def _told(self) -> "Told | None":
+    def _outline(self) -> "Outline | None":
         """What the file says of single operations, if it can be looked up there."""
-        told = self.transactions.told
-        return None if told is None else told()
+        outline = self.transactions.outline
+        return None if outline is None else outline()
 
     @cached_property
     def outline(self) -> Columns:
-        return self.columns if self._told is None else self._told.columns(self.transactions)
+        return self.columns if self._outline is None else self._outline.columns(self.transactions)
 
     @cached_property
     def nemesis(self) -> tuple[NemesisEvent, ...]:
-        return self.whole.nemesis if self._told is None else self._told.nemesis()
+        return self.whole.nemesis if self._outline is None else self._outline.nemesis()
 
     @cached_property
     def counts(self) -> Mapping[tuple[str, Outcome], int]:

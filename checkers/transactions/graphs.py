@@ -31,6 +31,16 @@ class Graph(Struct, frozen=True):
     call: "array[int]" = array("i")
     return_: "array[int]" = array("i")
 
+    @property
+    def commit(self) -> int:
+        """Transaction t commits at node `t + commit`."""
+        return self.nodes if self.split else 0
+
+    def transaction(self, node: int) -> int:
+        """The transaction that starts or commits at a node; -1 for other nodes."""
+        t = node if node < self.transactions else node - self.commit
+        return t if 0 <= t < self.transactions else -1
+
 
 def successors(graph: Graph) -> list[list[int]]:
     """For each node those that have to come later."""
@@ -53,7 +63,7 @@ def successors(graph: Graph) -> list[list[int]]:
 
 def add_time(graph: Graph, after: list[list[int]]) -> None:
     """Let every transaction that had returned come before those called later, through nodes for moments between."""
-    commit = graph.nodes if graph.split else 0
+    commit = graph.commit
     events = [(position, t, True) for t, position in enumerate(graph.return_) if position != NEVER]
     events += [(position, t, False) for t, position in enumerate(graph.call)]
     moment, fresh = -1, False
@@ -102,7 +112,7 @@ def schedule(graph: Graph) -> "array[int] | None":
                 ready.append(other)
     if len(ready) < len(after):
         return None
-    first = graph.nodes if graph.split else 0
+    first = graph.commit
     return array("i", [node for node, limit in enumerate(graph.return_, first) if time[node] > limit])
 
 
@@ -199,7 +209,7 @@ def overtaking(graph: Graph, late: Sequence[int]) -> "array[int]":
     best = array("i")
     steps = 0
     for end in late:
-        limit = graph.return_[end - graph.nodes if graph.split else end]
+        limit = graph.return_[end - graph.commit]
         layer, depth, seen[end] = [end], 1, end
         while layer and (not best or depth + 1 < len(best)):
             reached: list[int] = []

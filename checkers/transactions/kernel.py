@@ -1,4 +1,4 @@
-"""What takes long, in native code where it was built, else in Python: both give the same answers.
+"""Runs the expensive functions in native code if it was built, and else in Python. Both give the same answers.
 
 The environment variable SPLITBRAIN_KERNEL=python turns native code off.
 """
@@ -26,7 +26,7 @@ else:
 
 
 def read(notation: str, data: bytes, begin: int) -> Sequence[bytes]:
-    """The columns of the transactions in a text (see text.py); nothing if it is not plain. For native code alone."""
+    """The columns of the transactions in a text (see reader.py); nothing if it is not plain. For native code alone."""
     return getattr(_transactions, f"read_{notation}")(data, begin) or ()
 
 

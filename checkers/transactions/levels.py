@@ -35,22 +35,25 @@ EVERY: Final = tuple(IMPLIES)
 LEVELS: Final = EVERY[1:]
 """Those that are judged if none is named. (Hardly a database promises no more than read uncommitted.)"""
 
+VISIBILITY: Final = ("read-atomic", "strong-session-read-atomic", "causal")
+"""The levels that are defined by the writes that a transaction must see."""
+
 MEANINGS: Final[Mapping[str, str]] = {
-    "read-uncommitted": "writes of two transactions are not mixed, and nothing is read that nobody wrote",
-    "read-committed": "what is read was committed, and is what its transaction wrote last",
-    "strong-session-read-committed": "the same, and in the order of each process",
-    "strong-read-committed": "the same, and in the order of real time",
-    "read-atomic": "who reads one write of a transaction misses none of its others",
-    "strong-session-read-atomic": "the same, also of earlier transactions of its own process",
-    "causal": "the same, also of all that these had seen",
-    "snapshot-isolation": "all reads are of one moment, and of two that write the same key at a time one fails",
-    "strong-session-snapshot-isolation": "the same, and the moment is after the last transaction of its process",
-    "strong-snapshot-isolation": "the same, and the moment is after all that had returned before the call",
-    "serializable": "as if all ran one after the other, in any order",
-    "strong-session-serializable": "the same, and in the order of each process",
-    STRICT: "the same, and in the order of real time",
+    "read-uncommitted": "two transactions write all keys in one order, and every value that is read was written",
+    "read-committed": "reads find only the final writes of committed transactions",
+    "strong-session-read-committed": "read committed, in the order of each process",
+    "strong-read-committed": "read committed, in the order of real time",
+    "read-atomic": "a transaction that sees one write of another transaction sees all of them",
+    "strong-session-read-atomic": "read atomic, and a transaction sees the earlier ones of its process",
+    "causal": "strong session read atomic, and seeing a transaction includes everything that it saw",
+    "snapshot-isolation": "a transaction reads one snapshot, and of two concurrent writers of a key one fails",
+    "strong-session-snapshot-isolation": "snapshot isolation, and a snapshot has the earlier commits of its process",
+    "strong-snapshot-isolation": "snapshot isolation, and a snapshot has all commits that returned before the call",
+    "serializable": "transactions appear to run one at a time, in any order",
+    "strong-session-serializable": "serializable, in the order of each process",
+    STRICT: "serializable, in the order of real time",
 }
-"""What each promises, in a line."""
+"""The promise of each level, in a line."""
 
 ALIASES: Final = {
     "strong-serializable": STRICT,
@@ -80,6 +83,16 @@ def level_named(name: str) -> str:
 def in_words(level: str) -> str:
     """The level as a sentence has it."""
     return level.replace("-", " ")
+
+
+def keeps_sessions(level: str) -> bool:
+    """Whether a level keeps the order of each process."""
+    return level.startswith("strong-") or level in ("causal", STRICT)
+
+
+def keeps_time(level: str) -> bool:
+    """Whether a level keeps the order of real time."""
+    return level in ("strong-read-committed", "strong-snapshot-isolation", STRICT)
 
 
 def weaker(level: str) -> frozenset[str]:

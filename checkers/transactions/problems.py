@@ -1,4 +1,4 @@
-"""What is wrong with single reads and writes, whatever the order of transactions."""
+"""Anomalies of single reads and writes, which do not depend on the order of transactions."""
 
 from enum import IntEnum
 from typing import Final
@@ -21,8 +21,8 @@ class Problem(IntEnum):
 NAMES: Final = {
     Problem.AMBIGUOUS: "value written twice",
     Problem.UNWRITTEN: "value nobody wrote",
-    Problem.ABORTED: "G1a (aborted read)",
-    Problem.INTERMEDIATE: "G1b (intermediate read)",
+    Problem.ABORTED: "G1a",
+    Problem.INTERMEDIATE: "G1b",
     Problem.INCOMPATIBLE: "incompatible order",
     Problem.DUPLICATE: "duplicate elements",
     Problem.FUTURE: "future read",
@@ -30,6 +30,8 @@ NAMES: Final = {
     Problem.MISPLACED: "incompatible order",
 }
 """The names of Adya and Elle, where they have one."""
+
+COMMON_NAMES: Final = {Problem.ABORTED: "aborted read", Problem.INTERMEDIATE: "intermediate read"}
 
 OF_LEVEL: Final = {
     Problem.UNWRITTEN: "read-uncommitted",

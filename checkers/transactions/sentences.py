@@ -4,8 +4,8 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from ...histories.operation import Value
-from ..models.values import show
-from .anomalies import PROCESS, REALTIME, RW, WR, WW, Anomaly, Reason
+from ..models.values import same, show
+from .anomalies import PROCESS, REALTIME, RW, WR, Anomaly, Reason, flattened
 from .columns import APPEND, OK, READS, Transactions
 from .problems import Problem
 
@@ -16,20 +16,20 @@ FEW: Final = 4
 """How many transactions are named where a cycle is summed up."""
 
 
-class Telling:
+class Explanation:
     """What an anomaly is, in sentences that call its transactions T1, T2, …: `names` has them in this order.
 
-    Of a long cycle, `told` has only some reasons, and `left_out` says how many others there are before the last.
+    Of a long cycle, `shown` has only some reasons, and `left_out` says how many others there are before the last.
     """
 
     def __init__(self, given: Transactions, anomaly: Anomaly) -> None:
         self.given, self.anomaly = given, anomaly
         reasons = anomaly.reasons
-        self.told = reasons if len(reasons) <= SHOWN else (*reasons[: SHOWN - 1], reasons[-1])
-        self.left_out = len(reasons) - len(self.told)
-        shown = [each.before for each in self.told] + [t for each in self.told for t in _parts(each)]
+        self.shown = reasons if len(reasons) <= SHOWN + 1 else (*reasons[: SHOWN - 1], reasons[-1])
+        self.left_out = len(reasons) - len(self.shown)
+        shown = [t for each in (*self.shown, *flattened(self.shown)) for t in (each.before, each.after)]
         shown = shown if reasons else [*anomaly.transactions]
-        witnesses = [each.witness for each in self.told if each.witness >= 0]
+        witnesses = [each.witness for each in flattened(self.shown) if each.witness >= 0]
         seen = [reader for t, reader in anomaly.seen if t in shown]
         self.names = {t: f"T{number}" for number, t in enumerate(dict.fromkeys((*shown, *witnesses, *seen)), 1)}
 
@@ -50,7 +50,7 @@ class Telling:
         """Why that is so: a sentence for each step."""
         if self.anomaly.tangle:
             yield from map(self._done, self.names)
-        lines = [line for each in self.told for line in self._lines(each)]
+        lines = [*dict.fromkeys(map(self._line, flattened(self.shown)))]
         if len(lines) > 1:
             lines[-1] = f"But {lines[-1]}"
         if self.left_out:
@@ -58,7 +58,7 @@ class Telling:
         yield from lines
         for t, reader in self.anomaly.seen:
             if t in self.names:
-                yield f"{self.names[t]} has no answer, but took effect, for {self.names[reader]} read from it."
+                yield f"{self.names[t]} has no answer, but took effect because {self.names[reader]} read from it."
 
     def who(self) -> str:
         """Which operations the transactions are."""
@@ -68,10 +68,8 @@ class Telling:
         )
         return f"{'; '.join(named)}."
 
-    def _lines(self, reason: Reason) -> Iterator[str]:
-        for each in reason.via:
-            yield from self._lines(each)
-        yield f"{self._because(reason)}, so {self.names[reason.before]} comes before {self.names[reason.after]}."
+    def _line(self, reason: Reason) -> str:
+        return f"{self._because(reason)}, so {self.names[reason.before]} comes before {self.names[reason.after]}."
 
     def _done(self, t: int) -> str:
         """What a transaction did."""
@@ -91,19 +89,27 @@ class Telling:
         if reason.kind == REALTIME:
             return f"{before} had returned when {after} was called"
         key, value, later = named(reason.key), show(reason.value), show(reason.later)
-        verb = self._verb(reason.before if reason.kind == WR else reason.after)
-        if reason.kind == WW and reason.via:
-            reader = self.names[reason.witness]
-            return f"{reader} read {later} from {key} and not {value}, though it had seen {before}"
+        verb = self._verb(reason.before if reason.kind == WR else reason.after, reason.key)
         if reason.kind == WR:
-            return f"{after} read {key} with {value}, which {before} {verb}"
+            return f"{before} {verb} {value} to {key}. {after} read it"
+        if reason.versions:
+            value, later = (
+                f"{each} (version {show(at)})" for each, at in zip((value, later), reason.versions, strict=True)
+            )
         if reason.kind == RW:
-            return f"{before} read {key} without {later}, which {after} {verb}"
-        seen = f", as {self.names[reason.witness]} read" if reason.witness >= 0 else ""
-        return f"{before} {verb} {value} to {key}, and {after} {verb} {later} after it{seen}"
+            old = "the initial value" if reason.value is None else f"the older value {value}"
+            found = f"{key} without {later}" if verb == "appended" else old
+            return f"{after} {verb} {later} to {key}. {before} read {found}"
+        witness = self.names.get(reason.witness)
+        if reason.via and witness:
+            return f"{before} wrote {value} to {key}. {witness} comes later and read {later}, which {after} wrote"
+        if reason.via:
+            return f"{before} and {after} both {verb} to {key} and must not overlap"
+        seen = f". {witness} read {value} with no {later} before it" if witness else ""
+        return f"{before} {verb} {value} to {key}, and {after} {verb} {later}{seen}"
 
-    def _verb(self, t: int) -> str:
-        return _wrote(APPEND if any(f == APPEND for f, *_ in self.given.steps_of(t)) else "w")
+    def _verb(self, t: int, key: Value) -> str:
+        return _wrote(next(f for f, on, *_ in self.given.steps_of(t) if f not in READS and same(on, key)))
 
     def _problem(self) -> str:
         anomaly = self.anomaly
@@ -112,12 +118,12 @@ class Telling:
         return {
             Problem.UNWRITTEN: f"{reader} read {value} in {key}, which nobody wrote there",
             Problem.ABORTED: f"{reader} read {value} in {key}, which {writer} wrote, but {writer} was aborted",
-            Problem.INTERMEDIATE: f"{reader} read {key} up to {value}, but {writer} wrote more to it than that",
+            Problem.INTERMEDIATE: f"{reader} read {value} in {key}, which was not the last write of {writer} to it",
             Problem.INCOMPATIBLE: f"{reader} and {writer} read {key} in two orders: neither begins with the other",
             Problem.MISPLACED: f"{reader} appended to {key} in another order than {writer} read",
             Problem.DUPLICATE: f"{reader} read {value} twice in {key}, but it was appended once",
             Problem.FUTURE: f"{reader} read {value} in {key} before it wrote it itself",
-            Problem.INTERNAL: f"{reader} read {key} once more, and did not find what it had read and written before",
+            Problem.INTERNAL: f"{reader} read a value of {key} that contradicts its own earlier reads or writes",
         }[Problem(anomaly.problem or 0)]
 
 
@@ -133,7 +139,7 @@ def why(reason: Reason) -> str:
 
 def named(key: Value) -> str:
     """A key as a sentence has it: a name without quotes."""
-    return key if isinstance(key, str) and key.isidentifier() else show(key)
+    return key if isinstance(key, str) and key.isidentifier() else f"key {show(key)}"
 
 
 def _wrote(f: str) -> str:
@@ -143,11 +149,3 @@ def _wrote(f: str) -> str:
 def _listed(names: Sequence[str]) -> str:
     *most, last = names
     return f"{', '.join(most)} and {last}" if most else last
-
-
-def _parts(reason: Reason) -> Iterator[int]:
-    """The transactions that a reason names."""
-    for each in reason.via:
-        yield from _parts(each)
-    yield reason.before
-    yield reason.after

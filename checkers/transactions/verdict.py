@@ -1,15 +1,15 @@
-"""What transactions keep and what they break: one verdict for each level of isolation."""
+"""The verdict on each isolation level of a history, with confirmed anomalies."""
 
-from collections.abc import Mapping, Sequence
-from functools import cached_property
+from collections.abc import Callable, Mapping, Sequence
+from functools import cache, cached_property
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
 from ..verdict import Validity
 from .columns import Transactions
-from .judgement import Judgement
-from .levels import EVERY, LEVELS, in_words, strongest, weakest
+from .judgement import Judgement, Violation
+from .levels import EVERY, LEVELS, in_words, keeps_sessions, level_named, strongest, weakest
 
 if TYPE_CHECKING:
     from .anomalies import Anomaly
@@ -26,12 +26,21 @@ class LevelVerdict(Struct, frozen=True):
     reason: str = ""
     anomaly: "Anomaly | None" = None
 
+    @property
+    def clause(self) -> str:
+        """The verdict in words."""
+        if self.anomaly:
+            return f"{in_words(self.level)} is violated ({self.anomaly.also or self.anomaly.name})"
+        return f"{in_words(self.level)} {f'is unknown because {self.reason}' if self.reason else 'holds'}"
+
 
 class IsolationVerdict(Struct, frozen=True, dict=True):
     """The verdicts by level, of those that were asked for; the weakest level comes first."""
 
     transactions: Transactions
     levels: Mapping[str, LevelVerdict]
+    further: "tuple[Anomaly, ...]" = ()
+    """Other anomalies than the first one of each level."""
 
     @property
     def strongest(self) -> str | None:
@@ -46,63 +55,74 @@ class IsolationVerdict(Struct, frozen=True, dict=True):
     @property
     def headline(self) -> str:
         """Both in one sentence, as in "snapshot isolation holds; serializable is violated (write skew)"."""
-        holds, broken = self.strongest, self.weakest_violated
-        told = [f"{in_words(holds)} holds"] if holds else []
-        if broken:
-            anomaly = self.levels[broken].anomaly
-            why = "" if anomaly is None else f" ({anomaly.also or anomaly.name})"
-            told.append(f"{in_words(broken)} is violated{why}")
-        open_ = [each for each in self.levels.values() if each.validity is Validity.UNKNOWN]
-        if open_:
-            told.append(f"{in_words(open_[0].level)} is unknown, for {open_[0].reason}")
-        return "; ".join(told)
+        return "; ".join((*([f"{in_words(self.strongest)} holds"] if self.strongest else []), *self.limits))
+
+    @property
+    def limits(self) -> list[str]:
+        """A clause each for the weakest level that is violated and the weakest that is unknown."""
+        kinds = (Validity.INVALID, Validity.UNKNOWN)
+        first = (next((each for each in self.levels.values() if each.validity is kind), None) for kind in kinds)
+        return [each.clause for each in first if each]
 
     @cached_property
     def anomalies(self) -> "Mapping[str, Anomaly]":
         """What speaks against the levels, by name: each once, with the weakest level that it breaks first."""
         found: dict[str, Anomaly] = {}
-        for each in self.levels.values():
-            if each.anomaly is not None:
-                found.setdefault(each.anomaly.name, each.anomaly)
+        for each in (*(level.anomaly for level in self.levels.values()), *self.further):
+            if each is not None:
+                found.setdefault(each.name, each)
         return found
 
     def explain(self) -> tuple[str, ...]:
         """Each anomaly in sentences."""
         if not self.anomalies:
             return ()
-        from .sentences import Telling
+        from .sentences import Explanation
 
         lines: list[str] = []
         for anomaly in self.anomalies.values():
-            telling = Telling(self.transactions, anomaly)
-            lines.append(f"{anomaly.title}: {telling.summary}.")
-            lines += [f"  {line}" for line in (telling.who(), *telling.steps())]
+            explanation = Explanation(self.transactions, anomaly)
+            lines.append(f"{anomaly.title}: {explanation.summary}.")
+            lines += [f"  {line}" for line in (explanation.who(), *explanation.steps())]
         return tuple(lines)
 
 
-def judge(given: Transactions, levels: Sequence[str] = LEVELS) -> IsolationVerdict:
-    """Decide which of these levels the transactions keep. What speaks against one was confirmed."""
-    judgement = Judgement(given)
-    judgement.judge(levels)
-    found: dict[str, Anomaly] = {}
+def judge(
+    given: Transactions, levels: Sequence[str] = LEVELS, needed: str = "", spent: Callable[[], bool] = lambda: False
+) -> IsolationVerdict:
+    """Decide which of these levels the transactions keep. A second function confirms each violation.
+
+    The `needed` level gets a longer search. Searches end as unknown once `spent()` is true.
+    """
+    levels = sorted({*map(level_named, levels)}, key=EVERY.index)
+    judgement = Judgement(given, spent)
+    judgement.judge(levels, needed)
+
+    @cache
+    def anomaly(level: str) -> "Anomaly | None":
+        return _confirmed(judgement, level, judgement.against(level))
 
     def verdict(level: str) -> LevelVerdict:
         holds = judgement.holds.get(level)
         if holds is None:
             return LevelVerdict(level, Validity.UNKNOWN, judgement.unknown[level])
         if holds:
-            return LevelVerdict(level, Validity.VALID)
-        least = judgement.least(level)
-        if least not in found:
-            from .anomalies import anomaly_of  # which nobody needs where all is well
-            from .verification import is_confirmed
+            return LevelVerdict(level, Validity.UNKNOWN if given.omitted else Validity.VALID, given.omitted)
+        if found := next(filter(None, map(anomaly, judgement.causes(level))), None):
+            return LevelVerdict(level, Validity.INVALID, anomaly=found)
+        return LevelVerdict(level, Validity.UNKNOWN, "a second check could not confirm the violation that was found")
 
-            found[least] = anomaly_of(given, judgement.against(least))
-            if not is_confirmed(given, found[least]):
-                del found[least]
-                return LevelVerdict(
-                    level, Validity.UNKNOWN, "what speaks against it was not confirmed: please report it"
-                )
-        return LevelVerdict(level, Validity.INVALID, anomaly=found[least])
+    further = (_confirmed(judgement, *each) for each in judgement.further(needed or levels[-1]))
+    return IsolationVerdict(given, {level: verdict(level) for level in levels}, tuple(filter(None, further)))
 
-    return IsolationVerdict(given, {level: verdict(level) for level in EVERY if level in levels})
+
+def _confirmed(judgement: Judgement, level: str, violation: Violation) -> "Anomaly | None":
+    from .anomalies import anomaly_in, anomaly_of  # a valid history does not need these modules
+    from .inference import inferred_cycle
+    from .verification import is_confirmed
+
+    given, some = judgement.given, violation.tangle
+    sessions = keeps_sessions(level)
+    cycle = inferred_cycle(judgement.registers, judgement.graph(level), some, sessions=sessions) if some else ()
+    anomaly = anomaly_in(given, cycle) if cycle else anomaly_of(given, violation)
+    return anomaly if is_confirmed(given, anomaly, level) else None

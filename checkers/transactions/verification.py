@@ -1,18 +1,25 @@
 """Confirms anomalies from the recorded steps alone, without the columns and graphs that found them."""
 
 from collections.abc import Iterator, Sequence
+from functools import cached_property
+from itertools import pairwise
+from typing import Final
 
 from ...histories.columns import NEVER
 from ...histories.operation import Value
 from ..models.values import canonical
-from .anomalies import PROCESS, REALTIME, RW, WR, Anomaly, Reason
-from .columns import FAIL, OK, READS, Transactions
-from .levels import STRICT
+from .anomalies import PROCESS, REALTIME, RW, WR, WW, Anomaly, Reason, flattened
+from .columns import FAIL, OK, READS, UNORDERED, Transactions
+from .levels import VISIBILITY, keeps_sessions, keeps_time
 from .problems import Problem
+from .versions import rank
+
+STATES: Final = 200_000
+"""The number of states after which the search through all orders gives up, and confirms nothing."""
 
 
-def is_confirmed(given: Transactions, anomaly: Anomaly) -> bool:
-    """Whether the recorded steps show every part of the anomaly."""
+def is_confirmed(given: Transactions, anomaly: Anomaly, level: str) -> bool:
+    """Whether the recorded steps show every part of the anomaly, and the level forbids such a cycle."""
     if anomaly.problem is not None:
         return _Steps(given).shows_problem(anomaly)
     if anomaly.tangle:
@@ -23,14 +30,50 @@ def is_confirmed(given: Transactions, anomaly: Anomaly) -> bool:
     return (
         len(reasons) > 1
         and ends == [each.before for each in reasons]
-        and all(steps.happened(each.before, seen) for each in reasons)
+        and _forbids(level, reasons)
+        and all(steps.happened(t, seen) for each in flattened(reasons) for t in (each.before, each.after))
         and all(map(steps.shows, reasons))
     )
+
+
+def _forbids(level: str, cycle: Sequence[Reason]) -> bool:
+    """Whether a level forbids the cycle, and also each cycle that reversing an inferred order of writes would close."""
+    shapes = [[each.kind for each in cycle]]
+    shapes += [
+        [*(part.kind for part in each.via), RW if each.witness >= 0 else WW] for each in flattened(cycle) if each.via
+    ]
+    return all(_forbids_shape(level, kinds) for kinds in shapes)
+
+
+def _forbids_shape(level: str, kinds: Sequence[str]) -> bool:
+    if (PROCESS in kinds and not keeps_sessions(level)) or (REALTIME in kinds and not keeps_time(level)):
+        return False
+    if RW not in kinds or level.endswith("serializable"):
+        return True
+    if level in VISIBILITY:
+        return kinds.count(RW) == 1 and WW not in kinds and (level == "causal" or len(kinds) == 2)
+    return level.endswith("snapshot-isolation") and (RW, RW) not in pairwise((*kinds, kinds[0]))
 
 
 class _Steps:
     def __init__(self, given: Transactions) -> None:
         self.given = given
+
+    @cached_property
+    def registers(self) -> set[object]:
+        """The keys that are written whole, although their values may be lists."""
+        return {canonical(self.given.key_named(k)) for k, kind in enumerate(self.given.ordered) if kind == UNORDERED}
+
+    @cached_property
+    def versions(self) -> set[object]:
+        """Each key, value and version that stand together in a step."""
+        return {canonical(step[1:]) for t in range(len(self.given)) for step in self.given.steps_of(t)}
+
+    def elements(self, key: Value, value: Value) -> list[object]:
+        """The result of a read as a list: the elements of a list, or the one value of a register."""
+        if isinstance(value, tuple) and not (value and canonical(key) in self.registers):
+            return [*map(canonical, value)]
+        return [] if value is None else [canonical(value)]
 
     def written(self, t: int, key: Value) -> list[object]:
         """What a transaction wrote to a key, in its order."""
@@ -41,10 +84,7 @@ class _Steps:
         if self.given.outcome[t] != OK:
             return []
         reads = [rest[0] if rest else None for f, on, *rest in self.given.steps_of(t) if f in READS and _same(on, key)]
-        return [
-            [*map(canonical, each)] if isinstance(each, tuple) else [] if each is None else [canonical(each)]
-            for each in reads
-        ]
+        return [self.elements(key, each) for each in reads]
 
     def happened(self, t: int, seen: dict[int, int]) -> bool:
         """Whether a transaction was ok, or else somebody read what it wrote."""
@@ -61,10 +101,7 @@ class _Steps:
         """Whether one transaction has to come before the other for this reason."""
         before, after, key = reason.before, reason.after, reason.key
         if reason.kind == PROCESS:
-            return (
-                self.given.process[before] == self.given.process[after]
-                and self.given.call[before] < self.given.call[after]
-            )
+            return self.given.in_session(before, after)
         if reason.kind == REALTIME:
             return self.given.precedes(before, after)
         value, later = canonical(reason.value), canonical(reason.later)
@@ -72,10 +109,17 @@ class _Steps:
             return value in self.written(before, key) and any(value in found for found in self.found(after, key))
         if later not in self.written(after, key):
             return False
-        if reason.kind == RW and any(f == "append" for f, *_ in self.given.steps_of(after)):
+        if reason.versions:
+            old, new = reason.versions
+            recorded = {canonical((key, reason.value, old)), canonical((key, reason.later, new))} <= self.versions
+            used = [value] in self.found(before, key) if reason.kind == RW else value in self.written(before, key)
+            return recorded and used and rank(old) < rank(new)
+        if reason.kind == RW and canonical(key) not in self.registers:
             return any(later not in found for found in self.found(before, key))
         if reason.kind == RW:
             return self._has_missed(reason)
+        if reason.via and reason.witness < 0:
+            return value in self.written(before, key) and self._lead(reason.via, before, after)
         if reason.via:
             leads = self._lead(reason.via, before, reason.witness)
             return leads and value in self.written(before, key) and [later] in self.found(reason.witness, key)
@@ -88,7 +132,7 @@ class _Steps:
         if value not in self.found(reason.before, reason.key):
             return False
         first = next((f for f, key, *_ in self.given.steps_of(reason.after) if _same(key, reason.key)), "")
-        if not value or (first in READS and self.found(reason.after, reason.key)[0] == value):
+        if not value or (first in READS and value in self.found(reason.after, reason.key)):
             return True  # It was there at first, or the other one has replaced it itself.
         writer = reason.via[0].before if reason.via else -1
         return (
@@ -107,7 +151,9 @@ class _Steps:
         key, value, reader = anomaly.key, canonical(anomaly.value), anomaly.reader
         reads = self.found(reader, key)
         if anomaly.problem == Problem.UNWRITTEN:
-            everybody = range(len(self.given))
+            given = self.given
+            own = {*given.key[given.first[reader] : given.last[reader]]}
+            everybody = {given.owner(step) for step, k in enumerate(given.key) if k in own}
             return any(value in found for found in reads) and not any(value in self.written(t, key) for t in everybody)
         if anomaly.problem == Problem.DUPLICATE:
             return any(found.count(value) > 1 for found in reads)
@@ -167,7 +213,7 @@ class _Search:
     def __init__(self, given: Transactions, anomaly: Anomaly) -> None:
         self.given, self.some, self.level = given, anomaly.tangle, anomaly.level
         self.split = anomaly.level.endswith("snapshot-isolation")
-        steps = _Steps(given)
+        self.steps = steps = _Steps(given)
         keys = {canonical(key): key for t in self.some for _, key, *_ in given.steps_of(t)}
         self.writes = {
             (t, name): written for t in self.some for name, key in keys.items() if (written := steps.written(t, key))
@@ -195,9 +241,7 @@ class _Search:
             if f not in READS:
                 own.add(name)
             elif name not in own and self.given.outcome[t] == OK:
-                value = rest[0] if rest else None
-                elements = value if isinstance(value, tuple) else () if value is None else (value,)
-                yield name, [*map(canonical, elements)]
+                yield name, self.steps.elements(key, rest[0])
 
     def has_order(self) -> bool:
         """Whether any order explains what they have read."""
@@ -205,9 +249,10 @@ class _Search:
 
     def _go(self, done: tuple[int, ...], waiting: frozenset[int], running: dict[int, int], dead: set[object]) -> bool:
         """`done` have committed in this order; `running` have started when so many had."""
-        if not waiting and not running:
+        if (not waiting and not running) or len(dead) > STATES:
             return True
-        state = (done, waiting, tuple(sorted(running.items())))
+        last = {name: t for t in done for by, name in self.writes if by == t}
+        state = frozenset(last.items()), waiting, frozenset((t, frozenset(done[at:])) for t, at in running.items())
         if state in dead:
             return False
         dead.add(state)
@@ -230,10 +275,8 @@ class _Search:
     def _precedes(self, one: int, other: int) -> bool:
         if any(name in self.lists and self._appended_before(one, other, name) for by, name in self.writes if by == one):
             return True
-        if "session" in self.level:
-            process, call = self.given.process, self.given.call
-            return process[one] == process[other] and call[one] < call[other]
-        return self.level in (STRICT, "strong-snapshot-isolation") and self.given.precedes(one, other)
+        in_session = keeps_sessions(self.level) and self.given.in_session(one, other)
+        return in_session or (keeps_time(self.level) and self.given.precedes(one, other))
 
     def _appended_before(self, one: int, other: int, name: object) -> bool:
         """Whether somebody has read so: what was never read comes last."""

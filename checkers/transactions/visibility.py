@@ -1,9 +1,8 @@
-"""Read atomic and causal consistency of lists: whoever sees a transaction sees all that it wrote.
+"""Decides read atomic and causal consistency on lists: a reader must not miss a write of a transaction that it sees.
 
-A transaction t sees the writers of all elements that it read; with causal consistency also whom these have seen, and
-earlier transactions of the same process. It must not miss a write of any of them. So for each read, those who wrote
-the key later are looked for among those whom t sees. They are only where a given order, in which everybody comes
-after those whom he sees, has them before t; an order near that of real time leaves few.
+A transaction sees the writers of all elements that it read. Under causal consistency it also sees everything that they
+saw, and the earlier transactions of its process. Only writers that precede the reader in a topological order can be
+seen, and an order close to real time leaves few of them to check.
 """
 
 from collections.abc import Sequence

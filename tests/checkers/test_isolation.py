@@ -51,9 +51,12 @@ WRITES = ("append", "w")
             ],
             "read-uncommitted: (incompatible order)",
         ),
-        ([txn(0, ("w", "x", 1), outcome="fail"), txn(1, ("r", "x", 1))], "read-committed: (G1a (aborted read))"),
-        ([txn(0, ("w", "x", 1), ("w", "x", 2)), txn(1, ("r", "x", 1))], "read-committed: (G1b (intermediate read))"),
-        ([txn(0, ("w", "x", 1), ("r", "y", 1)), txn(1, ("w", "y", 1), ("r", "x", 1))], "read-committed: (G1c)"),
+        ([txn(0, ("w", "x", 1), outcome="fail"), txn(1, ("r", "x", 1))], "read-committed: (aborted read)"),
+        ([txn(0, ("w", "x", 1), ("w", "x", 2)), txn(1, ("r", "x", 1))], "read-committed: (intermediate read)"),
+        (
+            [txn(0, ("w", "x", 1), ("r", "y", 1)), txn(1, ("w", "y", 1), ("r", "x", 1))],
+            "read-committed: (circular information flow)",
+        ),
         ([txn(0, ("w", "x", 1), ("r", "x", None))], "read-atomic: (internal)"),
         ([txn(0, ("w", "x", 1), outcome="info"), txn(1, ("r", "x", 1)), txn(2, ("r", "x", None))], ""),
     ],
@@ -67,7 +70,7 @@ def test_write_skew_and_lost_update(write: str) -> None:
     skew = [txn(0, ("r", "x", None), (write, "y", 1)), txn(1, ("r", "y", None), (write, "x", 1))]
     assert forbidden(*skew) == "serializable: (write skew)"
     lost = [txn(0, ("r", "x", None), (write, "x", 1)), txn(1, ("r", "x", None), (write, "x", 2))]
-    assert forbidden(*lost).startswith("snapshot-isolation: ")
+    assert forbidden(*lost) == "snapshot-isolation: (lost update)"
 
 
 @pytest.mark.parametrize("write", WRITES)

@@ -47,13 +47,13 @@ def test_an_aborted_read() -> None:
     aborted: Step = (0, "txn", (w("x", 1), ("abort", None, None)), None, "fail", 0, 1)
     validity, reason = verdict(aborted, txn(1, 2, (r("x"),), (r("x", 1),)), last(4, x=None))
     assert validity is Validity.INVALID
-    assert reason.endswith("violated (G1a (aborted read))")
+    assert reason.endswith("violated (aborted read)")
 
 
 def test_an_intermediate_read() -> None:
     validity, reason = verdict(txn(0, 0, (w("x", 1), w("x", 2))), txn(1, 2, (r("x"),), (r("x", 1),)), last(4, x=2))
     assert validity is Validity.INVALID
-    assert reason.endswith("violated (G1b (intermediate read))")
+    assert reason.endswith("violated (intermediate read)")
 
 
 def test_reading_what_one_is_about_to_replace_oneself_is_fine() -> None:
@@ -76,7 +76,7 @@ def test_transactions_that_read_each_other() -> None:
     ]
     validity, reason = verdict(*circle, last(4, x=1, y=2))
     assert validity is Validity.INVALID
-    assert reason.endswith("violated (G1c)")
+    assert reason.endswith("violated (circular information flow)")
 
 
 def test_a_value_of_nobody_and_servers_that_differ() -> None:

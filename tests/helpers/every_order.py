@@ -64,23 +64,32 @@ ORDERS: Mapping[str, Keeps] = {
 }
 
 
-def levels_of(txns: Sequence[Txn]) -> dict[str, bool]:
-    """Whether each level holds."""
+def levels_of(txns: Sequence[Txn], versions: Keeps = ORDERS[""]) -> dict[str, bool]:
+    """Whether each level holds. `versions` is the order of writers that the database reported."""
+
+    def both(keeps: Keeps) -> Keeps:
+        return lambda a, b: keeps(a, b) or versions(a, b)
+
     found = {}
-    for prefix, keeps in ORDERS.items():
+    for prefix, keeps in zip(ORDERS, map(both, ORDERS.values()), strict=True):
         found[f"{prefix}read-committed"] = any(all(_reads_before(order)) for order in _orders(txns, keeps))
         found[f"{prefix}snapshot-isolation"] = any(_has_snapshots(each, keeps) for each in _worlds(txns))
         found["strict-serializable" if prefix == "strong-" else f"{prefix}serializable"] = any(
             _runs({}, frozenset(each), keeps) for each in _worlds(txns)
         )
     inner = all(map(_agrees_with_itself, txns))
-    found["read-atomic"] = inner and any(_misses_nothing(order, None) for order in _orders(txns, ORDERS[""]))
+    found["read-atomic"] = inner and any(_misses_nothing(order, None) for order in _orders(txns, versions))
     session = ORDERS["strong-session-"]
     found["strong-session-read-atomic"] = inner and any(
-        _misses_nothing(order, session, closed=False) for order in _orders(txns, session)
+        _misses_nothing(order, session, closed=False) for order in _orders(txns, both(session))
     )
-    found["causal"] = inner and any(_misses_nothing(order, session) for order in _orders(txns, session))
+    found["causal"] = inner and any(_misses_nothing(order, session) for order in _orders(txns, both(session)))
     return found
+
+
+def is_serializable(txns: Sequence[Txn], prefix: str = "") -> bool:
+    """Whether the transactions can run one after the other. Values need not be unique."""
+    return any(_runs({}, frozenset(each), ORDERS[prefix]) for each in _worlds(txns))
 
 
 def _worlds(txns: Sequence[Txn]) -> Iterator[list[Txn]]:
@@ -291,7 +300,7 @@ def history_of(txns: Sequence[Txn]) -> History:
     """The transactions as they are recorded."""
     events: list[tuple[int, Event]] = []
     for number, txn in enumerate(txns):
-        asked = tuple((f, key, None if f == "r" else value) for f, key, value in txn.steps)
+        asked = tuple((f, key, None if f == "r" else value) for f, key, value, *_ in txn.steps)
         call = Invocation(operation=number, process=txn.process, f="txn", input=asked, time=txn.call)
         events.append((txn.call, call))
         end = max(txn.call, min(txn.end, 10**6))

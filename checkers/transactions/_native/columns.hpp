@@ -10,7 +10,7 @@ namespace splitbrain {
 
 enum Outcome : uint8_t { ok = 0, fail = 1, info = 2 };
 enum Kind : uint8_t { read = 0, write = 1 };
-enum Order : uint8_t { unordered = 0, list = 1, versioned = 2 };
+enum Order : uint8_t { unordered = 0, list = 1 };
 enum Problem : int32_t { ambiguous, unwritten, aborted, intermediate, incompatible, duplicate, future, internal, misplaced };
 
 constexpr int32_t never = INT32_MAX;

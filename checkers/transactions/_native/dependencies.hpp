@@ -65,7 +65,7 @@ private:
     void order_writes() {
         for (int32_t k = 0; k < given_.keys(); ++k) {
             if (given_.ordered[k] == unordered) continue;
-            bool clean = given_.ordered[k] != list;
+            bool clean = false;
             int32_t before = -1;
             for (int32_t at = given_.versions[k]; at < given_.versions[k + 1]; ++at) {
                 const int32_t writer = given_.writers[at];
@@ -87,7 +87,7 @@ private:
                 const int32_t k = given_.key[step], at = given_.place[step];
                 if (writer[k] == t) {
                     const int32_t before = latest[k];
-                    if (before > 0) replaced_[given_.versions[k] + before - 1] = 1;
+                    if (before > 0 && happened[t]) replaced_[given_.versions[k] + before - 1] = 1;
                     if (at && (!before || at <= before) && happened[t] && given_.ordered[k] != unordered) add_problem(misplaced, t, step);
                 }
                 writer[k] = t, latest[k] = at;
@@ -143,7 +143,7 @@ private:
             const int32_t writer = given_.writers[version - 1];
             if (at > dirty_[k] || (!is_list && (writer == nobody || (writer >= 0 && !happened[writer])))) find_dirty(t, step);
             if (writer == t) {
-                if (!use.own || use.own_last < at) add_problem(future, t, step);
+                if (use.own_last != at && !wrote_before(t, step)) add_problem(future, t, step);
             } else if (writer >= 0 && happened[writer]) {
                 if (replaced_[version - 1]) add_problem(intermediate, t, step);
                 reads.add(writer, t);
@@ -156,6 +156,13 @@ private:
         } else if (unread_of_[k] >= 0) {
             unread[unread_of_[k]].readers.push_back(t);
         }
+    }
+
+    // Whether an earlier step of the transaction wrote the version that this step read.
+    bool wrote_before(int32_t t, int32_t step) const {
+        for (int32_t s = given_.first[t]; s < step; ++s)
+            if (given_.kind[s] != read && given_.key[s] == given_.key[step] && given_.place[s] == given_.place[step]) return true;
+        return false;
     }
 
     void find_dirty(int32_t t, int32_t step) {

@@ -1,17 +1,23 @@
 """Every level of isolation against the oracle that tries all orders (tests/helpers/every_order.py)."""
 
 import pytest
-from compare_levels import compare
+from compare_levels import KINDS, compare
 
 from splitbrain.checkers.transactions.levels import EVERY, weaker
 from splitbrain.checkers.verdict import Validity
 
 
-@pytest.mark.parametrize("seed", range(4))
-@pytest.mark.parametrize("lists", [True, False], ids=["lists", "registers"])
-def test_levels_are_judged_as_every_order_says(seed: int, lists: bool) -> None:
-    found = compare(seed, 60, lists=lists)
-    assert found[Validity.VALID] > found[Validity.INVALID] > 30
+@pytest.mark.parametrize("kind", KINDS)
+def test_levels_are_judged_as_every_order_says(kind: str) -> None:
+    found = compare(0, 150, kind)
+    assert min(found[Validity.VALID], found[Validity.INVALID]) > 100
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", KINDS)
+def test_many_more_histories(kind: str) -> None:
+    found = compare(1, 20_000 if kind in ("lists", "registers") else 1_000, kind)
+    assert min(found[Validity.VALID], found[Validity.INVALID]) > 1_000
 
 
 def test_levels_come_from_the_weakest_to_the_strongest() -> None:

@@ -7,7 +7,7 @@ import pytest
 from every_order import history_of, tiny
 
 from splitbrain.checkers.transactions import Transactions, judge, kernel, transactions_of
-from splitbrain.checkers.transactions.text import read
+from splitbrain.checkers.transactions.reader import read
 from splitbrain.histories.history import History
 from splitbrain.histories.store import load, save
 
@@ -16,7 +16,7 @@ NATIVE = [True, False] if kernel.NATIVE else [False]
 
 def same(one: Transactions, other: Transactions) -> None:
     """Both have the same columns, and the same texts behind them."""
-    names = [name for name in one.__struct_fields__ if not name.endswith(("_of", "_named", "told"))]
+    names = [name for name in one.__struct_fields__ if not name.endswith(("_of", "_named", "outline", "coarse"))]
     for name in names:
         assert list(getattr(one, name)) == list(getattr(other, name)), name
     for t in range(len(one)):
@@ -96,4 +96,4 @@ def test_spaces_commas_and_longer_lists(tmp_path: Path) -> None:
         assert plain is not None
         same(plain, found)
     assert list(found.place) == [1, 3, 2, 1, 2, 3]
-    assert "G1b (intermediate read)" in judge(found).anomalies
+    assert "G1b" in judge(found).anomalies

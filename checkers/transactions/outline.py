@@ -1,7 +1,4 @@
-"""What people are told of transactions that were read from a text: times, nodes, errors, what was asked and answered.
-
-Values are read where they stand in the text, when somebody asks for them.
-"""
+"""The times, nodes, errors and values of transactions that were read from a file, decoded only on demand."""
 
 from array import array
 from collections.abc import Callable, Sequence
@@ -26,7 +23,7 @@ FORMATS: Final = {"ours": "splitbrain", "edn": "jepsen", "json": "elle"}
 """By notation, the format that the rest of the text is in."""
 
 
-class Told(msgspec.Struct, frozen=True):
+class Outline(msgspec.Struct, frozen=True):
     """What is said of each operation: times in nanoseconds; `node` and `error` as numbers of `texts`, 0 for none.
 
     `asked(t)` and `answered(t)` give the input and the output of a transaction, `others` the lines of the nemesis.
@@ -69,7 +66,7 @@ class Told(msgspec.Struct, frozen=True):
         return read("", b"\n".join((*header, *self.others)), FORMATS[self.notation], {}).nemesis
 
 
-def told_in_text(notation: str, data: bytes, columns: Sequence[bytes]) -> Told:
+def outline_in_text(notation: str, data: bytes, columns: Sequence[bytes]) -> Outline:
     """What native code has found in a text: columns, and places where values stand."""
     invoked, completed, node, error, *spans = columns
     inputs, outputs, texts, others = (array("q", each) for each in spans)
@@ -81,7 +78,7 @@ def told_in_text(notation: str, data: bytes, columns: Sequence[bytes]) -> Told:
         (form,) = edn.read("", 1, text.decode()) or (None,)
         return to_value(value_of(form))
 
-    return Told(
+    return Outline(
         invoked=array("q", invoked),
         completed=array("q", completed),
         node=array("i", node),
@@ -102,12 +99,12 @@ def _after_txn(column: "array[int]") -> "array[int]":
 class _Values(Sequence[Value]):
     """None, the name of the function, texts, inputs, outputs."""
 
-    def __init__(self, told: Told) -> None:
-        self.told = told
-        self.known = (None, "txn", *told.texts[1:])
+    def __init__(self, outline: Outline) -> None:
+        self.outline = outline
+        self.known = (None, "txn", *outline.texts[1:])
 
     def __len__(self) -> int:
-        return len(self.known) + 2 * len(self.told.invoked)
+        return len(self.known) + 2 * len(self.outline.invoked)
 
     @overload
     def __getitem__(self, number: int) -> Value: ...
@@ -118,5 +115,5 @@ class _Values(Sequence[Value]):
             return [self[each] for each in range(*number.indices(len(self)))]
         if number < len(self.known):
             return self.known[number]
-        t, size = number - len(self.known), len(self.told.invoked)
-        return self.told.asked(t) if t < size else self.told.answered(t - size)
+        t, size = number - len(self.known), len(self.outline.invoked)
+        return self.outline.asked(t) if t < size else self.outline.answered(t - size)

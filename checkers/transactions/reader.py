@@ -1,7 +1,7 @@
-"""Transactions read straight from the text of a file, without operations in between.
+"""Reads transactions from the text of a file directly into columns, without creating operations.
 
-Plain is what Splitbrain, Jepsen and elle-cli write: keys and values are integers and names, and every event is in its
-place. All else is for `histories.store`, which knows more, and says what is wrong with a file.
+It takes plain files as Splitbrain, Jepsen and elle-cli write them: keys and values are integers or names, and events
+are in order. All other files go to `histories.store`, which reads more forms and reports errors.
 """
 
 import re
@@ -9,6 +9,7 @@ from array import array
 from collections.abc import Sequence
 from contextlib import suppress
 from io import BytesIO
+from itertools import accumulate
 from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, cast
 
 import msgspec
@@ -22,9 +23,10 @@ from ...histories.value import to_value
 from . import kernel
 from .assembly import Assembly
 from .columns import FAIL, INFO, OK, Step, Transactions
+from .problems import Problem
 
 if TYPE_CHECKING:
-    from .told import Told
+    from .outline import Outline
 
 _OURS: Final = re.compile(rb'\s*\{"format":"splitbrain","version":1\}\s*\n')
 """The header of our own format, if there is nothing else in it."""
@@ -32,6 +34,11 @@ _OURS: Final = re.compile(rb'\s*\{"format":"splitbrain","version":1\}\s*\n')
 
 def read(data: bytes) -> Transactions | None:
     """The transactions in the text of a file; None if it is not plain, or holds other operations."""
+    given = _read(data)
+    return None if given is None or Problem.AMBIGUOUS in given.odd[::3] else given
+
+
+def _read(data: bytes) -> Transactions | None:
     ours = _OURS.match(data)
     if kernel.NATIVE:
         if ours:
@@ -51,13 +58,13 @@ def _in_text(notation: str, data: bytes, begin: int) -> Transactions | None:
     found = kernel.read(notation, data, begin)
     if not found:
         return None
-    *columns, steps, names, elements, values, told = found
+    *columns, steps, names, elements, values, outline = found
     types = "qBiiiiiBiiiiBi"
     spans = [array("q", each) for each in (steps, names, elements, values)]
     (process, outcome, call, return_, first, last, standing, kind, key, place, versions, writers, ordered, odd) = (
         array(type_, column) for type_, column in zip(types, columns, strict=True)
     )
-    registers = [k for k, order in enumerate(ordered) if not order]
+    starts = [0, *accumulate(0 if order else versions[k + 1] - versions[k] for k, order in enumerate(ordered))]
 
     def form(span: "array[int]", place: int) -> Value:
         return _value(data[span[2 * place] : span[2 * place + 1]])
@@ -66,8 +73,7 @@ def _in_text(notation: str, data: bytes, begin: int) -> Transactions | None:
         if ordered[k]:
             begin, end = spans[2][2 * k : 2 * k + 2]
             return cast("Sequence[Value]", _value(b"[" + data[begin:end] + b"]"))
-        before = sum(versions[other + 1] - versions[other] for other in registers if other < k)
-        return [form(spans[3], before + place) for place in range(versions[k + 1] - versions[k])]
+        return [form(spans[3], place) for place in range(starts[k], starts[k + 1])]
 
     return Transactions(
         process=process,
@@ -88,17 +94,17 @@ def _in_text(notation: str, data: bytes, begin: int) -> Transactions | None:
         key_named=lambda k: form(spans[1], k),
         elements_of=elements_of,
         rows=range(len(process)),
-        told=lambda: _told(notation, data, told),
+        outline=lambda: _outline(notation, data, outline),
     )
 
 
-def _told(notation: str, data: bytes, columns: Sequence[Any]) -> "Told | None":
-    *told, has_times = columns
+def _outline(notation: str, data: bytes, columns: Sequence[Any]) -> "Outline | None":
+    *outline, has_times = columns
     if not has_times:
         return None
-    from .told import told_in_text  # which takes long to load, and most verdicts do not need
+    from .outline import outline_in_text  # which takes long to load, and most verdicts do not need
 
-    return told_in_text(notation, data, told)
+    return outline_in_text(notation, data, outline)
 
 
 _TOKENS: Final = re.compile(r'[\[\]]|"[^"]*"|[^\s,\[\]"]+')
@@ -193,6 +199,8 @@ class _Lines:
                     if line.output is None:
                         raise _NotPlainError
                     assembly.add(t, line.output)
+                    if assembly.written_whole:
+                        raise _NotPlainError
                     self.places[t] = begin
                     inputs[t] = None
                 busy[process] = -2 if kind == "info" else -1
@@ -204,15 +212,15 @@ class _Lines:
                 assembly.add(t, steps(given))
         if assembly.written_whole or not inputs:
             raise _NotPlainError
-        return replace(assembly.transactions(self.steps_of), told=self._told)
+        return replace(assembly.transactions(self.steps_of), outline=self._outline)
 
     def _number(self, text: str) -> int:
         return self.texts.setdefault(text, len(self.texts))
 
-    def _told(self) -> "Told":
-        from .told import Told
+    def _outline(self) -> "Outline":
+        from .outline import Outline
 
-        return Told(
+        return Outline(
             invoked=self.invoked,
             completed=self.completed,
             node=self.node,

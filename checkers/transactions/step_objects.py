@@ -1,4 +1,4 @@
-"""Transactions whose steps are objects, or whose records have no `f`, in the words of other formats.
+"""Converts JSON records whose steps are objects to records that the general loader reads.
 
 {"session": 1, "start": 10, "end": 20, "ops": [{"t": "w", "k": "a", "v": 1}, {"t": "r", "k": "b", "v": null}]}
 """

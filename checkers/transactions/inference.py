@@ -1,0 +1,117 @@
+"""Explains why a few transactions have no order of writes, as one cycle whose inferred edges carry their own proofs.
+
+Two rules put the write of A to a key before that of B: A started before B committed, or A committed before a reader
+of B's value started. They are applied until the graph has a cycle.
+"""
+
+from collections.abc import Iterator, Sequence
+from itertools import pairwise, permutations
+from typing import TypeAlias
+
+from msgspec import Struct
+
+from .anomalies import RW, WW, Reason, last_written, reason_between
+from .graphs import Graph, successors
+from .registers import Registers, WriteOrder
+
+
+def inferred_cycle(registers: Registers, graph: Graph, some: Sequence[int], *, sessions: bool) -> tuple[Reason, ...]:
+    """A cycle among these transactions; none if the rules do not suffice. `sessions`: processes keep their order."""
+    inference = _Inference(registers, graph, some, sessions=sessions)
+    while True:
+        trees = {node: inference.tree(node) for node in inference.after}
+        cycles = [_path(tree, node, node) for node, tree in trees.items() if node in tree]
+        if cycles:
+            return min(map(inference.reasons, cycles), key=_size)
+        rules = list(inference.by_writers(trees)) or list(inference.by_readers(trees))
+        if not rules:
+            return ()
+        for rule in sorted(rules, key=lambda each: len(each.path)):
+            inference.apply(rule)
+
+
+class _Rule(Struct, frozen=True):
+    """A write order, with the path from its first writer to the second, or to a `reader` of the second."""
+
+    order: WriteOrder
+    path: list[int]
+    reader: int = -1
+
+
+_Trees: TypeAlias = dict[int, dict[int, int]]
+
+
+class _Inference:
+    def __init__(self, registers: Registers, graph: Graph, some: Sequence[int], *, sessions: bool) -> None:
+        self.registers, self.graph, self.commit = registers, graph, graph.commit
+        self.after: dict[int, dict[int, _Rule | None]] = {node: {} for t in some for node in (t, t + self.commit)}
+        """The successors of each node, with the rule behind the edge; None for a certain edge."""
+        certain, given = successors(graph), registers.given
+        for node, edges in self.after.items():
+            for other in certain[node]:
+                ends = certain[other] if graph.transaction(other) < 0 else (other,)
+                edges.update(dict.fromkeys(end for end in ends if end in self.after))
+        for a, b in permutations(some, 2):
+            if (graph.call and given.precedes(a, b)) or (sessions and given.in_session(a, b)):
+                self.after[a + self.commit][b] = None
+        keys = sorted({k for t in some for k in registers.keys[t]})
+        writers = {k: [t for t in registers.writers.get(k, ()) if t in self.after] for k in keys}
+        self.open = dict.fromkeys((k, a, b) for k in keys for a, b in permutations(writers[k], 2))
+        self.explained: dict[tuple[int, int], Reason] = {}
+
+    def tree(self, root: int) -> dict[int, int]:
+        """For each node that the root reaches, its predecessor on a shortest path."""
+        parents: dict[int, int] = {}
+        for node in (queue := [root]):  # which grows
+            new = [other for other in self.after[node] if other not in parents]
+            parents.update(dict.fromkeys(new, node))
+            queue += new
+        return parents
+
+    def by_writers(self, trees: _Trees) -> Iterator[_Rule]:
+        for k, a, b in self.open:
+            if b + self.commit in trees[a]:
+                yield _Rule((k, a, b), _path(trees[a], a, b + self.commit))
+
+    def by_readers(self, trees: _Trees) -> Iterator[_Rule]:
+        for k, a, b in self.open:
+            for reader in self.registers.readers.get((k, b), ()):
+                if reader in trees[a + self.commit]:
+                    yield _Rule((k, a, b), _path(trees[a + self.commit], a + self.commit, reader), reader)
+
+    def apply(self, rule: _Rule) -> None:
+        self.open.pop(rule.order, None)
+        for source, target in self.registers.edges(rule.order, self.commit):
+            if source in self.after:
+                self.after[source].setdefault(target, rule)
+
+    def reasons(self, path: Sequence[int]) -> tuple[Reason, ...]:
+        edges = [(a, b) for a, b in pairwise(path) if self.graph.transaction(a) != self.graph.transaction(b)]
+        for edge in edges:
+            if edge not in self.explained:
+                self.explained[edge] = self._reason(*edge)
+        return tuple(self.explained[edge] for edge in edges)
+
+    def _reason(self, source: int, target: int) -> Reason:
+        given, rule = self.registers.given, self.after[source][target]
+        before, after = self.graph.transaction(source), self.graph.transaction(target)
+        if rule is None:
+            return reason_between(given, before, after, source == before if self.commit else None)
+        k, first, _ = rule.order
+        key, via = given.key_named(k), self.reasons(rule.path)
+        old, new = last_written(given, first, key), last_written(given, after, key)
+        writes = Reason(first, after, WW, key, old, new, rule.reader, via)
+        if before == first:
+            return writes
+        return Reason(before, after, RW, key, old, new, via=via if rule.reader < 0 else (writes,))
+
+
+def _path(parents: dict[int, int], root: int, end: int) -> list[int]:
+    path = [end, parents[end]]
+    while path[-1] != root:
+        path.append(parents[path[-1]])
+    return path[::-1]
+
+
+def _size(reasons: Sequence[Reason]) -> int:
+    return sum(1 + _size(each.via) for each in reasons)

@@ -1,0 +1,138 @@
+"""Searches for an order of the writes to registers with which the dependency graph has no cycle.
+
+Of two writers of a key one comes first, and the readers of its value come before the other writer too. A graph with
+such choices is a polygraph, and deciding it is NP-complete (Papadimitriou, "The serializability of concurrent database
+updates", 1979). Real histories are easy because commits are close to the order of their answers.
+
+The search keeps all nodes in a topological order, and chooses only where this order contradicts a read. When both
+orders of two writers close a cycle, it reverses the latest guess behind these cycles and keeps all unrelated guesses
+(dynamic backtracking, Ginsberg 1993).
+"""
+
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
+from itertools import count, pairwise
+
+from .graphs import Graph, add_time, successors
+from .registers import Registers, WriteOrder
+from .topological_order import TopologicalOrder
+from .visibility import TooLongError
+
+
+def contradiction(registers: Registers, graph: Graph, steps: int, spent: Callable[[], bool]) -> list[list[int]]:
+    """Paths of transactions that together rule out every order of writes; none if there is an order.
+
+    The graph has the certain edges, and no cycle. Raises TooLongError after this number of steps, or once `spent()`.
+    """
+    search = _Search(registers, graph)
+    while search.changed:
+        for order in search.unsettled():
+            if search.order.steps > steps or spent():
+                raise TooLongError
+            if (proof := search.settle(order)) is not None:
+                return [search.transactions(each.path) for each in proof.parts()]
+    return []
+
+
+@dataclass(eq=False)
+class _Proof:
+    """Why an order of writes holds: a `path` in the graph and the proofs of its edges, assuming these `guesses`."""
+
+    guesses: frozenset[int]
+    path: list[int] = field(default_factory=list)
+    causes: "list[_Proof]" = field(default_factory=list)
+
+    def parts(self) -> "list[_Proof]":
+        parts, seen = [self], {self}
+        for part in parts:  # which grows
+            parts += [each for each in dict.fromkeys(part.causes) if each not in seen]
+            seen.update(part.causes)
+        return parts
+
+
+class _Search:
+    def __init__(self, registers: Registers, graph: Graph) -> None:
+        self.registers, self.graph, self.commit = registers, graph, graph.commit
+        after = successors(graph)
+        if graph.call:
+            add_time(graph, after)
+        self.order = TopologicalOrder(after, (t + self.commit for t in registers.by_time))
+        self.changed = set(registers.writers)
+        """The keys whose readers or writers have moved since they were checked."""
+        self.chosen: dict[WriteOrder, tuple[_Proof, list[tuple[int, int]]]] = {}
+        self.proofs: dict[tuple[int, int], list[_Proof]] = defaultdict(list)
+        """For each edge that is not certain, the proofs of the write orders that added it."""
+        self.dependents: dict[int, list[WriteOrder]] = {}
+        """For each guess, its own write order and then the ones that follow from it."""
+        self.numbers = count()
+
+    def unsettled(self) -> list[WriteOrder]:
+        """Successive writers of a key whose edges point backwards in the current order, the earliest first."""
+        place, commit = self.order.place, self.commit
+        found = []
+        for k in sorted(self.changed):
+            writers = sorted(self.registers.writers.get(k, ()), key=lambda t: place[t + commit])
+            self.order.steps += len(writers)
+            found += [(k, a, b) for a, b in pairwise(writers) if self._distance((k, a, b)) >= 0]
+        self.changed = {k for k, _, _ in found}
+        return sorted(found, key=lambda each: place[each[1] + commit])
+
+    def settle(self, order: WriteOrder) -> _Proof | None:
+        """Choose this order of two writes or its reverse. Returns a proof if no order of all writes is left."""
+        order = min(order, _reversed(order), key=self._distance)
+        if self._distance(order) < 0:
+            return None
+        guess = next(self.numbers)
+        self.dependents[guess] = []
+        conflict = self._choose(order, _Proof(frozenset((guess,))))
+        while conflict is not None and conflict.guesses:
+            latest = max(conflict.guesses)
+            dependents = self.dependents.pop(latest)
+            for each in dependents:
+                if each in self.chosen and latest in self.chosen[each][0].guesses:
+                    self._retract(each)
+            conflict = self._choose(_reversed(dependents[0]), _Proof(conflict.guesses - {latest}, causes=[conflict]))
+        return conflict
+
+    def transactions(self, nodes: list[int]) -> list[int]:
+        return [t for t in map(self.graph.transaction, nodes) if t >= 0]
+
+    def _edges(self, order: WriteOrder) -> Iterator[tuple[int, int]]:
+        return self.registers.edges(order, self.commit)
+
+    def _distance(self, order: WriteOrder) -> int:
+        """How far the worst edge of a write order points backwards; negative if all point forwards."""
+        place = self.order.place
+        return max([place[a] - place[b] for a, b in self._edges(order)])
+
+    def _choose(self, order: WriteOrder, proof: _Proof) -> _Proof | None:
+        """Add the edges of a write order. If one would close a cycle, stop and return the proof of this conflict."""
+        added: list[tuple[int, int]] = []
+        proof.path = [*order[1:]]
+        self.chosen[order] = proof, added
+        for guess in proof.guesses:
+            self.dependents[guess].append(order)
+        for edge in self._edges(order):
+            if edge[1] in self.order.after[edge[0]] and not self.proofs.get(edge):
+                continue  # it is certain
+            if path := self.order.add(*edge):
+                causes = [proof, *(self.proofs[each][0] for each in pairwise(path) if self.proofs.get(each))]
+                self._retract(order)
+                return _Proof(frozenset().union(*(each.guesses for each in causes)), path, causes)
+            added.append(edge)
+            self.proofs[edge].append(proof)
+            for t in self.transactions(self.order.moved):
+                self.changed.update(self.registers.keys[t])
+        return None
+
+    def _retract(self, order: WriteOrder) -> None:
+        proof, edges = self.chosen.pop(order)
+        for edge in edges:
+            self.order.remove(*edge)
+            self.proofs[edge].remove(proof)
+
+
+def _reversed(order: WriteOrder) -> WriteOrder:
+    k, first, second = order
+    return k, second, first

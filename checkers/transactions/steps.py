@@ -1,0 +1,155 @@
+"""Converts the steps of `txn` operations in a history to columns."""
+
+from collections.abc import Hashable, Iterator, Sequence
+from typing import Final, cast
+
+from msgspec.structs import replace
+
+from ...errors import HistoryError
+from ...histories.columns import NEVER, Columns
+from ...histories.history import History
+from ...histories.operation import Value
+from ..models.values import canonical, same, show
+from .assembly import Assembly
+from .columns import APPEND, FAIL, OK, READS, WRITES, Step, Transactions
+
+STEPS: Final = frozenset((*READS, *WRITES, APPEND))
+
+
+def are_steps(given: Value) -> bool:
+    """Whether a value is a list of steps, each with a key, and perhaps a value and its version."""
+    return isinstance(given, tuple) and all(
+        isinstance(each, tuple) and 2 <= len(each) <= 4 and each[0] in STEPS for each in given
+    )
+
+
+def are_transactions(history: History) -> bool:
+    """Whether the operations of a history are transactions, and nothing else."""
+    if "transactions" in vars(history):
+        return True
+    columns = history.columns
+    if not len(columns) or not all(are_steps(columns.values[given]) for given in columns.input[:100]):
+        return False
+    steps = [are_steps(value) for value in columns.values]
+    return all(steps[given] for given in columns.input) and any(columns.values[given] for given in columns.input[:1000])
+
+
+def transactions_of(history: History) -> Transactions:
+    """The transactions of a history in columns; other operations are left out.
+
+    Raises HistoryError for a transaction that is not a list of steps.
+    """
+    known = vars(history).get("transactions")
+    if isinstance(known, Transactions):  # of a file, in which they were read at once
+        return known
+    columns = history.columns
+    txn = {number for number in set(columns.f) if columns.values[number] == "txn"}
+    rows: Sequence[int] = range(len(columns))
+    if not txn.issuperset(columns.f):
+        rows = [row for row, f in enumerate(columns.f) if f in txn] or rows
+    read = _Reader(columns, rows, history.initial)
+    assembly = Assembly(read.registers)
+    calls, returns = _by_times(columns) if history.coarse else (columns.call, columns.return_)
+    for row in rows:
+        t = assembly.begin(columns.process[row], calls[row])
+        assembly.end(t, columns.outcome[row], returns[row])
+    for t in _by_answers(assembly):
+        assembly.add(t, read.canonical_steps(t))
+        for key, value, version in read.versions(t) if assembly.outcome[t] == OK else ():
+            assembly.give(key, value, version)
+    return replace(assembly.transactions(read.steps.__getitem__, rows), omitted=read.omitted, coarse=history.coarse)
+
+
+def _by_times(columns: Columns) -> tuple[list[int], list[int]]:
+    """The positions of calls and returns, if of events with equal times the calls come first."""
+    events = [(time, 0, row) for row, time in enumerate(columns.invoked)]
+    events += [(time, 1, row) for row, time in enumerate(columns.completed) if columns.return_[row] != NEVER]
+    positions = [NEVER] * len(columns), [NEVER] * len(columns)
+    for position, (_, kind, row) in enumerate(sorted(events)):
+        positions[kind][row] = position
+    return positions
+
+
+def _by_answers(assembly: Assembly) -> list[int]:
+    """The transactions that were ok as they were answered, then all others."""
+    ok = [t for t, outcome in enumerate(assembly.outcome) if outcome == OK]
+    ok.sort(key=assembly.return_.__getitem__)
+    return ok + [t for t, outcome in enumerate(assembly.outcome) if outcome != OK]
+
+
+class _Reader:
+    """Finds the steps of each transaction: as it answered, or as it was asked if it gave no answer."""
+
+    def __init__(self, columns: Columns, rows: Sequence[int], initial: Value) -> None:
+        self.columns, self.initial = columns, initial
+        self.steps = [*map(self._recorded, rows)]
+        self.registers: set[Hashable] = set()
+        self.repeated: dict[tuple[Hashable, Hashable], str] = {}
+        """Values of registers that do not identify a writer, each with the reason. Their reads are left out."""
+        self.opaque: dict[Hashable, str] = {}
+        """Lists whose elements do not identify a writer, each with the reason. All their steps are left out."""
+        self.omitted = ""
+        self._classify(rows)
+
+    def _classify(self, rows: Sequence[int]) -> None:
+        kinds: dict[Hashable, bool] = {}
+        written: set[tuple[Hashable, Hashable]] = set()
+        for row, steps in zip(rows, self.steps, strict=True):
+            for f, key, value, *_ in steps:
+                if f in READS:
+                    continue
+                on = canonical(key)
+                if kinds.setdefault(on, f == APPEND) != (f == APPEND):
+                    self.opaque.setdefault(on, f"key {show(key)} is both a list and a register (operation {row})")
+                if self.columns.outcome[row] == FAIL:
+                    continue
+                if f != APPEND and (value in (None, ()) or same(value, self.initial)):
+                    self.repeated.setdefault((on, None), f"operation {row} resets key {show(key)} to {show(value)}")
+                elif (on, canonical(value)) in written:
+                    why = f"operation {row} writes {show(value)} to key {show(key)} a second time"
+                    if f == APPEND:
+                        self.opaque.setdefault(on, why)
+                    self.repeated.setdefault((on, canonical(value)), why)
+                written.add((on, canonical(value)))
+        self.registers = {on for on, is_list in kinds.items() if not is_list}
+
+    def _recorded(self, row: int) -> Sequence[Step]:
+        """The steps, with the values that the reads found if these are known. An initial value becomes None."""
+        columns = self.columns
+        given, answer = columns.values[columns.input[row]], columns.values[columns.output[row]]
+        known = columns.outcome[row] == OK and answer is not None
+        steps = answer if known else given
+        if not are_steps(steps):
+            raise HistoryError(
+                f'operation {row}: a transaction is a list of steps such as ["r", "x", null] and ["append", "x", 1], '
+                f"not {show(steps)[:80]}"
+            )
+        found = [step if len(step) > 2 else (step[0], step[1], None) for step in cast("tuple[Step, ...]", steps)]
+        if columns.outcome[row] == OK and not known:
+            return [step for step in found if step[0] not in READS]
+        if self.initial is not None:
+            return [(*step[:2], None) if step[0] in READS and same(step[2], self.initial) else step for step in found]
+        return found
+
+    def canonical_steps(self, t: int) -> Iterator[Sequence[object]]:
+        """The steps that identify their writers, with keys and values in canonical form."""
+        for f, key, value, *_ in self.steps[t]:
+            on, found = canonical(key), None if value == () else value
+            if on in self.opaque:
+                self.omitted = self.omitted or self.opaque[on]
+            elif f not in READS:
+                yield f, on, canonical(value)
+            elif on not in self.registers and found is not None:
+                yield f, on, [*map(canonical, found if isinstance(found, tuple) else (found,))]
+            elif why := self.repeated.get((on, canonical(found))):
+                self.omitted = self.omitted or why
+            else:
+                yield f, on, canonical(found)
+
+    def versions(self, t: int) -> Iterator[tuple[Hashable, Hashable, Value]]:
+        """Registers and their values, with the versions that the database gave them."""
+        for _, key, *rest in self.steps[t]:
+            if len(rest) > 1 and None not in rest:
+                on, value = canonical(key), canonical(rest[0])
+                if on in self.registers and on not in self.opaque and (on, value) not in self.repeated:
+                    yield on, value, rest[1]

@@ -1,0 +1,85 @@
+"""A topological order of a graph that stays valid while edges are added and removed."""
+
+from collections.abc import Iterable, Sequence
+from itertools import chain
+from typing import Final
+
+GAP: Final = 1 << 64
+"""The distance between neighbours at first. It leaves room to move nodes between them."""
+
+
+class TopologicalOrder:
+    """Every edge leads to a node with a greater `place`. `moved` has the nodes that the last `add` moved."""
+
+    def __init__(self, after: list[list[int]], preferred: Iterable[int]) -> None:
+        """Order a graph without cycles. The `preferred` nodes keep their order as far as the edges allow."""
+        self.after = after
+        self.before: list[list[int]] = [[] for _ in after]
+        for node, others in enumerate(after):
+            for other in others:
+                self.before[other].append(node)
+        self.place = [-1] * len(after)
+        self.moved: list[int] = []
+        self.steps = 0
+        free = 0
+        for root in chain(preferred, range(len(after))):
+            stack = [root]
+            while stack:
+                if waiting := [each for each in self.before[stack[-1]] if self.place[each] < 0]:
+                    stack += waiting
+                elif self.place[node := stack.pop()] < 0:
+                    self.place[node], free = free, free + GAP
+
+    def add(self, source: int, target: int) -> list[int]:
+        """Add an edge. If it would close a cycle, leave it out and return a path from the target to the source."""
+        self.moved = []
+        if self.place[source] >= self.place[target] and (path := self._reorder(source, target)):
+            return path
+        self.after[source].append(target)
+        self.before[target].append(source)
+        return []
+
+    def remove(self, source: int, target: int) -> None:
+        """Remove an edge."""
+        self.after[source].remove(target)
+        self.before[target].remove(source)
+
+    def _reorder(self, source: int, target: int) -> list[int]:
+        """Search backwards from the source and forwards from the target in turns, and move the side that ends first."""
+        place, low, high = self.place, self.place[target], self.place[source]
+        back, forth = {source: source}, {target: target}
+        sides = ([source], back, forth, self.before, target, -1), ([target], forth, back, self.after, source, 1)
+        done = 0
+        while True:
+            for queue, seen, opposite, edges, anchor, direction in sides:
+                if done == len(queue):
+                    self._move(queue, edges, anchor, direction)
+                    return []
+                self.steps += 1
+                for other in edges[queue[done]]:
+                    if low <= place[other] <= high and other not in seen:
+                        seen[other] = queue[done]
+                        if other in opposite:
+                            return _path(forth, other)[::-1] + _path(back, other)[1:]
+                        queue.append(other)
+            done += 1
+
+    def _move(self, nodes: list[int], edges: Sequence[Sequence[int]], anchor: int, direction: int) -> None:
+        """Put the nodes just after the anchor (direction 1), or just before it (-1)."""
+        place, moving = self.place, set(nodes)
+        staying = (other for node in nodes for other in edges[node] if other not in moving)
+        room = min([GAP, *(abs(place[other] - place[anchor]) for other in staying)])
+        if room <= len(nodes):
+            ranks = {old: rank * GAP for rank, old in enumerate(sorted(set(place)))}
+            place[:], room = map(ranks.__getitem__, place), GAP
+            self.steps += len(place) // 10
+        self.moved = sorted(nodes, key=place.__getitem__)[::direction]
+        for number, node in enumerate(self.moved, 1):
+            place[node] = place[anchor] + direction * number * (room // (len(nodes) + 1))
+
+
+def _path(parents: dict[int, int], node: int) -> list[int]:
+    path = [node]
+    while parents[path[-1]] != path[-1]:
+        path.append(parents[path[-1]])
+    return path

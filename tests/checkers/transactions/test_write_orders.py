@@ -1,0 +1,142 @@
+"""Registers: inferred orders of writes, versions of the database, and values that do not identify their writer."""
+
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import pytest
+from every_order import Txn, history_of, is_serializable, tiny
+from msgspec.structs import replace
+
+from splitbrain import Budget, check
+from splitbrain.checkers.transactions import IsolationVerdict, isolation, judge, kernel, transactions_of
+from splitbrain.checkers.transactions.verification import is_confirmed
+from splitbrain.errors import HistoryError
+from splitbrain.histories.history import History
+from splitbrain.histories.store import save
+
+
+def concurrent(*txns: Any) -> list[Txn]:
+    return [Txn(t, "ok", tuple(steps), t, 100 + t) for t, steps in enumerate(txns)]
+
+
+def serial(*txns: Any) -> History:
+    return history_of([Txn(t, "ok", tuple(steps), 2 * t, 2 * t + 1) for t, steps in enumerate(txns)])
+
+
+def judged(history: History) -> IsolationVerdict:
+    return judge(transactions_of(history))
+
+
+STALE = serial([("w", "x", 1)], [("w", "x", 2)], [("r", "x", 1)])
+
+
+def test_a_stale_read_is_a_cycle_with_the_reason_for_the_order_of_writes() -> None:
+    assert judged(STALE).explain()[2:] == (
+        "  T1 had returned when T2 was called, so T1 comes before T2.",
+        "  T3 had returned when T1 was called, so T3 comes before T1.",
+        "  But T1 wrote 2 to x. T2 read the older value 1, so T2 comes before T1.",
+    )
+
+
+def test_a_cycle_is_confirmed_only_with_its_proofs_and_for_a_level_that_forbids_it() -> None:
+    found = judged(STALE)
+    (anomaly,) = found.anomalies.values()
+    assert is_confirmed(found.transactions, anomaly, "strict-serializable")
+    assert not is_confirmed(found.transactions, anomaly, "serializable")
+    assert not is_confirmed(found.transactions, anomaly, "strong-read-committed")
+    bare = replace(anomaly, reasons=tuple(replace(each, via=()) for each in anomaly.reasons))
+    assert not is_confirmed(found.transactions, bare, "strict-serializable")
+
+
+def test_a_violation_that_needs_both_orders_of_two_writes_is_found() -> None:
+    writes = [("x", 1), ("x", 2), ("y", 1), ("y", 2)]
+    writers = [[("w", k, v), ("w", f"{k}{v}", 1)] for k, v in writes]
+    readers = [[("r", k, v), *(("r", f"{on}{w}", 1) for on, w in writes if on != k)] for k, v in writes]
+    assert judged(history_of(concurrent(*writers, *readers))).headline.endswith("isolation is violated (no order)")
+    assert judged(history_of(concurrent(*writers, *readers[1:]))).headline == "strict serializable holds"
+
+
+def test_shuffled_transactions_are_judged_as_every_order_says(share: float) -> None:
+    random, verdicts = Random(1), set()
+    for _ in range(round(600 * share)):
+        values: dict[str, list[int | None]] = {key: [None] for key in "abcd"}
+        steps = []
+        for t in range(1, 10):
+            reads = [("r", key, random.choice(values[key][-2:])) for key in random.sample("abcd", random.randint(1, 2))]
+            written = random.sample("abcd", random.randint(1, 2))
+            steps.append([*(reads if t > 3 else ()), *(("w", key, t) for key in written)])
+            for key in written:
+                values[key].append(t)
+        txns = concurrent(*random.sample(steps, len(steps)))
+        found = {name: each.validity for name, each in judged(history_of(txns)).levels.items()}
+        assert found["serializable"] == ("valid" if is_serializable(txns) else "invalid"), txns
+        verdicts.update(found.values())
+    assert verdicts == {"valid", "invalid"}
+
+
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [(9, 10), ("9", "10"), (0.5, 1), ((1, 9), (2, 0)), ("2024-01-01T10:00:00+02:00", "2024-01-01T09:00:00Z")],
+)
+def test_versions_order_the_writes(old: Any, new: Any) -> None:
+    def headline(first: Any, second: Any) -> str:
+        reader = [("r", "x", 1, first), ("r", "y", 1)]
+        return judged(history_of(concurrent([("w", "x", 1)], [("w", "x", 2, second), ("w", "y", 1)], reader))).headline
+
+    assert headline(old, new).endswith("read atomic is violated (fractured read)")
+    assert headline(new, old) == "strict serializable holds"
+    with pytest.raises(HistoryError, match="has no order"):
+        headline("0/16B3", new)
+
+
+@pytest.mark.parametrize("lists", [True, False])
+def test_repeated_values_never_give_a_wrong_verdict(lists: bool, share: float) -> None:
+    def folded(value: Any) -> Any:
+        return tuple(map(folded, value)) if isinstance(value, tuple) else value and value % 2 + 1
+
+    random = Random(2)
+    for _ in range(round(1000 * share)):
+        txns = [replace(t, steps=tuple((f, k, folded(v)) for f, k, v in t.steps)) for t in tiny(random, lists=lists)]
+        if any(txn.outcome == "ok" for txn in txns):
+            strict, plain = (isolation(each).check(history_of(txns), Budget()) for each in ("strict", "serializable"))
+            assert strict.validity == ("valid" if is_serializable(txns, "strong-") else "invalid"), txns
+            assert plain.validity != ("invalid" if is_serializable(txns) else "valid"), txns
+
+
+@pytest.mark.parametrize("native", {kernel.NATIVE, False})
+@pytest.mark.parametrize(
+    ("values", "read", "validity"),
+    [
+        ((1, 2), 2, "valid"),
+        ((1, 1, 2), 1, "invalid"),
+        ((1, 2, 1), 1, "valid"),
+        ((1, None), None, "valid"),
+        ((1, None), 1, "invalid"),
+        (((1, 2), (3, 4)), (1, 2), "invalid"),
+    ],
+)
+def test_files_with_unusual_values(
+    values: Any, read: Any, validity: str, native: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(kernel, "NATIVE", native)
+    save(serial(*([("w", "x", value)] for value in values), [("r", "x", read)]), tmp_path / "history.jsonl")
+    assert check(tmp_path / "history.jsonl").validity == validity
+
+
+def test_an_initial_value_needs_no_writer_but_does_not_come_back() -> None:
+    steps = [("r", "x", 0)], [("w", "x", 1)]
+    assert judged(History(serial(*steps).operations, initial=0)).weakest_violated is None
+    assert "stale read" in judged(History(serial(*steps[::-1]).operations, initial=0)).headline
+
+
+def test_equal_times_of_a_coarse_clock_order_only_within_a_process() -> None:
+    tied = [replace(each, invoked=0, completed=0) for each in STALE.operations]
+    assert judged(History(tied, coarse=True)).weakest_violated is None
+    assert "stale read" in judged(History([replace(each, process=0) for each in tied], coarse=True)).headline
+
+
+def test_a_spent_budget_ends_the_search() -> None:
+    verdict = isolation().check(STALE, Budget(seconds=0))
+    assert verdict.validity == "unknown"
+    assert "ran out of time" in verdict.reason
