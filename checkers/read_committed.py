@@ -7,7 +7,6 @@ A `txn` has steps as input, and if it was ok as output: (`read`, key, value), (`
 The last reads of the run name a server instead of a value in their input.
 """
 
-from array import array
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TypeAlias, cast

@@ -4,6 +4,7 @@ import os
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from functools import cached_property
 from typing import TYPE_CHECKING, cast
 
@@ -42,12 +43,20 @@ def load(path: str | os.PathLike[str], format: str | None = None, fields: str = 
     plain = with_steps(data)
     if plain is not None:
         return store.read(str(path), plain, None, {})
-    return store.load(path)
+    try:
+        return store.load(path)
+    except HistoryError:
+        from .session_files import read_completions
+
+        with suppress(HistoryError):
+            if b"invoke" not in data and (history := read_completions(os.fspath(path), data)):
+                return history
+        raise
 
 
 def _has_steps(begin: bytes) -> bool:
     """Whether a text may have steps of transactions in it."""
-    return any(mark in begin for mark in (b"[[:r", b"[[:w", b'[["r"', b'[["w"', b'[{"'))
+    return any(mark in begin for mark in (b"[[:r", b"[[:w", b'[["r"', b'[["w"', b'[[":', b'[{"'))
 
 
 class TransactionFile(InColumns):

@@ -98,6 +98,10 @@ class Explanation:
             )
         if reason.kind == RW:
             old = "the initial value" if reason.value is None else f"the older value {value}"
+            if reason.via:
+                old += f" of {self.names[reason.via[0].before]}"
+            elif reason.value is not None and not reason.versions:
+                old = f"{value}, which {after} read and replaced"
             found = f"{key} without {later}" if verb == "appended" else old
             return f"{after} {verb} {later} to {key}. {before} read {found}"
         witness = self.names.get(reason.witness)

@@ -1,20 +1,31 @@
-"""Reads the text formats of Plume, PolySI and AWDIT: transactions on registers by session, without times.
+"""Reads files that list transactions by session, without the times of their calls.
 
 w(KEY,VALUE,SESSION,TRANSACTION)     Plume and PolySI, a step on each line; transaction -1 is aborted
 r KEY VALUE                          AWDIT's tests; a line of `-` ends a transaction, a line of `=` a session
+{:type :ok, :process 0, :value …}    Elle, with completions only
 """
 
 import re
-from collections.abc import Iterator
-from typing import Final
+from collections.abc import Iterable, Iterator
+from itertools import count
+from typing import Any, Final
+
+import msgspec
 
 from ...errors import HistoryError
+from ...histories.columns import OUTCOMES
+from ...histories.formats.jepsen.forms import value_of
+from ...histories.formats.notations import edn
 from ...histories.history import History
-from ...histories.operation import Operation
+from ...histories.operation import Operation, Outcome
+from ...histories.value import to_value
+from .columns import READS
+from .step_objects import json_records
+from .steps import STEPS, are_steps
 
 _PLUME: Final = re.compile(r"([rw])\((-?\d+), ?(-?\d+), ?(\d+), ?(-?\d+)\)")
 _AWDIT: Final = re.compile(r"([rw]) +(\d+) +(\d+)")
-_NO_TIMES: Final = "the file has no times, so real time orders only the transactions within each session"
+_NO_TIMES: Final = "the file has no times of calls, so real time orders only the transactions within each session"
 
 
 def read_sessions(path: str, text: str) -> History:
@@ -26,23 +37,52 @@ def read_sessions(path: str, text: str) -> History:
     for f, key, value, session, number in _steps(path, text):
         transactions.setdefault((session, number), []).append((f, key, value))
     zeros = {key for steps in transactions.values() for f, key, value in steps if f == "w" and not value}
+    return _history(
+        (session, "ok" if number >= 0 else "fail", tuple((f, k, v if v or k in zeros else None) for f, k, v in steps))
+        for (session, number), steps in transactions.items()
+    )
+
+
+def read_completions(path: str, data: bytes) -> History | None:
+    """The history in EDN or JSON that has only completions of transactions; None if the text is something else."""
+    try:
+        records: Any = list(json_records(data))
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        forms = list(edn.read(path, 1, data.decode(errors="replace")))
+        records = forms[0] if forms and isinstance(forms[0], list | tuple) else forms
+    found: list[Any] = []
+    for number, record in enumerate(records):
+        fields = {value_of(name): value_of(value) for name, value in record.items()} if isinstance(record, dict) else {}
+        process, outcome, steps = fields.get("process", -1 - number), fields.get("type"), to_value(fields.get("value"))
+        if type(process) is not int or outcome not in OUTCOMES or not are_steps(steps):
+            return None
+        found.append((process, outcome, steps))
+    return _history(found)
+
+
+def _history(transactions: Iterable[tuple[int, Outcome, Any]]) -> History:
+    """The transactions, each with its session, outcome and steps, all at the same time."""
     operations = []
-    for index, ((session, number), steps) in enumerate(transactions.items()):
-        found = tuple((f, key, value if value or key in zeros else None) for f, key, value in steps)
+    processes: dict[int, int] = {}
+    listed = list(transactions)
+    fresh = count(max((session for session, _, _ in listed), default=0) + 1)
+    for index, (session, outcome, steps) in enumerate(listed):
         operations.append(
             Operation(
                 index=index,
-                process=session,
+                process=processes.setdefault(session, session if session >= 0 else next(fresh)),
                 f="txn",
-                input=tuple((f, key, None if f == "r" else value) for f, key, value in steps),
-                output=found if number >= 0 else None,
-                outcome="ok" if number >= 0 else "fail",
+                input=tuple((*step[:2], None) if STEPS[step[0]] in READS else step for step in steps),
+                output=steps if outcome == "ok" else None,
+                outcome=outcome,
                 call=2 * index,
-                return_=2 * index + 1,
+                return_=None if outcome == "info" else 2 * index + 1,
                 invoked=0,
                 completed=0,
             )
         )
+        if outcome == "info":  # it may take effect after later transactions of its session
+            processes[session] = next(fresh)
     return History(operations, warnings=(_NO_TIMES,), coarse=True)
 
 

@@ -25,7 +25,7 @@ PROCESSES: Final = ("process", "client", "session", "worker", "thread")
 def with_steps(data: bytes) -> bytes | None:
     """The records of a text in JSON with steps as lists, a line each; None if there are no steps that are objects."""
     try:
-        records = list(_records(data))
+        records = list(json_records(data))
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         return None
     lines: list[dict[str, Any]] = []
@@ -47,7 +47,7 @@ def with_steps(data: bytes) -> bytes | None:
     return b"\n".join(map(msgspec.json.encode, lines)) if lines else None
 
 
-def _records(data: bytes) -> Iterator[dict[str, Any]]:
+def json_records(data: bytes) -> Iterator[dict[str, Any]]:
     """The objects in an array, or in lines."""
     found = msgspec.json.decode(data) if data.lstrip()[:1] == b"[" else map(msgspec.json.decode, data.splitlines())
     for record in found:

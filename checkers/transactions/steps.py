@@ -1,7 +1,7 @@
 """Converts the steps of `txn` operations in a history to columns."""
 
 from collections.abc import Hashable, Iterator, Sequence
-from typing import Final, cast
+from typing import Any, Final, cast
 
 from msgspec.structs import replace
 
@@ -13,7 +13,8 @@ from ..models.values import canonical, same, show
 from .assembly import Assembly
 from .columns import APPEND, FAIL, OK, READS, WRITES, Step, Transactions
 
-STEPS: Final = frozenset((*READS, *WRITES, APPEND))
+STEPS: Final = {f"{colon}{f}": f for f in (*READS, *WRITES, APPEND) for colon in ("", ":")}
+"""The names of steps. Keywords of EDN may keep their colon in JSON."""
 
 
 def are_steps(given: Value) -> bool:
@@ -124,7 +125,7 @@ class _Reader:
                 f'operation {row}: a transaction is a list of steps such as ["r", "x", null] and ["append", "x", 1], '
                 f"not {show(steps)[:80]}"
             )
-        found = [step if len(step) > 2 else (step[0], step[1], None) for step in cast("tuple[Step, ...]", steps)]
+        found: list[Any] = [(STEPS[f], key, *(rest or [None])) for f, key, *rest in cast("Any", steps)]
         if columns.outcome[row] == OK and not known:
             return [step for step in found if step[0] not in READS]
         if self.initial is not None:

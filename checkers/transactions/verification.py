@@ -152,8 +152,8 @@ class _Steps:
         reads = self.found(reader, key)
         if anomaly.problem == Problem.UNWRITTEN:
             given = self.given
-            own = {*given.key[given.first[reader] : given.last[reader]]}
-            everybody = {given.owner(step) for step, k in enumerate(given.key) if k in own}
+            keys = {*given.key[given.first[reader] : given.last[reader]]}
+            everybody = {given.owner(step) for step, k in enumerate(given.key) if k in keys}
             return any(value in found for found in reads) and not any(value in self.written(t, key) for t in everybody)
         if anomaly.problem == Problem.DUPLICATE:
             return any(found.count(value) > 1 for found in reads)

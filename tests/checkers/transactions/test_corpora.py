@@ -53,7 +53,7 @@ def test_a_history_that_is_published_as_valid_reads_a_value_nobody_wrote(name: s
 
 def test_cases_of_dbcop() -> None:
     for case in cases("dbcop/cases.jsonl"):
-        listed = [(process, *txn) for process, session in enumerate(case["sessions"]) for txn in session]
+        listed: list[Any] = [(process, *txn) for process, session in enumerate(case["sessions"]) for txn in session]
         txns = [Txn(p, end, tuple(map(tuple, steps)), 2 * t, 2 * t + 1) for t, (p, end, steps) in enumerate(listed)]
         found = verdicts(history_of(txns))
         for name in case["verdicts"].keys() & NAMES.keys():

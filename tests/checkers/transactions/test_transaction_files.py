@@ -6,7 +6,7 @@ from random import Random
 import pytest
 from every_order import history_of, tiny
 
-from splitbrain.checkers.transactions import kernel
+from splitbrain.checkers.transactions import judge, kernel, transactions_of
 from splitbrain.checkers.transactions.files import TransactionFile, load
 from splitbrain.histories import store
 from splitbrain.histories.event import NemesisEvent
@@ -61,3 +61,20 @@ def test_faults_nodes_and_errors(native: bool, tmp_path: Path, monkeypatch: pyte
     if native:
         (tmp_path / "jepsen.edn").write_text(JEPSEN)
         same(tmp_path / "jepsen.edn")
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "r(1,0,0,0)\nw(2,1,0,0)\nr(2,0,1,1)\nw(1,1,1,1)\nw(1,7,1,-1)\n",
+        "r 1 0\nw 2 1\n=====\nr 2 0\nw 1 1\n-----\nr 1 1",
+        "{:type :ok, :value [[:r 1 nil] [:w 2 1]]}\n{:type :ok, :value [[:r 2 nil] [:w 1 1]]}",
+        '[{"type":"ok","process":0,"value":[["r",1,null],["w",2,1]]},\n'
+        '{"type":"ok","process":1,"value":[[":r",2,null],[":w",1,1]]}]',
+    ],
+    ids=["plume", "awdit", "completions in edn", "completions in json"],
+)
+def test_files_without_calls_have_no_order_between_sessions(text: str, tmp_path: Path) -> None:
+    (tmp_path / "history").write_text(text)
+    found = judge(transactions_of(load(tmp_path / "history")))
+    assert found.headline == "strong snapshot isolation holds; serializable is violated (write skew)"

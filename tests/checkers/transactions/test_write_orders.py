@@ -35,7 +35,7 @@ def test_a_stale_read_is_a_cycle_with_the_reason_for_the_order_of_writes() -> No
     assert judged(STALE).explain()[2:] == (
         "  T1 had returned when T2 was called, so T1 comes before T2.",
         "  T3 had returned when T1 was called, so T3 comes before T1.",
-        "  But T1 wrote 2 to x. T2 read the older value 1, so T2 comes before T1.",
+        "  But T1 wrote 2 to x. T2 read the older value 1 of T3, so T2 comes before T1.",
     )
 
 
@@ -58,7 +58,7 @@ def test_a_violation_that_needs_both_orders_of_two_writes_is_found() -> None:
 
 
 def test_shuffled_transactions_are_judged_as_every_order_says(share: float) -> None:
-    random, verdicts = Random(1), set()
+    random, verdicts = Random(1), set[str]()
     for _ in range(round(600 * share)):
         values: dict[str, list[int | None]] = {key: [None] for key in "abcd"}
         steps = []
