@@ -1,7 +1,8 @@
 """Prepares a run: the system and workload that a test names, the nodes, and the faults that its seed draws."""
 
 from collections.abc import Collection
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 
 import msgspec
@@ -88,7 +89,8 @@ def deploy(system: System, test: Test) -> Deployment:
     alone = next((name for name in deployment.servers if name not in deployment.groups), None)
     if alone is not None:
         raise ContractError(f"{test.system}: deploy gave no group for {alone}: name it in `groups`")
-    return deployment
+    chosen = {name: value for name, value in test.options if name in deployment.client_options}
+    return replace(deployment, client=partial(deployment.client, **chosen)) if chosen else deployment
 
 
 def scheduled(test: Test, deployment: Deployment) -> Test:

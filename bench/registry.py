@@ -19,6 +19,7 @@ SYSTEMS: Final[Mapping[str, str]] = {
     "exactly_once": f"{PACKAGE}.systems.exactly_once:system",
     "versioned": f"{PACKAGE}.systems.versioned:system",
     "lock_service": f"{PACKAGE}.systems.lock_service:system",
+    "mvcc": f"{PACKAGE}.systems.mvcc:system",
     "two_phase_commit": f"{PACKAGE}.systems.two_phase_commit:system",
     "primary_backup": f"{PACKAGE}.systems.primary_backup:system",
     "mapreduce": f"{PACKAGE}.systems.mapreduce:system",

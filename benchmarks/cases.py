@@ -4,6 +4,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from splitbrain.systems.system import TRANSACTIONAL
+
 SECOND = 1_000_000_000
 
 
@@ -41,6 +43,14 @@ CRASH: Mapping[str, Any] = {
     "settings": {"time": 10 * SECOND},
     "beyond_tolerance": True,
 }
+ISOLATION = (
+    ("postgres", "serializable", "serializable", KILLS),
+    ("postgres", "repeatable_read", "snapshot isolation", KILLS),
+    ("postgres", "read_committed", "read committed", KILLS),
+    ("galera", "repeatable_read", "InnoDB's repeatable read, which allows lost updates within a node", "none"),
+    ("galera", "snapshot", "snapshot isolation with innodb_snapshot_isolation", "none"),
+)
+"""A database, a value of its option `isolation`, the documented level, and the faults."""
 
 CASES = (
     Case("etcd", "etcd", "linearizable reads are linearizable", finds=False, seeds=3),
@@ -247,5 +257,20 @@ CASES = (
         workload="queue",
         options={"confirms": "off"},
         settings={"time": 60 * SECOND},
+    ),
+    *(
+        Case(
+            f"{system}-{isolation}-{workload}".replace("_", "-"),
+            system,
+            f"documented as {level}",
+            finds=False,
+            options={"isolation": isolation},
+            workload=workload,
+            faults=faults,
+            seeds=1,
+            settings={"time": 10 * SECOND},
+        )
+        for system, isolation, level, faults in ISOLATION
+        for workload in TRANSACTIONAL
     ),
 )

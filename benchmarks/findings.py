@@ -37,6 +37,7 @@ from splitbrain.bench.worlds.networks.network import missing
 from splitbrain.errors import SplitbrainError, UsageError
 from splitbrain.nemesis.handwritten import load_schedule
 from splitbrain.systems.database import programs_of
+from splitbrain.systems.system import TRANSACTIONAL
 
 HERE = Path(__file__).parent
 CAMPAIGN = "findings"
@@ -152,6 +153,8 @@ def row(one: Outcome) -> str:
 
 def said(one: Outcome) -> str:
     """What the last run amounts to, and what is known of it."""
+    if one.case.workload in TRANSACTIONAL:
+        return f"{one.last.verdicts[0].reason} ({one.case.claim})"
     if not one.found:
         return f"{one.case.claim}: no run shows anything else"
     return f"{textwrap.shorten(one.last.record.sentence, LONG, placeholder='…')} ({one.case.claim})"

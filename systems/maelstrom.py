@@ -5,9 +5,10 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from typing import Final
 
+from ..checkers.transactions.levels import EVERY
 from ..histories.units import SECOND
 from .node import ClientNode, Node
-from .system import Deployment, FaultModel, System, Tolerance, everyone
+from .system import TRANSACTIONAL, Deployment, FaultModel, System, Tolerance, everyone
 
 SYSTEMS = ("maelstrom", "maelstrom_restarts")
 WORKLOADS: Final[Mapping[str, str]] = {
@@ -47,7 +48,7 @@ OPTIONS: Final[Mapping[str, tuple[str, ...]]] = {
     "latency": Times(("5ms", "0ms", "100ms")),
     "topology": ("grid", "line", "tree", "tree2", "tree3", "tree4", "total"),
     "availability": Shares(("0", "0.99", "total")),
-    "consistency": ("strict-serializable", "serializable", "read-committed", "read-uncommitted"),
+    "consistency": EVERY[::-1],
     "settle": Times(("10s", "0s", "30s")),
     "startup": Times(("30s", "10s", "120s")),
 }
@@ -105,7 +106,7 @@ system = System(
         shapes={"with-one": 2, "random-halves": 1, "isolate": 1, "majorities-ring": 1},
         interval=10 * SECOND,
     ),
-    workloads=tuple(WORKLOADS.values()),
+    workloads=(*WORKLOADS.values(), *TRANSACTIONAL),
     servers=5,
     program="node",
     options=OPTIONS,

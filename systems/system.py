@@ -195,6 +195,8 @@ class Deployment:
     client: Callable[[], ClientNode]
     admin: Callable[[], ClientNode] | None = None
     platform: Platform | None = None
+    client_options: tuple[str, ...] = ()
+    """The options of a test that `client` takes as keyword arguments."""
 
     def __post_init__(self) -> None:
         """Raises UsageError for servers without names."""

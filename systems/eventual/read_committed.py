@@ -59,7 +59,7 @@ class Transactions(ClientNode):
             if f == "abort":
                 self.finish(ctx, aborted=True)
                 return
-            if f == "write":
+            if f in ("write", "w"):
                 self.write(ctx, key, value)
                 self.step(value)
             elif key in self.buffer:

@@ -1,6 +1,7 @@
 """Four systems as the bench sees them: nodes, fault models and bugs."""
 
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from functools import partial
 
 from ...errors import UsageError
@@ -88,11 +89,15 @@ causal = _system(
     invariants.CAUSAL,
     roams=True,
 )
-read_committed = _system(
-    "read_committed",
-    "transactions that are always available (HAT)",
-    Nodes(ReadCommitted, Transactions),
-    bugs.READ_COMMITTED,
-    "read_committed",
-    invariants.COMMITTED,
+read_committed = replace(
+    _system(
+        "read_committed",
+        "transactions that are always available (HAT)",
+        Nodes(ReadCommitted, Transactions),
+        bugs.READ_COMMITTED,
+        "read_committed",
+        invariants.COMMITTED,
+    ),
+    workloads=("read_committed", "rw", "write_skew", "long_fork"),
+    isolation="read-committed",
 )

@@ -4,18 +4,29 @@ from typing import cast
 
 from ...histories.event import Invocation
 from ..node import Context, Message
+from ..replicated import Scalar
 from ..sharded.client import ShardClient
 from .messages import BACKOFF, Begin, Conflict
 from .operations import FUNCTIONS, Argument, home_of
 
 
 class TransactionClient(ShardClient):
-    """Asks until it is answered. Operations: those of operations.py, and of `ShardClient`."""
+    """Asks until it is answered. Operations: `txn` on integers, those of operations.py, and of `ShardClient`."""
 
     def request_for(self, op: Invocation) -> Message:
         if op.f in FUNCTIONS:
             return Begin(op.operation, op.f, cast("Argument", op.input))
+        if op.f == "txn":
+            argument = tuple(str(key) if f == "r" else (str(key), value) for f, key, value in _steps(op))
+            appends = any(f == "append" for f, _, _ in _steps(op))
+            return Begin(op.operation, "read_append" if appends else "read_write", argument)
         return super().request_for(op)
+
+    def finish(self, ctx: Context, number: int, output: object) -> None:
+        if self.op is not None and self.op.f == "txn" and self.is_open(number):
+            answered = zip(_steps(self.op), cast("tuple[Scalar, ...]", output), strict=True)
+            output = tuple((f, key, _decoded(found) if f == "r" else value) for (f, key, value), found in answered)
+        super().finish(ctx, number, output)
 
     def servers(self) -> tuple[str, ...]:
         if isinstance(self.request, Begin):
@@ -26,3 +37,12 @@ class TransactionClient(ShardClient):
         """Ask again after a random time, so that two who are in each other's way do not meet for ever."""
         if self.is_open(msg.number):
             ctx.set_timer("moved", ctx.random.randint(*BACKOFF))
+
+
+def _steps(op: Invocation) -> tuple[tuple[str, Scalar, Scalar], ...]:
+    return cast("tuple[tuple[str, Scalar, Scalar], ...]", op.input)
+
+
+def _decoded(stored: Scalar) -> Scalar | tuple[int, ...]:
+    """The value of a register or the elements of a list; None for a key that was not written."""
+    return (tuple(map(int, stored.split())) or None) if isinstance(stored, str) else stored

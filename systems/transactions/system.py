@@ -11,7 +11,7 @@ from ..sharded.master import MasterServer
 from ..sharded.system import GROUPS, first_two
 from ..sharded.system import on_raft as sharded_on_raft
 from ..sharded.system import system as sharded
-from ..system import Deployment, System
+from ..system import TRANSACTIONAL, Deployment, System
 from .bugs import PLANTED
 from .client import TransactionClient
 from .invariants import MONITORS
@@ -52,7 +52,7 @@ system = System(
     summary="transactions on the sharded store: two-phase commit among replica groups on Paxos (UW dslabs, lab 4)",
     deploy=deploy,
     fault_model=replace(sharded.fault_model, note=NOTE),
-    workloads=("transactions",),
+    workloads=("transactions", *TRANSACTIONAL),
     servers=3,
     monitors=MONITORS,
     bugs={name: bug for name, (_, bug) in PLANTED.items()},

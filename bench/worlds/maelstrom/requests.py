@@ -10,6 +10,7 @@ from ....checkers.models.values import canonical
 from ....histories.event import Invocation
 from ....histories.operation import Value
 from ....histories.value import to_value
+from ....systems.system import TRANSACTIONAL
 from ...actions import Completed
 from ...test import Test
 from ...workloads.workload import key_names
@@ -229,8 +230,7 @@ REQUESTS: Mapping[str, Mapping[str, Kind]] = {
         "write": Kind(lambda op: {"type": "write", "key": _number(op.key), "value": op.input}),
         "cas": Kind(_swap, output=lambda op, reply: True),
     },
-    "txn_list_append": {"txn": TRANSACTION},
-    "txn_rw_register": {"txn": TRANSACTION},
+    **{name: {"txn": TRANSACTION} for name in ("txn_list_append", "txn_rw_register", *TRANSACTIONAL)},
     "maelstrom_kafka": {
         "send": Kind(
             lambda op: {"type": "send", "key": _log(op.key), "msg": op.input},

@@ -1,0 +1,75 @@
+"""The planted bugs. Each causes a different anomaly."""
+
+from collections.abc import Mapping
+from typing import Final
+
+from ..node import Context
+from ..system import Bug
+from .client import Client
+from .messages import Commit, Content
+from .server import Server
+
+
+class GuardsWritesOnly(Client):
+    """Runs snapshot isolation under the name of serializability."""
+
+    def __init__(self, isolation: str = "serializable") -> None:
+        super().__init__("snapshot" if isolation == "serializable" else isolation)
+
+
+class NoValidation(Server):
+    """Commits every transaction."""
+
+    def conflicts(self, commit: Commit) -> bool:
+        return False
+
+
+class ReadsLatest(Server):
+    """Ignores the snapshot of a read."""
+
+    def content(self, key: int, snapshot: int) -> Content:
+        return super().content(key, self.commits)
+
+
+class KeepsSnapshot(Client):
+    """Takes a new snapshot only for every third operation."""
+
+    def begin(self) -> None:
+        if self.op and self.op.operation % 3 == 0:
+            super().begin()
+
+
+class IgnoresOwnWrites(Client):
+    """Reads past its buffer."""
+
+    def with_own_writes(self, key: int, content: Content) -> Content:
+        return content
+
+
+class ForgetsCommits(Server):
+    """Treats a repeated commit as a new one."""
+
+    def on_Commit(self, ctx: Context, src: str, msg: Commit) -> None:
+        self.committed.clear()
+        super().on_Commit(ctx, src, msg)
+
+
+class AnswersUnsynced(Server):
+    """Never syncs its log."""
+
+    def persist(self, ctx: Context, commit: Commit) -> None:
+        ctx.storage.put(f"log/{self.commits}", commit)
+
+
+PLANTED: Final[Mapping[str, tuple[type[Server] | type[Client], Bug]]] = {
+    name: (node, Bug(name, breaks))
+    for name, node, breaks in (
+        ("guards-writes-only", GuardsWritesOnly, "A commit does not validate its reads, which allows write skew."),
+        ("no-validation", NoValidation, "A commit ignores conflicts, so updates are lost."),
+        ("reads-latest", ReadsLatest, "Reads ignore the snapshot, so they are fractured or not repeatable."),
+        ("keeps-snapshot", KeepsSnapshot, "A client reuses an old snapshot, so reads are stale."),
+        ("ignores-own-writes", IgnoresOwnWrites, "Reads miss the buffered writes of their own transaction."),
+        ("forgets-commits", ForgetsCommits, "A repeated commit is applied twice, or is reported as aborted."),
+        ("answers-unsynced", AnswersUnsynced, "Commits do not wait for the disk, so a kill loses them."),
+    )
+}

@@ -1,0 +1,91 @@
+"""The client reads key by key and buffers its writes. Its isolation decides the snapshot and the guarded keys."""
+
+from functools import reduce
+from typing import Final, cast
+
+from ...histories.event import Invocation
+from ...histories.units import MILLISECOND
+from ..node import ClientNode, Context
+from .messages import Commit, Content, Decided, Found, Read, Write, applied
+
+SERVER: Final = "s1"
+RETRY_INTERVAL: Final = 50 * MILLISECOND
+
+
+class Client(ClientNode):
+    """Runs one `txn` at a time, and repeats each request until it is answered."""
+
+    def __init__(self, isolation: str = "serializable") -> None:
+        self.isolation = isolation
+        self.op: Invocation | None = None
+        self.request: Read | Commit | None = None
+        self.snapshot: int | None = None
+        self.done: list[tuple[str, int, Content]] = []
+        self.writes: list[Write] = []
+
+    def on_invoke(self, ctx: Context, op: Invocation) -> None:
+        self.op, self.done, self.writes = op, [], []
+        self.begin()
+        self.proceed(ctx, op)
+
+    def begin(self) -> None:
+        """Forget the last snapshot. The first read takes a new one."""
+        self.snapshot = None
+
+    def guarded(self) -> tuple[int, ...]:
+        """The keys that must not have changed since the snapshot."""
+        if self.isolation == "serializable":
+            return tuple(key for f, key, _ in self.done if f == "r")
+        if self.isolation == "read_committed":
+            # A read after an own append showed the position of the element, so the list must not change any more.
+            steps = [step[:2] for step in self.done]
+            return tuple(key for at, (f, key) in enumerate(steps) if f == "r" and ("append", key) in steps[:at])
+        return () if self.snapshot is None else tuple(key for _, key, _ in self.writes)
+
+    def proceed(self, ctx: Context, op: Invocation) -> None:
+        """Run steps until the server is needed."""
+        for f, key, value in cast("tuple[Write, ...]", op.input)[len(self.done) :]:
+            if f == "r":
+                snapshot = None if self.isolation == "read_committed" else self.snapshot
+                self.send(ctx, Read(op.operation, len(self.done), key, snapshot))
+                return
+            self.done.append((f, key, value))
+            self.writes.append((f, key, value))
+        if self.writes:
+            self.send(ctx, Commit(op.operation, self.snapshot or 0, self.guarded(), tuple(self.writes)))
+        else:
+            self.finish(ctx, op, committed=True)
+
+    def send(self, ctx: Context, request: Read | Commit) -> None:
+        """Send a request, now and after each retry interval."""
+        self.request = request
+        ctx.send(SERVER, request)
+        ctx.set_timer("retry", RETRY_INTERVAL)
+
+    def on_timer_retry(self, ctx: Context) -> None:
+        if self.request is not None:
+            self.send(ctx, self.request)
+
+    def on_Found(self, ctx: Context, src: str, msg: Found) -> None:
+        read = self.request
+        if self.op and isinstance(read, Read) and (msg.transaction, msg.step) == (read.transaction, read.step):
+            self.snapshot = msg.snapshot if self.snapshot is None else self.snapshot
+            self.done.append(("r", read.key, self.with_own_writes(read.key, msg.content)))
+            self.proceed(ctx, self.op)
+
+    def with_own_writes(self, key: int, content: Content) -> Content:
+        """The content of a key after the buffered writes."""
+        return reduce(applied, (write for write in self.writes if write[1] == key), content)
+
+    def on_Decided(self, ctx: Context, src: str, msg: Decided) -> None:
+        if self.op and msg.transaction == self.op.operation:
+            self.finish(ctx, self.op, committed=msg.committed)
+
+    def finish(self, ctx: Context, op: Invocation, *, committed: bool) -> None:
+        """Answer the operation."""
+        if committed:
+            ctx.complete(op, "ok", tuple(self.done))
+        else:
+            ctx.complete(op, "fail", error="conflict")
+        ctx.cancel_timer("retry")
+        self.op = self.request = None

@@ -1,0 +1,52 @@
+"""The messages between clients and the server."""
+
+from typing import TypeAlias
+
+from ..node import Message
+
+Content: TypeAlias = int | tuple[int, ...] | None
+"""The value of a register, or the elements of a list."""
+Write: TypeAlias = tuple[str, int, int]
+"""`w` or `append`, a key, and a value."""
+
+
+class Read(Message):
+    """Read a key as it was after `snapshot` commits; None for the latest state."""
+
+    transaction: int
+    step: int
+    key: int
+    snapshot: int | None
+
+
+class Found(Message):
+    """The content of the key after `snapshot` commits."""
+
+    transaction: int
+    step: int
+    content: Content
+    snapshot: int
+
+
+class Commit(Message):
+    """Apply the writes, unless one of the `guarded` keys has changed since the snapshot."""
+
+    transaction: int
+    snapshot: int
+    guarded: tuple[int, ...]
+    writes: tuple[Write, ...]
+
+
+class Decided(Message):
+    """The answer to a commit."""
+
+    transaction: int
+    committed: bool
+
+
+def applied(content: Content, write: Write) -> Content:
+    """The content of a key after a write."""
+    f, _, value = write
+    if f != "append":
+        return value
+    return (*content, value) if isinstance(content, tuple) else (value,)

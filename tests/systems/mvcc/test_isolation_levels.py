@@ -1,0 +1,47 @@
+"""The transactional workloads find the level that a store has, and the anomaly that each planted bug causes."""
+
+import re
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from splitbrain import Test, check, run
+from splitbrain.bench.cli.main import run as command
+from splitbrain.checkers.transactions import IsolationVerdict, judge, transactions_of
+from splitbrain.systems.mvcc.system import LEVELS
+
+README = (Path(__file__).parents[3] / "systems" / "mvcc" / "README.md").read_text()
+ANOMALIES = re.findall(r"\| `(\S+)` \| .* \| (.*) \|", README.partition("## Planted bugs")[2])
+
+
+def judged(seed: int, system: str = "mvcc", **given: Any) -> IsolationVerdict:
+    return judge(transactions_of(run(Test(system=system, seed=seed, **given)).history))
+
+
+@pytest.mark.parametrize("workload", ["append", "rw"])
+@pytest.mark.parametrize("isolation", LEVELS)
+def test_each_setting_has_its_level_and_no_stronger_one(isolation: str, workload: str) -> None:
+    found = judged(1, workload=workload, options={"isolation": isolation}, faults="none", rate=1000, operations=400)
+    assert found.strongest == LEVELS[isolation]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("bug", "anomaly"), ANOMALIES)
+def test_each_bug_causes_the_anomaly_that_the_readme_names(bug: str, anomaly: str) -> None:
+    assert any(anomaly in each.title for seed in range(40) for each in judged(seed, bug=bug).anomalies.values())
+
+
+def test_replicas_that_answer_alone_show_a_long_fork() -> None:
+    runs = (judged(seed, "read_committed", workload="long_fork", rate=1000) for seed in range(20))
+    assert any(each.also == "long fork" for found in runs for each in found.anomalies.values())
+
+
+def test_a_stored_run_is_judged_by_its_declared_level_and_a_file_strictly(tmp_path: Path) -> None:
+    arguments = ["run", "mvcc", "--workload", "write_skew", "-o", "isolation=snapshot", "--seed", "1"]
+    assert command([*arguments, "--runs-dir", str(tmp_path)]) == 0
+    (history,) = tmp_path.glob("default/*/history.jsonl")
+    assert check(history.parent).validity == "valid"
+    (history.parent / "results.json").unlink()
+    assert check(history.parent).validity == "valid"
+    assert check(history.rename(tmp_path / "alone.jsonl")).reason.endswith("serializable is violated (write skew)")
