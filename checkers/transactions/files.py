@@ -56,7 +56,7 @@ def load(path: str | os.PathLike[str], format: str | None = None, fields: str = 
 
 def _has_steps(begin: bytes) -> bool:
     """Whether a text may have steps of transactions in it."""
-    return any(mark in begin for mark in (b"[[:r", b"[[:w", b'[["r"', b'[["w"', b'[[":', b'[{"'))
+    return re.search(rb'\[\s*(\[\s*[":]+[rw]|\{\s*")', begin) is not None
 
 
 class TransactionFile(InColumns):

@@ -129,7 +129,9 @@ class _Reader:
         if columns.outcome[row] == OK and not known:
             return [step for step in found if step[0] not in READS]
         if self.initial is not None:
-            return [(*step[:2], None) if step[0] in READS and same(step[2], self.initial) else step for step in found]
+            return [
+                (step[0], step[1], None) if step[0] in READS and same(step[2], self.initial) else step for step in found
+            ]
         return found
 
     def canonical_steps(self, t: int) -> Iterator[Sequence[object]]:

@@ -23,11 +23,11 @@ def deploy(servers: int, bug: str | None) -> Deployment:
         raise UsageError(f"mvcc has one server, not {servers}")
     if bug is not None and bug not in PLANTED:
         raise UsageError(f"mvcc has no planted bug {bug!r}; it has {', '.join(sorted(PLANTED))}")
-    node = Server if bug is None else PLANTED[bug][0]
+    node: type = Server if bug is None else PLANTED[bug][0]
     return Deployment(
         servers={SERVER: node if issubclass(node, Server) else Server},
         groups={SERVER: "server"},
-        client=Client if issubclass(node, Server) else node,
+        client=node if issubclass(node, Client) else Client,
         client_options=("isolation",),
     )
 
