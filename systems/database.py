@@ -9,7 +9,8 @@ These methods may block, because the bench calls them from worker threads.
 
 import math
 import socket
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, Protocol
@@ -101,6 +102,12 @@ class Site:
         end.settimeout(self.timeout)
         return end if plain else self.secure(end)
 
+    def uses_tls(self, offered: bool) -> bool:
+        """Whether to begin TLS, in a protocol whose server may offer it. Raises OSError if it must and does not."""
+        if self.tls is not None and not offered and self.settings.get("tls") != "prefer":
+            raise ConnectionRefusedError("the server does not offer TLS")
+        return self.tls is not None and offered
+
     def secure(self, end: socket.socket) -> socket.socket:
         """Begin TLS on a connection to the server, if the user asked for TLS. Raises OSError if that fails."""
         return end if self.tls is None else self.tls.wrap_socket(end, server_hostname=self.address)
@@ -128,6 +135,20 @@ class Connection(Protocol):
 def end(connection: Connection) -> None:
     """Close the connection, if it can be closed."""
     getattr(connection, "close", lambda: None)()
+
+
+class _Closable(Protocol):
+    def close(self) -> None: ...
+
+
+@contextmanager
+def closed_on_error(connection: _Closable) -> Iterator[None]:
+    """Close a new connection if the block raises, for example because the login fails."""
+    try:
+        yield
+    except BaseException:
+        connection.close()
+        raise
 
 
 @dataclass(frozen=True)

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from random import Random
-from typing import Any, Final, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias
 
 from ..errors import UsageError
 from ..histories.argument_errors import mistaken
@@ -14,6 +14,9 @@ from .node import ClientNode, Context, Message, Node
 
 TRANSACTIONAL: Final = ("append", "rw", "write_skew", "long_fork")
 """The workloads of a system that runs `txn` operations on lists and registers."""
+
+if TYPE_CHECKING:
+    from .running.cluster import RunningCluster
 
 Draw: TypeAlias = Callable[[Mapping[str, Any], Random], Value]
 """Draws the input of an administrative operation, given the servers that are up; None: there is nothing to do now."""
@@ -248,7 +251,8 @@ class System:
     program that runs as every server, given by the user, where servers speak Maelstrom's protocol. `options` are the
     settings that a user may choose, with the values that they can have, the default first. `defaults` are defaults of a
     test (time, rate, timeout, operations, clients, keys) that suit it better than the bench's. `processes` is the same
-    system made of programs, which runs in its place in worlds where servers are processes.
+    system made of programs, which runs in its place in worlds where servers are processes. `cluster` describes
+    the servers if they already run.
 
     `isolation` is the level by which its transactions are judged, or a level for each value of its option `isolation`.
     """
@@ -267,6 +271,7 @@ class System:
     defaults: Mapping[str, int] = field(default_factory=dict)
     processes: "System | None" = None
     isolation: str | Mapping[str, str] = "strict-serializable"
+    cluster: "RunningCluster | None" = None
 
     def __post_init__(self) -> None:
         """Take a single workload. Raises UsageError for a fault model or monitors that are none."""

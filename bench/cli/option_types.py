@@ -1,27 +1,21 @@
 """The types of command-line options: numbers, lengths of time, and amounts of memory."""
 
 from collections.abc import Callable
-from typing import Any, Final, TypeVar
+from typing import Any, TypeVar
 
 import click
 
-from ...histories.units import MILLISECOND, SECOND
+from ...histories.units import UNITS, nanoseconds
 
 F = TypeVar("F", bound=Callable[..., Any])
-
-UNITS: Final = {"ns": 1, "us": 1000, "ms": MILLISECOND, "s": SECOND, "m": 60 * SECOND, "h": 3600 * SECOND}
 
 
 def duration(text: str) -> int:
     """Nanoseconds of a positive length of time such as `20s`, `500ms` or `1.5m`; a bare number means seconds."""
-    number = text.strip().rstrip("hmnsu")
-    try:
-        length = float(number) * UNITS[text.strip()[len(number) :] or "s"]
-    except (ValueError, KeyError):
-        length = 0
-    if not 1 <= length < 2**63:
+    length = nanoseconds(text)
+    if not length:
         raise click.BadParameter(f"{text!r} is not a length of time: give a number with {', '.join(UNITS)}, as in 20s")
-    return round(length)
+    return length
 
 
 def number(name: str, *, help: str, default: int | None = None, low: int = 1) -> Callable[[F], F]:

@@ -15,7 +15,8 @@ Method = tuple[int, int]
 START, START_OK, TUNE, TUNE_OK = (10, 10), (10, 11), (10, 30), (10, 31)
 OPEN, OPEN_OK, CLOSE = (10, 40), (10, 41), (10, 50)
 CHANNEL_OPEN, CHANNEL_OPEN_OK, CHANNEL_CLOSE = (20, 10), (20, 11), (20, 40)
-DECLARE, DECLARE_OK = (50, 10), (50, 11)
+DECLARE, DECLARE_OK, DELETE, DELETE_OK = (50, 10), (50, 11), (50, 40), (50, 41)
+QOS, QOS_OK = (60, 10), (60, 11)
 PUBLISH, RETURN, GET, GET_OK, GET_EMPTY = (60, 40), (60, 50), (60, 70), (60, 71), (60, 72)
 ACK, NACK = (60, 80), (60, 120)
 SELECT, SELECT_OK = (85, 10), (85, 11)
@@ -23,6 +24,7 @@ SELECT, SELECT_OK = (85, 10), (85, 11)
 METHOD, HEADER, BODY, HEARTBEAT, END = 1, 2, 3, 8, b"\xce"
 BEAT: Final = 2
 """Seconds of silence, twice, after which the server gives up a connection and puts back what it has handed out."""
+CAPABILITIES: Final = ("publisher_confirms", "basic.nack", "authentication_failure_close")
 PASSIVE, DURABLE, MANDATORY, MULTIPLE = 1, 2, 1, 1
 
 
@@ -35,12 +37,14 @@ class Closed(Exception):  # noqa: N818
 
 
 class Channel:
-    """A channel, the only one of its connection. What is asked has `timeout` seconds.
+    """A channel, the only one of its connection. Each request has `timeout` seconds. `host` is the virtual host.
 
     Raises OSError if the connection breaks or the time is up, and Closed.
     """
 
-    def __init__(self, end: socket.socket, timeout: float) -> None:
+    def __init__(
+        self, end: socket.socket, timeout: float, user: str = "guest", password: str = "guest", host: str = "/"
+    ) -> None:
         self._end = end
         self._timeout = timeout
         self._buffer = b""
@@ -48,12 +52,13 @@ class Channel:
         try:
             end.sendall(b"AMQP\x00\x00\x09\x01")
             self._await(START)
-            capabilities = table(b"".join(short(name) + b"t\x01" for name in ("publisher_confirms", "basic.nack")))
+            capabilities = table(b"".join(short(name) + b"t\x01" for name in CAPABILITIES))
             properties = table(short("capabilities") + b"F" + capabilities)
-            self._send(0, START_OK, properties + short("PLAIN") + long(b"\0guest\0guest") + short("en_US"))
+            login = long(f"\0{user}\0{password}".encode())
+            self._send(0, START_OK, properties + short("PLAIN") + login + short("en_US"))
             channels, frame, _ = struct.unpack("!HIH", self._await(TUNE)[1])
             self._send(0, TUNE_OK, struct.pack("!HIH", channels, frame, BEAT))
-            self._send(0, OPEN, short("/") + short("") + b"\0")
+            self._send(0, OPEN, short(host) + short("") + b"\0")
             self._await(OPEN_OK)
             self._send(1, CHANNEL_OPEN, short(""))
             self._await(CHANNEL_OPEN_OK)
@@ -74,6 +79,18 @@ class Channel:
         bits = PASSIVE if arguments is None else DURABLE
         self._send(1, DECLARE, b"\0\0" + short(queue) + bytes([bits]) + table(fields))
         self._await(DECLARE_OK)
+
+    def delete(self, queue: str) -> None:
+        """Delete a queue with its messages, if it exists."""
+        self._begin()
+        self._send(1, DELETE, b"\0\0" + short(queue) + b"\0")
+        self._await(DELETE_OK)
+
+    def ping(self) -> None:
+        """Wait for an answer that the server gives without any other server."""
+        self._begin()
+        self._send(1, QOS, struct.pack("!IHB", 0, 0, 0))
+        self._await(QOS_OK)
 
     def confirm(self) -> None:
         """Have the server confirm what is published from now on."""

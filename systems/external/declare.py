@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from types import MappingProxyType
 
 from ...histories.units import SECOND
@@ -15,6 +16,8 @@ DEFAULTS: Mapping[str, int] = MappingProxyType(
 """Of a test: faults must last as long as a database takes to notice them, with enough asked meanwhile."""
 PATIENCE = 5.0
 """Seconds that servers have to become equal once nothing is asked any more."""
+SOON = 0.5
+"""Seconds for each step of finding out whether a server takes writes, before the next server is asked."""
 MINORITY = Tolerance(kill=one_or_minority, pause=one_or_minority, cut=True)
 """What a database survives whose servers agree by majority, or that has one."""
 
@@ -55,6 +58,18 @@ def deploy(servers: int, bug: str | None) -> Deployment:
     """Servers n1, n2, …, into which the bench cannot look."""
     names = [f"n{number}" for number in range(1, servers + 1)]
     return Deployment(servers=dict.fromkeys(names, Node), groups=dict.fromkeys(names, "server"), client=ClientNode)
+
+
+def writable(site: Site, takes_writes: Callable[[Site], bool]) -> Site:
+    """The first server that takes writes, beginning with this one. Raises OSError if there is none."""
+    problem = ""
+    for each in (site, *site.others):
+        try:
+            if takes_writes(replace(each, timeout=max(SOON, site.timeout / 10)) if site.others else each):
+                return each
+        except OSError as error:
+            problem = f": {error}"
+    raise ConnectionRefusedError(f"no primary{problem}")
 
 
 def unequal(sites: Sequence[Site], state: Callable[[Site], object]) -> str:

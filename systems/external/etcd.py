@@ -3,15 +3,16 @@
 import base64
 import http.client
 import json
+import socket
 import zlib
 from collections.abc import Iterable, Sequence
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, suppress
 from types import MappingProxyType
 from typing import Any
 
 from ...histories.event import Invocation
 from ...histories.operation import Value
-from ..database import Connection, Database, Program, Refused, Site, Unknown
+from ..database import Connection, Database, Program, Refused, Site, Unknown, closed_on_error
 from .declare import external
 
 CLIENTS, PEERS = 2379, 2380
@@ -72,14 +73,29 @@ class Etcd(Database):
 
 
 class Gateway:
-    """A connection to one member."""
+    """A connection to one member. With `log_in`, it logs in at once if the site has a user."""
 
-    def __init__(self, site: Site) -> None:
+    def __init__(self, site: Site, *, log_in: bool = True) -> None:
+        self._settings = site.settings
+        self._prefix = site.prefix and f"{site.prefix}/"
+        self._headers: dict[str, str] = {}
         self._serializable = site.options.get("reads") == "serializable"
         self._http = http.client.HTTPConnection(site.address, CLIENTS)
-        self._http.sock = site.connect(CLIENTS)
+        self._http.auto_open = 0  # a connection that it made by itself would have another port, and no TLS
+        self._http.sock = self._end = site.connect(CLIENTS)
+        if log_in:
+            with closed_on_error(self):
+                self.log_in()
+
+    def log_in(self) -> None:
+        """Get a token for the user, if there is one. That takes a majority of the members."""
+        if "user" in self._settings:
+            user = {"name": self._settings["user"], "password": self._settings.get("password", "")}
+            self._headers = {"Authorization": self.ask("auth/authenticate", user)["token"]}
 
     def close(self) -> None:
+        with suppress(OSError):  # it has ended already
+            self._end.shutdown(socket.SHUT_RDWR)  # or `close` would wait for a thread that reads
         self._http.close()
 
     def status(self) -> dict[str, Any]:
@@ -87,24 +103,31 @@ class Gateway:
         return self.ask("maintenance/status", {})
 
     def hash(self, revision: int) -> int:
-        """A hash of all keys that the member had at that revision. It is ours: not every version of etcd tells one."""
-        everything = {"key": _code("\0"), "range_end": _code("\0"), "revision": revision, "serializable": True}
+        """A hash of the run's keys at that revision. Not every version of etcd computes one."""
+        everything = {**_under(self._prefix), "revision": revision, "serializable": True}
         rows = self.ask("kv/range", everything).get("kvs", ())
         return zlib.crc32(json.dumps(rows, sort_keys=True).encode())
 
+    def remove(self) -> None:
+        """Delete the keys under the run's prefix."""
+        if self._prefix:
+            self.ask("kv/deleterange", _under(self._prefix))
+
     def invoke(self, op: Invocation) -> Value:
+        key = f"{self._prefix}{op.key}"
         match op.f, op.input:
             case "read", _ if op.key is None:
                 return self._elements()
             case "read", _:
-                return self._read(str(op.key))
+                return self._read(key)
             case "write", value:
-                self.ask("kv/put", {"key": _code(str(op.key)), "value": _code(json.dumps(value))})
+                self.ask("kv/put", {"key": _code(key), "value": _code(json.dumps(value))})
                 return None
             case "cas", (old, new):
-                return self._compare_and_set(str(op.key), old, new)
+                return self._compare_and_set(key, old, new)
             case "add", element:
-                self.ask("kv/put", {"key": _code(f"{ELEMENTS}{element:012}"), "value": _code(str(element))})
+                key = f"{self._prefix}{ELEMENTS}{element:012}"
+                self.ask("kv/put", {"key": _code(key), "value": _code(str(element))})
                 return None
             case _:
                 raise Refused(f"etcd does not know {op.f}")
@@ -112,11 +135,15 @@ class Gateway:
     def ask(self, method: str, body: dict[str, Any]) -> dict[str, Any]:
         """Call a method of the API. Raises Refused, Unknown or OSError if it fails."""
         try:
-            self._http.request("POST", f"/v3/{method}", json.dumps(body))
+            self._http.request("POST", f"/v3/{method}", json.dumps(body), self._headers)
             response = self._http.getresponse()
-            answer: dict[str, Any] = json.loads(response.read())
+            data = response.read()
         except (http.client.HTTPException, ValueError) as error:
             raise Unknown(f"{type(error).__name__}: {error}") from None
+        try:
+            answer: dict[str, Any] = json.loads(data)
+        except ValueError:
+            raise Unknown(f"HTTP {response.status}: {data[:200].decode(errors='replace').strip()}") from None
         if response.status != 200:
             problem = str(answer.get("message") or answer.get("error") or response.status)
             raise (Refused if problem.startswith(NOT_DONE) else Unknown)(problem)
@@ -127,7 +154,7 @@ class Gateway:
         return next((json.loads(value) for value in _values(answer)), None)
 
     def _elements(self) -> Value:
-        ends = {"key": _code(ELEMENTS), "range_end": _code(ELEMENTS[:-1] + "0")}
+        ends = _under(self._prefix + ELEMENTS)
         answer = self.ask("kv/range", {**ends, "serializable": self._serializable})
         return tuple(int(value) for value in _values(answer))
 
@@ -137,6 +164,12 @@ class Gateway:
         compare = {"key": _code(key), "result": "EQUAL", **(absent if old is None else equal)}
         put = {"requestPut": {"key": _code(key), "value": _code(json.dumps(new))}}
         return bool(self.ask("kv/txn", {"compare": [compare], "success": [put]}).get("succeeded", False))
+
+
+def _under(prefix: str) -> dict[str, str]:
+    """The range of the keys with a prefix that ends in a slash; of all keys if it is empty."""
+    first, after = (prefix, prefix[:-1] + "0") if prefix else ("\0", "\0")
+    return {"key": _code(first), "range_end": _code(after)}
 
 
 def _code(text: str) -> str:

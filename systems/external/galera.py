@@ -17,6 +17,7 @@ from .sql import transact
 
 PORT, GROUP = 3306, 4567
 INSTALL = "install MariaDB and Galera (Debian: mariadb-server galera-4 rsync lsof)"
+DATABASE = "splitbrain"
 FLUSH = "innodb_flush_log_at_trx_commit"
 ISOLATION = {
     "repeatable_read": "",
@@ -30,11 +31,10 @@ snapshot, unless `innodb_snapshot_isolation` is on."""
 ACCOUNTS, BALANCE = 6, 10
 """The accounts of the bank and what each holds at first, as the workload expects it."""
 TABLES = (
-    "create database splitbrain",
-    "create table splitbrain.registers (name varchar(64) primary key, value text)",
-    "create table splitbrain.elements (element bigint primary key)",
-    "create table splitbrain.accounts (number int primary key, balance int not null)",
-    "insert into splitbrain.accounts values " + ", ".join(f"({number}, {BALANCE})" for number in range(ACCOUNTS)),
+    "create table {tables}registers (name varchar(64) primary key, value text)",
+    "create table {tables}elements (element bigint primary key)",
+    "create table {tables}accounts (number int primary key, balance int not null)",
+    "insert into {tables}accounts values " + ", ".join(f"({number}, {BALANCE})" for number in range(ACCOUNTS)),
 )
 TIMES = "evs.keepalive_period=PT0.5S;evs.suspect_timeout=PT2S;evs.inactive_timeout=PT4S;evs.install_timeout=PT4S"
 """How long nodes wait for each other: the keepalive must be shorter than a third of the suspicion."""
@@ -103,23 +103,36 @@ class Galera(Database):
         return {value for _, value in rows} == {"ON", "Synced", "Primary"}
 
     def set_up(self, site: Site) -> None:
+        if "database" not in site.settings:
+            query(site, f"create database {site.prefix or DATABASE}")
         for statement in TABLES:
-            query(site, statement)
+            query(site, statement.format(tables=table_prefix(site)))
 
     def connect(self, site: Site) -> Connection:
         return Client(site)
 
     def differences(self, sites: Sequence[Site]) -> str:
         """All nodes must have the same rows."""
-        tables = ", ".join(f"splitbrain.{name}" for name in ("registers", "elements", "accounts"))
-        return unequal(sites, lambda site: query(site, f"checksum table {tables}").rows)
+        return unequal(sites, lambda site: query(site, f"checksum table {tables_of(site)}").rows)
+
+
+def table_prefix(site: Site) -> str:
+    """The beginning of the names of the run's tables. They are in the user's database, or else in a new one."""
+    if "database" in site.settings:
+        return f"`{site.settings['database'].replace('`', '``')}`.{site.prefix}_"
+    return f"{site.prefix or DATABASE}."
+
+
+def tables_of(site: Site) -> str:
+    """The run's tables, as a list in SQL."""
+    return ", ".join(table_prefix(site) + name for name in ("registers", "elements", "accounts"))
 
 
 def session(site: Site) -> Session:
     """A session with the node. Raises OSError if there is none."""
     opened: Session | None = None
     try:
-        opened = Session(site.connect(PORT), "root")
+        opened = Session(site.connect(PORT, plain=True), site.settings.get("user", "root"), site)
         opened.ask(f"set session wsrep_sync_wait = {site.options.get('wsrep_sync_wait', '7')}")
         if statement := ISOLATION[site.options.get("isolation", "repeatable_read")]:
             opened.ask(statement)
@@ -146,6 +159,8 @@ class Client:
 
     def __init__(self, site: Site) -> None:
         self._locks = " for update" if site.options.get("transfer", "locking") == "locking" else ""
+        self.answered_by = site.name
+        self._tables = table_prefix(site)
         self._session = session(site)
         self.close = self._session.close
 
@@ -160,7 +175,7 @@ class Client:
         name = f"'{op.key}'"
         match op.f, op.input:
             case "read", None if op.key is None:
-                return tuple(int(row[0] or 0) for row in ask("select element from splitbrain.elements").rows)
+                return tuple(int(row[0] or 0) for row in ask(f"select element from {self._tables}elements").rows)
             case "read", None:
                 return self._step("r", op.key, None)
             case "write", value:
@@ -170,15 +185,15 @@ class Client:
                 return transact(ask, self._step, steps, Failed)
             case "cas", (None, new):
                 row = f"({name}, '{json.dumps(new)}')"
-                return self._changes(f"insert ignore into splitbrain.registers values {row}")
+                return self._changes(f"insert ignore into {self._tables}registers values {row}")
             case "cas", (old, new):
                 which = f"name = {name} and value = '{json.dumps(old)}'"
-                return self._changes(f"update splitbrain.registers set value = '{json.dumps(new)}' where {which}")
+                return self._changes(f"update {self._tables}registers set value = '{json.dumps(new)}' where {which}")
             case "add", int() as element:
-                ask(f"insert into splitbrain.elements values ({element})")
+                ask(f"insert into {self._tables}elements values ({element})")
                 return None
             case "read", tuple():
-                rows = ask("select balance from splitbrain.accounts order by number").rows
+                rows = ask(f"select balance from {self._tables}accounts order by number").rows
                 return tuple(int(row[0] or 0) for row in rows)
             case "transfer", (int() as source, int() as target, int() as amount):
                 self._transfer(source, target, amount)
@@ -189,11 +204,11 @@ class Client:
     def _step(self, f: str, key: Value, value: Value) -> Value:
         """Read a key, write it, or append to it. Returns the value that was read or written."""
         if f == "r":
-            rows = self._session.ask(f"select value from splitbrain.registers where name = '{key}'").rows
+            rows = self._session.ask(f"select value from {self._tables}registers where name = '{key}'").rows
             return to_value(json.loads(rows[0][0] or "null")) if rows else None
         row = f"('{key}', '{json.dumps([value] if f == 'append' else value)}')"
         new = "json_merge_preserve(value, values(value))" if f == "append" else "values(value)"
-        self._session.ask(f"insert into splitbrain.registers values {row} on duplicate key update value = {new}")
+        self._session.ask(f"insert into {self._tables}registers values {row} on duplicate key update value = {new}")
         return value
 
     def _changes(self, statement: str) -> bool:
@@ -210,7 +225,7 @@ class Client:
     def _transfer(self, source: int, target: int, amount: int) -> None:
         """Read both balances, and lock them if that was chosen, then write both."""
         ask = self._session.ask
-        which = f"from splitbrain.accounts where number in ({source}, {target}){self._locks}"
+        which = f"from {self._tables}accounts where number in ({source}, {target}){self._locks}"
         try:
             ask("begin")
             balances = {int(number or 0): int(balance or 0) for number, balance in ask(f"select * {which}").rows}
@@ -218,7 +233,7 @@ class Client:
                 ask("rollback")
                 raise Refused("not enough there")
             for account, balance in ((source, balances[source] - amount), (target, balances[target] + amount)):
-                ask(f"update splitbrain.accounts set balance = {balance} where number = {account}")
+                ask(f"update {self._tables}accounts set balance = {balance} where number = {account}")
         except Failed as error:
             ask("rollback")
             raise Refused(str(error)) from None

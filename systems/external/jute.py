@@ -5,7 +5,7 @@ import struct
 from contextlib import suppress
 from typing import BinaryIO, NamedTuple
 
-CREATE, GET, SET, CHILDREN, SYNC = 1, 4, 5, 8, 9
+CREATE, DELETE, GET, SET, CHILDREN, SYNC, AUTH = 1, 2, 4, 5, 8, 9, 100
 LIFE = 10_000
 """How long a session may be silent, in milliseconds."""
 NOTICES = -1, -2
@@ -13,7 +13,7 @@ NOTICES = -1, -2
 EVERYONE = struct.pack(">ii", 1, 31) + struct.pack(">i5s", 5, b"world") + struct.pack(">i6s", 6, b"anyone")
 """The access list that allows everything."""
 FACTS = struct.Struct(">qqqqiiiqiiq")
-CODES = {-101: "no node", -103: "bad version", -110: "node exists"}
+CODES = {-101: "no node", -102: "not permitted", -103: "bad version", -110: "node exists", -115: "login failed"}
 
 
 class ErrorCode(OSError):  # noqa: N818 - as the protocol calls it
@@ -54,6 +54,14 @@ class Session:
             self._end.shutdown(socket.SHUT_RDWR)
         self._answers.close()
         self._end.close()
+
+    def log_in(self, user: str, password: str) -> None:
+        """Add an identity of the scheme `digest` to the session."""
+        self._ask(AUTH, struct.pack(">i", 0) + _string(b"digest") + _string(f"{user}:{password}".encode()))
+
+    def delete(self, path: str) -> None:
+        """Delete a node that has no children, whatever its version."""
+        self._ask(DELETE, _string(path.encode()) + struct.pack(">i", -1))
 
     def create(self, path: str, data: bytes) -> None:
         """Make a node."""

@@ -6,12 +6,15 @@ Source: MariaDB documentation, "Client/Server Protocol".
 import socket
 import struct
 from contextlib import suppress
+from hashlib import sha1
 from typing import NamedTuple
 
-from ..database import Unknown
+from ..database import Site, Unknown, closed_on_error
 
 FOUND_ROWS, LONG_FLAG, PROTOCOL_41, TRANSACTIONS, SECURE, PLUGIN = 0x2, 0x4, 0x200, 0x2000, 0x8000, 0x80000
 CAPABILITIES = FOUND_ROWS | LONG_FLAG | PROTOCOL_41 | TRANSACTIONS | SECURE | PLUGIN
+TLS = 0x800
+NATIVE = b"mysql_native_password"
 UTF8 = 45
 QUERY = b"\x03"
 OK, EOF, ERROR, NULL = 0x00, 0xFE, 0xFF, 0xFB
@@ -34,25 +37,17 @@ class Failed(Exception):  # noqa: N818
 
 
 class Session:
-    """A session over a connected socket, of a user who needs no password.
+    """A session over a connected socket. The password and TLS are those of `site`.
 
     Raises OSError or Unknown if the connection breaks, and Failed if the server refuses the session.
     """
 
-    def __init__(self, end: socket.socket, user: str) -> None:
+    def __init__(self, end: socket.socket, user: str, site: Site | None = None) -> None:
         self._end = end
         self._buffer = b""
         self._number = 0
-        try:
-            _checked(self._packet())
-            head = struct.pack("<IIB23x", CAPABILITIES, 1 << 24, UTF8)
-            self._send(head + user.encode() + b"\0\0mysql_native_password\0")
-            if _checked(self._packet())[0] == EOF:  # it asks for another way of proving who we are
-                self._send(b"")
-                _checked(self._packet())
-        except BaseException:
-            self.close()
-            raise
+        with closed_on_error(self):
+            self._log_in(user, site)
 
     def close(self) -> None:
         """End it, at once."""
@@ -74,6 +69,25 @@ class Session:
             rows.append(_columns(packet))
         return QueryResult(tuple(rows), len(rows))
 
+    def _log_in(self, user: str, site: Site | None) -> None:
+        greeting = _checked(self._packet()).partition(b"\0")[2]  # after the server's version
+        seed, offers = greeting[4:12] + greeting[31:43], int.from_bytes(greeting[13:15], "little")
+        encrypted = site is not None and site.uses_tls(offered=bool(offers & TLS))
+        head = struct.pack("<IIB23x", CAPABILITIES | (TLS if encrypted else 0), 1 << 24, UTF8)
+        if site and encrypted:
+            self._send(head)
+            self._end = site.secure(self._end)
+        password = site.settings.get("password", "") if site else ""
+        proof = _proof(password, seed)
+        self._send(head + user.encode() + b"\0" + bytes([len(proof)]) + proof + NATIVE + b"\0")
+        answer = _checked(self._packet())
+        if answer[0] == EOF:  # the server asks again, with another method or another seed
+            method, _, seed = answer[1:].partition(b"\0")
+            if password and method != NATIVE:
+                raise Failed(1251, f"{user} logs in by {method.decode()}: use an account with {NATIVE.decode()}")
+            self._send(_proof(password, seed[:20]))
+            _checked(self._packet())
+
     def _send(self, body: bytes) -> None:
         self._end.sendall(struct.pack("<I", len(body))[:3] + bytes([self._number]) + body)
         self._number = (self._number + 1) % 256
@@ -91,6 +105,13 @@ class Session:
             self._buffer += more
         data, self._buffer = self._buffer[:size], self._buffer[size:]
         return data
+
+
+def _proof(password: str, seed: bytes) -> bytes:
+    """The answer of mysql_native_password to the server's seed."""
+    hashed = sha1(password.encode()).digest()
+    mask = sha1(seed + sha1(hashed).digest()).digest()
+    return bytes(one ^ other for one, other in zip(hashed, mask, strict=True)) if password else b""
 
 
 def _checked(packet: bytes) -> bytes:

@@ -3,20 +3,23 @@
 import base64
 import http.client
 import json
+import socket
 import uuid
 from collections.abc import Sequence
+from contextlib import closing, suppress
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
 from ...histories.event import Invocation
 from ...histories.operation import Value
-from ..database import Connection, Database, Program, Refused, Site, Unknown
+from ..database import Connection, Database, Program, Refused, Site, Unknown, closed_on_error
 from .declare import external, unequal
 
 CLIENTS, MONITOR, PEERS = 4222, 8222, 6222
-STREAM, REGISTERS, ELEMENTS = "KV_bench", "$KV.bench.register.", "$KV.bench.element."
-NO_MESSAGE = 10037
-"""The code of the error of JetStream that there is no such message (server/errors.json)."""
+BUCKET = "bench"
+STREAM = f"KV_{BUCKET}"
+NO_MESSAGE, NO_STREAM = 10037, 10059
+"""Error codes of JetStream: there is no such message, and no such stream (server/errors.json)."""
 NOT_DONE = (10071, 10164)
 """Codes with which the leader refuses a write that it has not proposed: the condition does not hold, or another write
 to the same subject is under way (since 2.11)."""
@@ -55,22 +58,8 @@ class Nats(Database):
         return bool(meta.get("leader")) and everybody and all(one["cluster"].get("leader") for one in streams)
 
     def set_up(self, site: Site) -> None:
-        session = Session(site)
-        answer = session.api(
-            f"STREAM.CREATE.{STREAM}",
-            {
-                "name": STREAM,
-                "subjects": [f"{REGISTERS}>", f"{ELEMENTS}>"],
-                "num_replicas": len(site.addresses),
-                "max_msgs_per_subject": 1,
-                "discard": "new",
-                "allow_direct": site.options.get("reads") == "direct",
-                "storage": "file",
-                "retention": "limits",
-            },
-        )
-        session.close()
-        _sound(answer)
+        with closing(Session(site)) as session:
+            session.create(len(site.addresses))
 
     def role(self, site: Site) -> str:
         leaders = [one["cluster"].get("leader") for one in _streams(_monitor(site))]
@@ -91,26 +80,58 @@ class Said(NamedTuple):
 
 
 class Session:
-    """A connection to one server."""
+    """A connection to one server. `info` is the server's greeting."""
 
     def __init__(self, site: Site) -> None:
         self._direct = site.options.get("reads") == "direct"
-        self._socket = site.connect(CLIENTS)
+        bucket = site.prefix or BUCKET
+        self._stream = f"KV_{bucket}"
+        self._register, self._element = f"$KV.{bucket}.register.", f"$KV.{bucket}.element."
+        self._socket = site.connect(CLIENTS, plain=True)
         self._file = self._socket.makefile("rb")
         self._count = 0
         self._seen: dict[str, tuple[Value, int]] = {}
         self._inbox = f"_INBOX.{uuid.uuid4().hex}"
-        self._line()
-        options = {"verbose": False, "pedantic": False, "headers": True, "no_responders": True, "lang": "python"}
-        self._socket.sendall(f"CONNECT {json.dumps(options)}\r\nSUB {self._inbox}.* 1\r\nPING\r\n".encode())
-        while self._line() != "PONG":
-            pass
+        with closed_on_error(self):
+            self.info = self._log_in(site)
 
     def close(self) -> None:
+        with suppress(OSError):  # it has ended already
+            self._socket.shutdown(socket.SHUT_RDWR)
+        self._file.close()
         self._socket.close()
 
+    def create(self, replicas: int) -> None:
+        """Create the run's bucket."""
+        stream = {
+            "name": self._stream,
+            "subjects": [f"{self._register}>", f"{self._element}>"],
+            "num_replicas": replicas,
+            "max_msgs_per_subject": 1,
+            "discard": "new",
+            "allow_direct": self._direct,
+            "storage": "file",
+            "retention": "limits",
+        }
+        _sound(self.api(f"STREAM.CREATE.{self._stream}", stream))
+
+    def remove(self) -> None:
+        """Delete the run's bucket, if it exists."""
+        answer = self.api(f"STREAM.DELETE.{self._stream}", {})
+        if answer.get("error", {}).get("err_code") != NO_STREAM:
+            _sound(answer)
+
+    def poll(self) -> list[dict[str, Any]]:
+        """Request the state of the bucket, and return the states that have arrived since the last call.
+
+        Only the bucket's leader answers the request, so this waits just for the server's answer to a ping.
+        """
+        reply = f"{self._inbox}.state"
+        self._socket.sendall(f"PUB $JS.API.STREAM.INFO.{self._stream} {reply} 0\r\n\r\n".encode())
+        return [json.loads(said.data) for said in self._ping(reply) if said.data]
+
     def invoke(self, op: Invocation) -> Value:
-        subject = f"{REGISTERS}{op.key}"
+        subject = f"{self._register}{op.key}"
         match op.f, op.input:
             case "read", _ if op.key is None:
                 return self._elements()
@@ -123,7 +144,7 @@ class Session:
             case "cas", (old, new):
                 return self._compare_and_set(subject, old, new)
             case "add", element:
-                _sound(self._publish(f"{ELEMENTS}{element}", element))
+                _sound(self._publish(f"{self._element}{element}", element))
                 return None
             case _:
                 raise Refused(f"NATS does not know {op.f}")
@@ -133,15 +154,40 @@ class Session:
         answer: dict[str, Any] = json.loads(self._request(f"$JS.API.{method}", json.dumps(body)).data)
         return answer
 
+    def _log_in(self, site: Site) -> dict[str, Any]:
+        kind, _, greeting = self._line().partition(" ")
+        if kind != "INFO":
+            raise ConnectionAbortedError("the server does not speak the protocol of NATS")
+        info: dict[str, Any] = json.loads(greeting)
+        if site.tls is not None:
+            self._file.close()
+            self._socket = site.secure(self._socket)
+            self._file = self._socket.makefile("rb")
+        elif info.get("tls_required"):
+            raise ConnectionRefusedError("the server requires TLS: set tls=on")
+        options = {"verbose": False, "pedantic": False, "headers": True, "no_responders": True, "lang": "python"}
+        if "user" in site.settings:
+            options |= {"user": site.settings["user"], "pass": site.settings.get("password", "")}
+        elif "password" in site.settings:
+            options["auth_token"] = site.settings["password"]
+        self._socket.sendall(f"CONNECT {json.dumps(options)}\r\nSUB {self._inbox}.* 1\r\n".encode())
+        self._ping("")
+        return info
+
+    def _ping(self, subject: str) -> list[Said]:
+        """Wait for the answer to a ping. Returns the messages with the subject that arrive before it."""
+        self._socket.sendall(b"PING\r\n")
+        return [said for line in iter(self._line, "PONG") if (said := self._message(line, subject))]
+
     def _last(self, subject: str) -> tuple[Value, int]:
         """The last value of a subject and its sequence number; None and 0 if there is none."""
         if self._direct:
-            said = self._request(f"$JS.API.DIRECT.GET.{STREAM}.{subject}", "")
+            said = self._request(f"$JS.API.DIRECT.GET.{self._stream}.{subject}", "")
             if said.headers.startswith("NATS/1.0 404"):
                 return None, 0
             number = next(line for line in said.headers.splitlines() if line.lower().startswith("nats-sequence:"))
             return json.loads(said.data), int(number.partition(":")[2])
-        answer = self.api(f"STREAM.MSG.GET.{STREAM}", {"last_by_subj": subject})
+        answer = self.api(f"STREAM.MSG.GET.{self._stream}", {"last_by_subj": subject})
         if answer.get("error", {}).get("err_code") == NO_MESSAGE:
             return None, 0
         message = _sound(answer)["message"]
@@ -150,10 +196,10 @@ class Session:
     def _elements(self) -> Value:
         found: list[int] = []
         while True:
-            page = {"subjects_filter": f"{ELEMENTS}>", "offset": len(found)}
-            answer = _sound(self.api(f"STREAM.INFO.{STREAM}", page))
+            page = {"subjects_filter": f"{self._element}>", "offset": len(found)}
+            answer = _sound(self.api(f"STREAM.INFO.{self._stream}", page))
             subjects = answer["state"].get("subjects") or {}
-            found += (int(subject.removeprefix(ELEMENTS)) for subject in subjects)
+            found += (int(subject.removeprefix(self._element)) for subject in subjects)
             if not subjects or len(found) >= answer.get("total", 0):
                 return tuple(sorted(found))
 
@@ -182,15 +228,15 @@ class Session:
         sizes = f"{len(head)} {len(head) + len(data)}" if head else f"{len(data)}"
         self._socket.sendall(f"{'HPUB' if head else 'PUB'} {subject} {reply} {sizes}\r\n{head}{data}\r\n".encode())
         while True:
-            said = self._message(reply)
+            said = self._message(self._line(), reply)
             if said is not None and said.headers.startswith("NATS/1.0 503"):
                 raise Refused("nobody serves this at present")
             if said is not None:
                 return said
 
-    def _message(self, subject: str) -> Said | None:
-        """The next thing that the server sends, if it is a message on that subject."""
-        kind, _, rest = self._line().partition(" ")
+    def _message(self, line: str, subject: str) -> Said | None:
+        """Handle a line from the server. Returns the message that it begins, if that has the subject."""
+        kind, _, rest = line.partition(" ")
         if kind == "PING":
             self._socket.sendall(b"PONG\r\n")
         elif kind == "-ERR":

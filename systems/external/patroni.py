@@ -11,11 +11,9 @@ from ..database import Connection, Database, Program, Site
 from .commands import unprivileged
 from .declare import external
 from .etcd import CLIENTS, Etcd
-from .postgres import ISOLATION, PORT, TABLES, USER, Client, program, query
+from .postgres import ISOLATION, PORT, TABLES, USER, Client, follows, primary, program, query
 
 REST = 8008
-SOON = 0.5
-"""Seconds within which a server is found, or another one is asked."""
 LEASE: Mapping[str, Any] = {"ttl": 20, "loop_wait": 2, "retry_timeout": 3}
 """Seconds: how long a primary is one without saying so again, how often it says so, and how long it tries. Since 3.2
 Patroni takes no smaller ones."""
@@ -51,33 +49,13 @@ class Patroni(Database):
         return int(answer.rows[0][0] or 0) == len(site.addresses) - 1
 
     def set_up(self, site: Site) -> None:
-        query(primary(site), TABLES)
+        query(primary(site), TABLES.format(schema="public"))
 
     def role(self, site: Site) -> str:
-        return "follower" if _follows(site) else "leader"
+        return "follower" if follows(site) else "leader"
 
     def connect(self, site: Site) -> Connection:
         return Client(primary(site))
-
-
-def primary(site: Site) -> Site:
-    """The first server that takes writes, this one or another, as a client asks who is given all addresses.
-
-    Raises OSError if none is found.
-    """
-    problem = ""
-    for each in (site, *site.others):
-        try:
-            each.dial(each.address, PORT, SOON).close()
-            if not _follows(each):
-                return each
-        except OSError as error:
-            problem = f": {error}"
-    raise ConnectionRefusedError(f"no primary{problem}")
-
-
-def _follows(site: Site) -> bool:
-    return query(site, "select pg_is_in_recovery()").rows == (("t",),)
 
 
 def _settings(site: Site) -> dict[str, Any]:

@@ -6,11 +6,14 @@ Source: PostgreSQL documentation, chapter "Frontend/Backend Protocol".
 import socket
 import struct
 from contextlib import suppress
+from hashlib import md5
 from typing import NamedTuple
 
-from ..database import Unknown
+from ..database import Site, Unknown, closed_on_error
 
 VERSION = 3 << 16
+TLS_REQUEST = struct.pack("!ii", 8, 80877103)
+ACCEPTED, CLEAR_TEXT, MD5, SASL = 0, 3, 5, 10
 
 
 class QueryResult(NamedTuple):
@@ -34,19 +37,33 @@ class Failed(Exception):  # noqa: N818
         self.code = code
 
 
+def connected(site: Site, port: int) -> socket.socket:
+    """A socket for a session, with TLS if the site asks for it. Raises OSError."""
+    end = site.connect(port, plain=True)
+    if site.tls is None:
+        return end
+    with closed_on_error(end):
+        end.sendall(TLS_REQUEST)
+        answer = end.recv(1)
+        if not answer:
+            raise ConnectionResetError("the server closed the connection")
+        return site.secure(end) if site.uses_tls(offered=answer == b"S") else end
+
+
 class Session:
-    """A session over a connected socket, of a user who needs no password.
+    """A session over a connected socket.
 
     Raises OSError or Unknown if the connection breaks, and Failed if the server refuses the session.
     """
 
-    def __init__(self, end: socket.socket, user: str, database: str) -> None:
+    def __init__(self, end: socket.socket, user: str, database: str, password: str | None = None) -> None:
         self._end = end
         self._buffer = b""
         try:
             words = b"".join(part.encode() + b"\0" for part in ("user", user, "database", database))
             body = struct.pack("!i", VERSION) + words + b"\0"
             end.sendall(struct.pack("!i", len(body) + 4) + body)
+            self._log_in(user, password)
             self._answer()
         except BaseException:
             self.close()
@@ -60,9 +77,47 @@ class Session:
 
     def ask(self, statement: str) -> QueryResult:
         """Have a statement carried out. Raises Failed if it failed, Unknown or OSError if nobody knows."""
-        body = statement.encode() + b"\0"
-        self._end.sendall(b"Q" + struct.pack("!i", len(body) + 4) + body)
+        self._send(b"Q", statement.encode() + b"\0")
         return self._answer()
+
+    def _log_in(self, user: str, password: str | None) -> None:
+        method, data = self._challenge()
+        if method == ACCEPTED:
+            return
+        if password is None:
+            raise Failed("28000", "the server asks for a password")
+        if method == CLEAR_TEXT:
+            self._send(b"p", password.encode() + b"\0")
+        elif method == MD5:
+            stored = md5((password + user).encode()).hexdigest()
+            self._send(b"p", f"md5{md5(stored.encode() + data).hexdigest()}\0".encode())
+        elif method == SASL:
+            self._scram(user, password)
+        else:
+            raise Failed("28000", "the server asks for a login method other than password, md5 and scram-sha-256")
+
+    def _scram(self, user: str, password: str) -> None:
+        from scramp import ScramClient, ScramException  # slow to load, and servers that the bench starts do not ask
+
+        try:
+            scram = ScramClient(["SCRAM-SHA-256"], user, password)
+            first = scram.get_client_first().encode()
+            self._send(b"p", b"SCRAM-SHA-256\0" + struct.pack("!i", len(first)) + first)
+            scram.set_server_first(self._challenge()[1].decode())
+            self._send(b"p", scram.get_client_final().encode())
+            scram.set_server_final(self._challenge()[1].decode())
+        except ScramException as error:
+            raise Failed("28000", f"SCRAM: {error}") from None
+
+    def _challenge(self) -> tuple[int, bytes]:
+        """The next step of the login: its code and its data."""
+        kind, body = self._message()
+        if kind != b"R":
+            raise _failure(body).error
+        return struct.unpack_from("!i", body)[0], body[4:]
+
+    def _send(self, kind: bytes, body: bytes) -> None:
+        self._end.sendall(kind + struct.pack("!i", len(body) + 4) + body)
 
     def _answer(self) -> QueryResult:
         """Take in messages until the server is ready for the next statement."""
@@ -74,8 +129,6 @@ class Session:
                     rows.append(_columns(body))
                 case b"C":
                     tag = body[:-1].decode()
-                case b"R" if body != b"\0\0\0\0":
-                    raise Failed("28000", "the server asks for a password")
                 case b"E":
                     failed = _failure(body)
                     if failed.fatal:

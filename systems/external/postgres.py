@@ -10,8 +10,8 @@ from ...histories.value import to_value
 from ..database import Connection, Database, Program, Refused, Site, Unknown
 from ..system import TRANSACTIONAL
 from .commands import run, unprivileged
-from .declare import external
-from .pgwire import Failed, QueryResult, Session
+from .declare import external, writable
+from .pgwire import Failed, QueryResult, Session, connected
 from .sql import transact
 
 PORT = 5432
@@ -28,10 +28,10 @@ LEVELS = {"serializable": "serializable", "repeatable_read": "snapshot-isolation
 ACCOUNTS, BALANCE = 6, 10
 """The accounts of the bank and what each holds at first, as the workload expects it."""
 TABLES = f"""
-create table registers (key text primary key, value text);
-create table elements (element bigint primary key);
-create table accounts (number int primary key, balance int not null);
-insert into accounts select number, {BALANCE} from generate_series(0, {ACCOUNTS - 1}) number;
+create table {{schema}}.registers (key text primary key, value text);
+create table {{schema}}.elements (element bigint primary key);
+create table {{schema}}.accounts (number int primary key, balance int not null);
+insert into {{schema}}.accounts select number, {BALANCE} from generate_series(0, {ACCOUNTS - 1}) number;
 """
 NOT_DONE = ("40001", "40P01", "55P03", "57P03", "53300", "25006", "23")
 """Beginnings of SQLSTATEs after which a transaction has certainly not happened: it could not be serialized, a
@@ -62,7 +62,7 @@ class Postgres(Database):
         return answer.rows == (("f",),)
 
     def set_up(self, site: Site) -> None:
-        query(site, TABLES)
+        query(site, TABLES.format(schema="public"))
 
     def connect(self, site: Site) -> Connection:
         return Client(site)
@@ -96,8 +96,9 @@ def server(site: Site, settings: dict[str, str]) -> Sequence[str]:
 
 def session(site: Site) -> Session:
     """A session with the server. Raises OSError if there is none."""
+    user = site.settings.get("user", USER)
     try:
-        return Session(site.connect(PORT), USER, "postgres")
+        return Session(connected(site, PORT), user, site.settings.get("database", user), site.settings.get("password"))
     except (Failed, Unknown) as error:
         raise ConnectionRefusedError(str(error)) from None
 
@@ -113,10 +114,22 @@ def query(site: Site, statements: str) -> QueryResult:
         opened.close()
 
 
+def follows(site: Site) -> bool:
+    """Whether the server is a replica."""
+    return query(site, "select pg_is_in_recovery()").rows == (("t",),)
+
+
+def primary(site: Site) -> Site:
+    """The first server that takes writes, beginning with this one. Raises OSError if there is none."""
+    return writable(site, lambda each: not follows(each))
+
+
 class Client:
     """A connection to the server. Every operation is a transaction."""
 
     def __init__(self, site: Site) -> None:
+        self.answered_by = site.name
+        self._schema = site.prefix or "public"  # in every statement, because a pooler may lose a search path
         self._session = session(site)
         level = ISOLATION[site.options.get("isolation", "serializable")]
         try:
@@ -138,7 +151,10 @@ class Client:
         ask = self._session.ask
         match op.f, op.input:
             case "read", None if op.key is None:
-                return tuple(int(row[0] or 0) for row in ask("select element from elements order by element").rows)
+                return tuple(
+                    int(row[0] or 0)
+                    for row in ask(f"select element from {self._schema}.elements order by element").rows
+                )
             case "read", None:
                 return self._step("r", op.key, None)
             case "write", value:
@@ -149,10 +165,10 @@ class Client:
             case "cas", (old, new):
                 return self._compare_and_set(_text(op.key), old, _text(json.dumps(new)))
             case "add", int() as element:
-                ask(f"insert into elements values ({element})")
+                ask(f"insert into {self._schema}.elements values ({element})")
                 return None
             case "read", tuple():
-                rows = ask("select balance from accounts order by number").rows
+                rows = ask(f"select balance from {self._schema}.accounts order by number").rows
                 return tuple(int(row[0] or 0) for row in rows)
             case "transfer", (int() as source, int() as target, int() as amount):
                 self._transfer(source, target, amount)
@@ -163,18 +179,18 @@ class Client:
     def _step(self, f: str, key: Value, value: Value) -> Value:
         """Read a key, write it, or append to it. Returns the value that was read or written."""
         if f == "r":
-            rows = self._session.ask(f"select value from registers where key = {_text(key)}").rows
+            rows = self._session.ask(f"select value from {self._schema}.registers where key = {_text(key)}").rows
             return to_value(json.loads(rows[0][0] or "null")) if rows else None
         row = f"values ({_text(key)}, {_text(json.dumps([value] if f == 'append' else value))})"
         new = "(registers.value::jsonb || excluded.value::jsonb)::text" if f == "append" else "excluded.value"
-        self._session.ask(f"insert into registers {row} on conflict (key) do update set value = {new}")
+        self._session.ask(f"insert into {self._schema}.registers {row} on conflict (key) do update set value = {new}")
         return value
 
     def _compare_and_set(self, key: str, old: Value, new: str) -> bool:
         if old is None:
-            statement = f"insert into registers values ({key}, {new}) on conflict (key) do nothing"
+            statement = f"insert into {self._schema}.registers values ({key}, {new}) on conflict (key) do nothing"
         else:
-            statement = f"update registers set value = {new} where key = {key} and value = {_text(json.dumps(old))}"
+            statement = f"update {self._schema}.registers set value = {new} where key = {key} and value = {_text(json.dumps(old))}"
         return self._session.ask(statement).affected == 1
 
     def _transfer(self, source: int, target: int, amount: int) -> None:
@@ -182,13 +198,13 @@ class Client:
         ask = self._session.ask
         ask("begin")
         try:
-            rows = ask(f"select number, balance from accounts where number in ({source}, {target})").rows
+            rows = ask(f"select number, balance from {self._schema}.accounts where number in ({source}, {target})").rows
             balances = {int(number or 0): int(balance or 0) for number, balance in rows}
             if balances[source] < amount:
                 ask("rollback")
                 raise Refused("not enough there")
             for account, balance in ((source, balances[source] - amount), (target, balances[target] + amount)):
-                ask(f"update accounts set balance = {balance} where number = {account}")
+                ask(f"update {self._schema}.accounts set balance = {balance} where number = {account}")
         except Failed as error:
             ask("rollback")
             raise Refused(str(error)) from None

@@ -81,7 +81,7 @@ class RabbitMQ(Database):
     def set_up(self, site: Site) -> None:
         channel = opened(site)
         try:
-            channel.declare(QUEUE, ARGUMENTS)
+            channel.declare(site.prefix or QUEUE, ARGUMENTS)
         except Closed as error:
             raise OSError(f"no queue: {error}") from None
         finally:
@@ -93,8 +93,9 @@ class RabbitMQ(Database):
 
 def opened(site: Site) -> Channel:
     """A channel to the node. Raises OSError if there is none."""
+    user, password = site.settings.get("user", "guest"), site.settings.get("password", "guest")
     try:
-        return Channel(site.connect(PORT), EARLIER * site.timeout)
+        return Channel(site.connect(PORT), EARLIER * site.timeout, user, password, site.settings.get("database", "/"))
     except Closed as error:
         raise ConnectionAbortedError(str(error)) from None
 
@@ -107,6 +108,7 @@ class Client:
 
     def __init__(self, site: Site) -> None:
         self._site = site
+        self._queue = site.prefix or QUEUE
         self._confirms = site.options.get("confirms") != "off"
         self._channel: Channel | None = None
         self._open()
@@ -132,7 +134,7 @@ class Client:
     def _enqueue(self, element: int) -> None:
         channel = self._open()
         try:
-            channel.publish(QUEUE, str(element).encode())
+            channel.publish(self._queue, str(element).encode())
             if self._confirms and not channel.confirmed():
                 raise Unknown("not confirmed")
         except Closed as error:
@@ -144,7 +146,7 @@ class Client:
         try:
             channel = self._open()
             while most is None or len(taken) < most:
-                message = channel.get(QUEUE)
+                message = channel.get(self._queue)
                 if message is None:
                     break
                 tag, body = message

@@ -5,7 +5,7 @@ A server is a redis-server and a sentinel. A client asks its server's sentinel w
 
 import hashlib
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from types import MappingProxyType
 
 from ...histories.event import Invocation
@@ -99,7 +99,7 @@ class Redis(Database):
 
     def ready(self, site: Site) -> bool:
         """Whether its sentinel knows a primary that is up, and the server follows that, or is it, followed by all."""
-        state = _pairs(_asked(site, SENTINEL, "SENTINEL", "MASTER", NAME))
+        state = pairs(_asked(site, SENTINEL, "SENTINEL", "MASTER", NAME))
         if state.get("flags") != "master":
             return False
         match _asked(site, PORT, "ROLE"):
@@ -140,32 +140,39 @@ class Redis(Database):
 
 
 class Client:
-    """A connection to the primary that the server's sentinel names, until something goes wrong with it."""
+    """A connection to the primary that the server's sentinel names, until something goes wrong with it.
 
-    def __init__(self, site: Site) -> None:
+    `find` is another way to the primary's name and a link to it. `replicas` is how many replicas must acknowledge a
+    write with `guarantee=wait`, by default enough for a majority.
+    """
+
+    def __init__(self, site: Site, find: Callable[[Site], tuple[str, Link]] | None = None, replicas: int = 0) -> None:
+        self._find = find or _primary
         self._site = site
-        self._replicas = _majority(site) - 1 if site.options.get("guarantee") == "wait" else 0
-        self._link: Link | None = _primary(site)
+        self._replicas = (replicas or _majority(site) - 1) if site.options.get("guarantee") == "wait" else 0
+        self._link: Link | None
+        self.answered_by, self._link = self._find(site)
 
     def close(self) -> None:
         if self._link is not None:
             self._link.close()
 
     def invoke(self, op: Invocation) -> Value:
+        key = key_of(self._site, ELEMENTS if op.key is None else str(op.key))
         match op.f, op.input:
             case "read", _ if op.key is None:
-                return tuple(sorted(int(each) for each in _list(self._ask("SMEMBERS", ELEMENTS))))
+                return tuple(sorted(int(each) for each in _list(self._ask("SMEMBERS", key))))
             case "read", _:
-                value = self._ask("GET", str(op.key))
+                value = self._ask("GET", key)
                 return None if value is None else json.loads(str(value))
             case "write", value:
-                self._change("SET", str(op.key), json.dumps(value))
+                self._change("SET", key, json.dumps(value))
                 return None
             case "cas", (old, new):
                 expected = "" if old is None else json.dumps(old)
-                return self._change("EVAL", COMPARE_AND_SET, 1, str(op.key), expected, json.dumps(new)) == 1
+                return self._change("EVAL", COMPARE_AND_SET, 1, key, expected, json.dumps(new)) == 1
             case "add", element:
-                self._change("SADD", ELEMENTS, str(element))
+                self._change("SADD", key, str(element))
                 return None
         raise Refused(f"Redis is not asked for {op.f}")
 
@@ -185,7 +192,7 @@ class Client:
         """Ask the primary. What it answers with an error it has not done; then another primary is looked for."""
         if self._link is None:
             try:
-                self._link = _primary(self._site)
+                self.answered_by, self._link = self._find(self._site)
             except OSError as error:
                 raise Refused(f"no connection: {error}") from None
         try:
@@ -196,10 +203,16 @@ class Client:
             raise Refused(str(error)) from None
 
 
-def _primary(site: Site) -> Link:
+def key_of(site: Site, name: str) -> str:
+    """The key under which the run stores a register or the set."""
+    return f"{site.prefix}:{name}" if site.prefix else name
+
+
+def _primary(site: Site) -> tuple[str, Link]:
     match _asked(site, SENTINEL, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", NAME):
         case [str() as address, str() as port]:
-            return Link(site.dial(address, int(port), site.timeout))
+            name = next((name for name, its in site.addresses.items() if its == address), address)
+            return name, Link(site.dial(address, int(port), site.timeout))
     raise ConnectionError(f"the sentinel of {site.name} knows no primary")
 
 
@@ -216,8 +229,8 @@ def _everything(site: Site) -> Mapping[str, str]:
     """All that a server holds: registers by key, and each element of the set."""
     link = Link(site.connect(PORT))
     try:
-        keys, elements = _list(link.ask("KEYS", "*")), _list(link.ask("SMEMBERS", ELEMENTS))
-        registers = {key: str(link.ask("GET", key)) for key in keys if key != ELEMENTS}
+        elements = _list(link.ask("SMEMBERS", ELEMENTS))
+        registers = {key: str(link.ask("GET", key)) for key in site.keys}
     finally:
         link.close()
     return {**registers, **{f"element {each}": "it" for each in elements}}
@@ -227,7 +240,7 @@ def _list(reply: Reply) -> list[str]:
     return [str(each) for each in reply] if isinstance(reply, list) else []
 
 
-def _pairs(reply: Reply) -> dict[str, str]:
+def pairs(reply: Reply) -> dict[str, str]:
     """A list of names and values in turn."""
     flat = _list(reply)
     return dict(zip(flat[::2], flat[1::2], strict=True))

@@ -2,12 +2,13 @@
 
 import json
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import closing
 from pathlib import Path
 from types import MappingProxyType
 
 from ...histories.event import Invocation
 from ...histories.operation import Value
-from ..database import Connection, Database, Program, Refused, Site
+from ..database import Connection, Database, Program, Refused, Site, closed_on_error
 from .declare import external
 from .jute import LIFE, ErrorCode, Session
 
@@ -68,17 +69,13 @@ class ZooKeeper(Database):
 
     def role(self, site: Site) -> str:
         """What it calls its mode, "" while it does not serve."""
-        end = site.connect(PORT)
-        with end, end.makefile("rb") as answer:
-            end.sendall(b"srvr")
-            lines = answer.read().decode(errors="replace").splitlines()
-        return next((line.removeprefix("Mode: ") for line in lines if line.startswith("Mode: ")), "")
+        return statistics(site).get("Mode", "")
 
     def set_up(self, site: Site) -> None:
-        session = Session(site.connect(PORT))
-        for path in (REGISTERS, ELEMENTS):
-            session.create(path, b"")
-        session.close()
+        with closing(session_with(site)) as session:
+            root = root_of(site)
+            for path in filter(None, (root, root + REGISTERS, root + ELEMENTS)):
+                session.create(path, b"")
 
     def connect(self, site: Site) -> Connection:
         return Client(site)
@@ -94,18 +91,44 @@ class ZooKeeper(Database):
         return ""
 
 
+def session_with(site: Site) -> Session:
+    """A session with the server, as the site's user if it has one."""
+    session = Session(site.connect(PORT))
+    if "user" in site.settings:
+        with closed_on_error(session):
+            session.log_in(site.settings["user"], site.settings.get("password", ""))
+    return session
+
+
+def root_of(site: Site) -> str:
+    """The node under which the run keeps its nodes; "" stands for the root of the tree."""
+    return "".join(f"/{part}" for part in (site.settings.get("database", "").strip("/"), site.prefix) if part)
+
+
+def statistics(site: Site) -> dict[str, str]:
+    """The server's answer to `srvr`, which is empty while it does not serve. Raises OSError without an answer."""
+    end = site.connect(PORT)
+    with end, end.makefile("rb") as answer:
+        end.sendall(b"srvr")
+        lines = answer.read().decode(errors="replace").splitlines()
+    if not lines:
+        raise ConnectionResetError("the server closed the connection")
+    return dict(line.split(": ", 1) for line in lines if ": " in line)
+
+
 class Client:
     """A session with one server."""
 
     def __init__(self, site: Site) -> None:
         self._sync = site.options.get("reads") == "sync"
-        self._session = Session(site.connect(PORT))
+        self._root = root_of(site)
+        self._session = session_with(site)
 
     def close(self) -> None:
         self._session.close()
 
     def invoke(self, op: Invocation) -> Value:
-        path = f"{REGISTERS}/{op.key}"
+        path = f"{self._root}{REGISTERS}/{op.key}"
         match op.f, op.input:
             case "read", _ if op.key is None:
                 return self._elements()
@@ -117,14 +140,14 @@ class Client:
             case "cas", (old, new):
                 return self._compare_and_set(path, old, json.dumps(new).encode())
             case "add", element:
-                self._session.create(f"{ELEMENTS}/{element}", b"")
+                self._session.create(f"{self._root}{ELEMENTS}/{element}", b"")
                 return None
         raise Refused(f"ZooKeeper is not asked for {op.f}")
 
     def _elements(self) -> Value:
         if self._sync:
-            self._session.sync(ELEMENTS)
-        return tuple(sorted(int(name) for name in self._session.children(ELEMENTS)))
+            self._session.sync(self._root + ELEMENTS)
+        return tuple(sorted(int(name) for name in self._session.children(self._root + ELEMENTS)))
 
     def _value(self, path: str) -> tuple[Value, int]:
         """What the server has there, and its version; None and -1 if there is nothing."""
@@ -167,10 +190,11 @@ class Client:
 
 def _everything(site: Site) -> Mapping[str, object]:
     """All nodes that clients have made, with the transactions that made and changed them."""
-    session = Session(site.connect(PORT))
+    session = session_with(site)
     try:
         session.sync("/")
-        paths = [f"{parent}/{name}" for parent in (REGISTERS, ELEMENTS) for name in session.children(parent)]
+        parents = (root_of(site) + REGISTERS, root_of(site) + ELEMENTS)
+        paths = [f"{parent}/{name}" for parent in parents for name in session.children(parent)]
         return {path: session.get(path) for path in paths}
     finally:
         session.close()

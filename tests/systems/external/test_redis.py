@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -99,7 +100,7 @@ def test_servers_know_each_other_before_they_start(tmp_path: Path) -> None:
 def held(value: bytes, *elements: bytes) -> bytes:
     """What a server with one register and these elements says when it is asked for all that it has."""
     members = b"".join(b"$%d\r\n%b\r\n" % (len(element), element) for element in elements)
-    return b"*1\r\n$1\r\nx\r\n*%d\r\n%b$%d\r\n%b\r\n" % (len(elements), members, len(value), value)
+    return b"*%d\r\n%b$%d\r\n%b\r\n" % (len(elements), members, len(value), value)
 
 
 PRIMARY = b"*3\r\n$6\r\nmaster\r\n:9\r\n*0\r\n"
@@ -116,7 +117,7 @@ PRIMARY = b"*3\r\n$6\r\nmaster\r\n:9\r\n*0\r\n"
 def test_replicas_hold_what_the_primary_holds(third: bytes, difference: str) -> None:
     same = held(b"7", b"3")
     with Canned(port6379=iter([PRIMARY, b"+OK\r\n:2\r\n", same, same, same, third])) as server:
-        site = server.site({})
+        site = replace(server.site({}), keys=["x"])
         assert Redis().differences([site, *site.others]) == difference
 
 

@@ -1,0 +1,116 @@
+"""The description of a cluster that already runs."""
+
+import re
+import socket
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Final
+from urllib.parse import quote, urlsplit
+
+import msgspec
+
+from ...errors import UsageError
+from ...histories.units import SECOND
+from ..database import Site
+from .clients import client_named
+from .clients.client import ClusterClient
+from .names import is_secret
+from .settings import tls_context
+
+SHORTEST_SECRET: Final = 4
+
+
+class Address(msgspec.Struct, frozen=True):
+    """The address at which clients reach a server."""
+
+    host: str
+    port: int
+
+    def __str__(self) -> str:
+        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+
+
+class RunningCluster(msgspec.Struct, frozen=True, kw_only=True):
+    """A cluster, and how faults are injected into it.
+
+    `source` is its URL or the absolute path of its file. `commands` are shell templates by verb, which run in
+    `directory`. `settings` include passwords. `fault_time` is the mean length of a fault, and `recovery_time` how
+    long the cluster may take to recover (nanoseconds). `notes` are warnings about the description.
+    """
+
+    source: str
+    directory: str
+    client: str
+    nodes: dict[str, Address]
+    settings: dict[str, str] = {}
+    options: dict[str, str] = {}
+    commands: dict[str, str] = {}
+    fault_time: int = 4 * SECOND
+    recovery_time: int = 60 * SECOND
+    notes: tuple[str, ...] = ()
+
+    def __repr__(self) -> str:
+        return f"<RunningCluster: {self.source}>"
+
+    @property
+    def secrets(self) -> dict[str, str]:
+        return {name: value for name, value in self.settings.items() if is_secret(name)}
+
+    def new_client(self) -> ClusterClient:
+        return client_named(self.client, self.directory)
+
+    def sites(self, prefix: str, timeout: float, options: Mapping[str, str], keys: Sequence[str] = ()) -> list[Site]:
+        """The servers as a client sees them. Raises UsageError if the files for TLS cannot be used."""
+        first = Site(
+            name=next(iter(self.nodes)),
+            addresses={name: address.host for name, address in self.nodes.items()},
+            ports={name: address.port for name, address in self.nodes.items()},
+            directory=Path(self.directory),
+            options=options,
+            binaries={},
+            dial=dial,
+            timeout=timeout,
+            keys=keys,
+            prefix=prefix,
+            settings=self.settings,
+            tls=tls_context(self.settings),
+        )
+        return [first, *first.others]
+
+    def masked(self, text: str) -> str:
+        """The text with `{password}` in place of the password.
+
+        A password such as `postgres`, which is also part of a name, stays. Masking the name would reveal it.
+        """
+        names = " ".join((self.client, *self.nodes, self.settings.get("user", ""), self.settings.get("database", "")))
+        for placeholder, secret in sorted(self._placeholders().items(), key=lambda pair: -len(pair[1])):
+            if len(secret) >= SHORTEST_SECRET and secret not in names and secret not in placeholder:
+                text = text.replace(secret, placeholder)
+        return text
+
+    def unmasked(self, text: str) -> str:
+        """The inverse of `masked`, for a command that is about to run."""
+        secrets = self._placeholders()
+        return re.sub(r"(?<!\$)\{[\w:]+\}", lambda found: secrets.get(found[0], found[0]), text)
+
+    def _placeholders(self) -> dict[str, str]:
+        plain = {f"{{{name}}}": secret for name, secret in self.secrets.items()}
+        return plain | {f"{{{name}:url}}": quote(secret, safe="") for name, secret in self.secrets.items()}
+
+
+def address_of(text: str, port: int) -> Address:
+    """The address `host:port`, or `host` with the default port. Raises UsageError, without quoting the text."""
+    try:
+        parts = urlsplit(f"//{text}")
+        if parts.hostname and parts.netloc == text and not set(text) & set("@ ,") and (parts.port or port):
+            return Address(parts.hostname, parts.port or port)
+    except ValueError:
+        pass
+    raise UsageError("an address must be host:port, as in 127.0.0.1:2379")
+
+
+def dial(host: str, port: int, timeout: float) -> socket.socket:
+    """Connect to a server. Its name is resolved each time, so that a failover by DNS is followed."""
+    end = socket.create_connection((host, port), timeout)
+    end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    return end

@@ -1,0 +1,176 @@
+"""Reads a running cluster from a URL, a cluster file or a compose file, and makes a system under test of it."""
+
+import os
+import tomllib
+from collections.abc import Mapping
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, Final
+from urllib.parse import unquote
+
+import msgspec
+
+from ...errors import UsageError
+from ...histories.units import SECOND, nanoseconds
+from ..node import ClientNode, Node
+from ..system import Deployment, FaultModel, System, Tolerance, one_or_minority
+from .clients import ALIASES, CLIENTS, client_named
+from .clients.client import ClusterClient
+from .cluster import Address, RunningCluster, address_of
+from .interpolation import interpolated
+from .names import is_secret, public, secrets_of
+from .recipes import commands_of
+from .settings import COMMON, read_text, settings_of
+
+DEFAULTS: Final = {"time": 60 * SECOND, "rate": 100}
+ENCRYPTED: Final = ("rediss", "valkeys", "amqps", "etcds")
+PORTS: Final = {"amqps": 5671, "sentinel": 26379}
+
+
+class _File(msgspec.Struct, kw_only=True):
+    """The keys of a cluster file. All others are settings."""
+
+    client: str
+    nodes: dict[str, str]
+    recipe: str = ""
+    target: str = ""
+    commands: dict[str, str] = {}
+    options: dict[str, str | int] = {}
+    fault_time: str | float | None = None
+    recovery_time: str | float | None = None
+
+
+def system_of(name: str) -> System:
+    """The cluster of this URL or file as a system. Raises UsageError."""
+    cluster = cluster_of(name)
+    client = cluster.new_client()
+
+    def deploy(servers: int, bug: str | None) -> Deployment:
+        return Deployment(dict.fromkeys(cluster.nodes, Node), dict.fromkeys(cluster.nodes, "server"), ClientNode)
+
+    options = options_of(client)
+    for option, value in cluster.options.items():
+        options[option] = tuple(dict.fromkeys((value, *options[option])))  # the first value is the default
+    return replace(
+        client.system,
+        name=public(name),
+        deploy=deploy,
+        fault_model=FaultModel(
+            groups={"server": Tolerance(kill=one_or_minority, pause=one_or_minority)},
+            liveness=cluster.recovery_time,
+            note=client.system.fault_model.note,
+            foreign=True,
+            interval=cluster.fault_time,
+        ),
+        servers=len(cluster.nodes),
+        database=None,
+        options=options,
+        defaults={**client.system.defaults, **DEFAULTS, "clients": max(6, 2 * len(cluster.nodes))},
+        cluster=cluster,
+    )
+
+
+def cluster_of(name: str) -> RunningCluster:
+    """The cluster of this URL or file. Nothing is run, and no server is contacted. Raises UsageError."""
+    if "://" in name:
+        name = public(name)
+        try:
+            return _cluster(name, Path.cwd(), _url(name))
+        except UsageError as error:  # the URL is not quoted, because a password may be in the wrong place
+            raise UsageError(f"the URL cannot be used: {error}") from None
+    file, _, choice = (name, "", "") if name.endswith((".toml", ".yaml", ".yml")) else name.rpartition("#")
+    text, path = read_text(Path(file)), Path(os.path.abspath(file))
+    try:
+        if path.suffix == ".toml":
+            return _cluster(str(path), path.parent, _toml(text))
+        from .compose import read_compose  # YAML is slow to load
+
+        return _cluster(os.path.abspath(name), path.parent, *read_compose(path, choice))
+    except (UsageError, tomllib.TOMLDecodeError, msgspec.ValidationError) as error:
+        raise UsageError(f"{file}: {error}") from None
+
+
+def options_of(client: ClusterClient) -> dict[str, tuple[str, ...]]:
+    """The options that can be chosen for a running cluster, with their values."""
+    return {name: values for name, values in client.system.options.items() if name not in client.server_options}
+
+
+def _toml(text: str) -> dict[str, Any]:
+    data = tomllib.loads(text)
+    if "client" not in data or not data.get("nodes"):
+        raise UsageError('a cluster file needs client = "NAME" and [nodes] with name = "host:port"')
+    shell = ("commands", "recipe", "target")
+    return {key: value if key in shell else interpolated(value, os.environ, strict=True) for key, value in data.items()}
+
+
+def _url(url: str) -> dict[str, Any]:
+    """The content of a cluster file that says the same."""
+    scheme, _, rest = url.partition("://")
+    rest, _, query = rest.partition("?")
+    user, _, rest = rest.rpartition("@")
+    hosts, _, path = rest.partition("/")
+    scheme, *extras = scheme.lower().replace("-", "+").split("+")
+    client = scheme.removesuffix("s") if scheme in ENCRYPTED else scheme
+    if ALIASES.get(client, client) not in CLIENTS:
+        raise UsageError(f"it must begin with one of {'://, '.join(CLIENTS)}://")
+    found = client_named(client)
+    port = next((PORTS[word] for word in (scheme, *extras) if word in PORTS), found.port)
+    addresses = [str(address_of(host, port)) for host in hosts.split(",")]
+    given = {"user": user, "database": path, "tls": "on" if scheme in ENCRYPTED or "tls" in extras else ""}
+    if "master" in found.settings and not path.isdecimal():
+        given["master"], _, given["database"] = path.partition("/")
+    given |= dict(pair.partition("=")[::2] for pair in query.split("&") if pair)
+    given = {name: unquote(value) for name, value in given.items()} | secrets_of(url)
+    if given.keys() & {"recipe", "target", "commands"}:
+        raise UsageError("commands belong in a cluster file")
+    options = {name: given.pop(name) for name in options_of(found) if name in given}
+    return {**given, "client": client, "nodes": {address: address for address in addresses}, "options": options}
+
+
+def _cluster(source: str, directory: Path, data: Mapping[str, Any], notes: tuple[str, ...] = ()) -> RunningCluster:
+    file = msgspec.convert(data, _File)
+    client = client_named(file.client, str(directory))
+    settings = {name: str(value) for name, value in data.items() if name not in _File.__struct_fields__}
+    times: dict[str, Any] = {name: _time(name, data[name]) for name in ("fault_time", "recovery_time") if name in data}
+    return RunningCluster(
+        source=source,
+        directory=str(directory),
+        client=file.client,
+        nodes=_nodes(file.nodes, client),
+        settings=settings_of(client, settings, directory, _File.__struct_fields__),
+        options=_options(file.options, options_of(client)),
+        commands=commands_of(file.recipe, file.target, file.commands),
+        notes=notes,
+        **times,
+    )
+
+
+def _nodes(given: Mapping[str, str], client: ClusterClient) -> dict[str, Address]:
+    nodes: dict[str, Address] = {}
+    for name, text in given.items():
+        if name in (*COMMON, *_File.__struct_fields__) or is_secret(name):
+            raise UsageError(f"{name} is among the nodes: move it above the line [nodes]")
+        try:
+            address = address_of(text, client.port)
+        except UsageError as error:
+            raise UsageError(f"node {name}: {error}") from None
+        if address in nodes.values():
+            raise UsageError(f"node {name}: another node has the address {address}: give each its own")
+        nodes[name] = address
+    return nodes
+
+
+def _options(given: Mapping[str, object], known: Mapping[str, tuple[str, ...]]) -> dict[str, str]:
+    for name, value in given.items():
+        if name not in known:
+            raise UsageError(f"there is no option {name!r}: there are {', '.join(known) or 'none'}")
+        if str(value) not in known[name]:
+            raise UsageError(f"the option {name} is {' or '.join(known[name])}, not {value!r}")
+    return {name: str(value) for name, value in given.items()}
+
+
+def _time(name: str, given: object) -> int:
+    length = nanoseconds(str(given))
+    if length < SECOND:
+        raise UsageError(f'{name} is {given!r}: give at least a second, as in "10s"')
+    return length

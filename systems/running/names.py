@@ -1,0 +1,43 @@
+"""Recognises the names of running clusters, and takes the passwords out of URLs before a name is stored or shown."""
+
+import re
+from typing import Final
+from urllib.parse import unquote
+
+_FILE: Final = re.compile(r"[^:]*\.(toml|ya?ml)(#[\w-]+)?")
+_URL: Final = re.compile(r"(?P<scheme>[^/]*)://(?:(?P<login>(?:(?!\?\w+=).)*)@)?(?P<rest>.*)", re.DOTALL)
+_TAKEN: Final[dict[str, dict[str, str]]] = {}
+
+
+def is_cluster(name: str) -> bool:
+    """Whether the name of a system is a URL, a cluster file or a compose file."""
+    return "://" in name or _FILE.fullmatch(name) is not None
+
+
+def public(name: str) -> str:
+    """The name without passwords. They stay in this process, where `secrets_of` finds them."""
+    url = _URL.fullmatch(name)
+    if url is None:
+        return name
+    user, colon, password = (url["login"] or "").partition(":")
+    place, _, query = url["rest"].partition("?")
+    parameters = [pair.partition("=")[::2] for pair in query.split("&") if pair]
+    if url["scheme"].startswith("nats") and user:  # there a login without a colon is a token
+        parameters.append(("user" if colon else "password", user))
+        user = ""
+    secrets = {key: unquote(value) for key, value in (("password", password), *parameters) if is_secret(key) and value}
+    query = "&".join(f"{key}={value}" for key, value in parameters if not is_secret(key))
+    name = f"{url['scheme']}://{user and f'{user}@'}{place}{query and f'?{query}'}"
+    if secrets:
+        _TAKEN[name] = secrets
+    return name
+
+
+def secrets_of(name: str) -> dict[str, str]:
+    """The passwords that `public` has taken out of this URL."""
+    return _TAKEN.get(name, {})
+
+
+def is_secret(setting: str) -> bool:
+    """Whether the value of a setting must never be stored or shown."""
+    return setting.endswith("password")
