@@ -79,6 +79,11 @@ class Undone:
 
 
 @dataclass(frozen=True, slots=True)
+class FaultsOver:
+    """The world will inject no more faults, so the fault phase ends before its time."""
+
+
+@dataclass(frozen=True, slots=True)
 class Healed:
     pass
 
@@ -107,4 +112,4 @@ class InvariantBroken:
     node: str
 
 
-Report: TypeAlias = Completed | Injected | Undone | Healed | Lost | Crashed | InvariantBroken
+Report: TypeAlias = Completed | Injected | Undone | FaultsOver | Healed | Lost | Crashed | InvariantBroken

@@ -16,10 +16,12 @@ from ..errors import UsageError
 from ..histories.argument_errors import mistaken
 from ..nemesis.fault import Fault
 from ..reports.words import encodable, printable
+from ..systems.running.names import public
 from ..systems.system import Bug, System
 from .chosen_requests import chosen
 from .generators import Request
 from .hosts import Remote
+from .probe import Probe
 from .registry import OWN, WORKLOADS
 from .workloads.workload import Workload
 
@@ -47,7 +49,7 @@ def unchanged(_: str, given: Any) -> Any:
 
 def system_name(_: str, given: object) -> str:
     if isinstance(given, str):
-        return given
+        return public(given)
     if isinstance(given, System):
         return _place_of(given, "system")
     raise mistaken("a system is a name such as 'raft', 'module:attribute' or a splitbrain.System", given)
@@ -140,6 +142,12 @@ def remote(_: str, given: object) -> Remote | None:
     if isinstance(hosts, list | tuple) and all(isinstance(host, str) for host in hosts):
         return Remote(hosts=tuple(hosts))
     raise mistaken("remote is a list of hosts, as in ['user@host:22']", given)
+
+
+def probe(_: str, given: object) -> Probe | None:
+    if given is None or isinstance(given, Probe):
+        return given
+    raise mistaken("probe is set by the command `splitbrain probe`", given)
 
 
 def flag(name: str, given: object) -> bool:

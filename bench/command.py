@@ -12,6 +12,7 @@ from .arguments import Option
 from .hosts import PYTHON, Remote
 from .registry import SYSTEMS
 from .test import OPTIONS, Test
+from .worlds.names import RUNNING
 
 FIRST: Final = ("bug", "workload", "faults", "world", "seed")
 """The options that a reader looks for first in a command."""
@@ -24,12 +25,32 @@ def command(test: Test) -> str:
     """
     if test.system.startswith("__main__:") or (test.schedule and not is_plan(test.faults)):
         return f"from splitbrain import *; run({test!r})"
-    words = ["splitbrain", "run", test.system]
+    if test.world == RUNNING:
+        return shlex.join(_on_cluster(test))
+    words = ["splitbrain", "run", test.system, *_options(test)]
+    return shlex.join([*words, *(() if test.remote is None else _reached(test.remote))])
+
+
+def _on_cluster(test: Test) -> list[str]:
+    """The command for a cluster that already runs, without the options that the cluster decides."""
+    probe = test.probe
+    if probe is None:
+        return ["splitbrain", "run", test.system, *_options(test, without=("world", "servers"))]
+    return [
+        *("splitbrain", "probe", test.system, *_options(test, without=("world", "servers", "faults"))),
+        *("--before", duration(probe.before), "--after", duration(probe.after)),
+        *(("--undo", probe.undo) if probe.undo else ()),
+        *("--", *probe.command),
+    ]
+
+
+def _options(test: Test, without: tuple[str, ...] = ()) -> list[str]:
+    words = []
     for name in dict.fromkeys((*FIRST, *OPTIONS)):
         option, value = OPTIONS[name], getattr(test, name)
-        if value != option.usual and (option.help or name == "seed"):
+        if value != option.usual and (option.help or name == "seed") and name not in without:
             words += _written(option.flags[0] if option.flags else f"--{name.replace('_', '-')}", value, option)
-    return shlex.join([*words, *(() if test.remote is None else _reached(test.remote))])
+    return words
 
 
 def _written(flag: str, value: Any, option: Option) -> list[str]:
@@ -67,7 +88,7 @@ def facts(test: Test) -> tuple[tuple[str, str], ...]:
     bug = () if test.bug is None else (("bug", test.bug),)
     asked = _counted(test.operations, "operation")
     if test.rate is not None and test.operations > test.rate * test.time / SECOND:  # time ends the run
-        asked = f"{_counted(test.rate, 'operation')} a second for {duration(test.time)}"
+        asked = f"{_counted(test.rate, 'operation')} a second" + ("" if test.probe else f" for {duration(test.time)}")
     network = (
         ""
         if test.network == "loopback"
@@ -77,12 +98,13 @@ def facts(test: Test) -> tuple[tuple[str, str], ...]:
     )
     network += "" if test.remote is None else f", {_counted(len(test.remote.hosts), 'host')}"
     chosen = test.schedule and not is_plan(test.faults)
+    faults = _counted(len(test.schedule), "chosen fault") if chosen else test.faults
     beyond = ", beyond the fault model" if test.beyond_tolerance and test.faults != NONE else ""
     return (
         ("system", test.system),
         *bug,
         ("workload", f"{test.workload}, {_counted(test.clients, 'client')}, {asked} on {_counted(test.keys, 'key')}"),
-        ("faults", (_counted(len(test.schedule), "chosen fault") if chosen else test.faults) + beyond),
+        ("command", shlex.join(test.probe.command)) if test.probe else ("faults", faults + beyond),
         ("world", f"{test.world}{network}, {_counted(test.servers, 'server')}"),
         *((("options", ", ".join(f"{name}={value}" for name, value in test.options)),) if test.options else ()),
         ("seed", str(test.seed)),

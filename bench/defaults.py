@@ -9,6 +9,7 @@ from ..errors import SplitbrainError
 from ..histories.units import SECOND
 from ..systems.maelstrom import impatient, speaks
 from . import registry
+from .worlds.names import RUNNING
 from .worlds.networks.names import AUTO
 
 GENERAL: Final[Mapping[str, object]] = {
@@ -41,7 +42,7 @@ def defaults_of(system: str, workload: str | None = None, world: str | None = No
         return {
             **GENERAL,
             "workload": tested.workloads[0] if tested.workloads else None,
-            "world": "local" if foreign else GENERAL["world"],
+            "world": RUNNING if tested.cluster else "local" if foreign else GENERAL["world"],
             "network": AUTO if tested.database else GENERAL["network"],
             "servers": tested.servers,
             **(REAL_TIME if world not in (None, "simulated") else {}),

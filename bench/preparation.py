@@ -22,7 +22,7 @@ from .test import Test
 from .workloads.workload import Workload
 from .world_support import refuse, within
 from .worlds.external.programs import find, versions
-from .worlds.names import WORLDS
+from .worlds.names import RUNNING, WORLDS
 from .worlds.nodes.host import messages_of
 
 
@@ -43,7 +43,7 @@ def prepare(test: Test, faults: tuple[Fault, ...] | None, *, pcap: bool, keep_da
     Raises UsageError if the test names what does not exist or cannot be done, ContractError if the system gives no
     nodes.
     """
-    if test.world not in WORLDS:
+    if test.world not in (*WORLDS, RUNNING):
         raise UsageError(f"no world named {test.world!r}: there are {', '.join(WORLDS)}")
     system, workload = resolve(test)
     if keep_data and not (system.database or system.program):
@@ -112,6 +112,10 @@ def scheduled(test: Test, deployment: Deployment) -> Test:
 
 def families(test: Test, system: System, deployment: Deployment) -> Collection[str]:
     """The families and patterns of the test's faults. Raises UsageError for what the system does not tolerate."""
+    if system.cluster is not None:
+        from .worlds.running.plan import families_of  # seldom needed
+
+        return families_of(test, system.cluster)
     if test.schedule:
         return {fault.family for fault in test.schedule}
     model = system.fault_model.among(deployment.groups)
@@ -125,6 +129,10 @@ def plan_of(test: Test) -> tuple[Fault, ...]:
 
 
 def _plan(test: Test, system: System, workload: Workload, deployment: Deployment) -> tuple[Fault, ...]:
+    if system.cluster is not None:
+        from .worlds.running import plan as running  # seldom needed
+
+        return test.schedule or running.plan(test, system.cluster)
     return test.schedule or plan(
         test.faults,
         model=system.fault_model,

@@ -8,6 +8,7 @@ from difflib import get_close_matches
 from typing import Final, TypeVar
 
 from ..errors import UsageError
+from ..systems.running.names import is_cluster
 from ..systems.system import Bug, System
 from .workloads.workload import Workload
 
@@ -108,7 +109,11 @@ ENTRY_POINTS: Final = "splitbrain.systems"
 
 
 def system(name: str) -> System:
-    """The system of that name, or at `module:attribute`. Raises UsageError if there is none."""
+    """The system of that name, at `module:attribute`, or at a URL or in a file. Raises UsageError if there is none."""
+    if is_cluster(name):
+        from ..systems.running.description import system_of  # seldom needed
+
+        return system_of(name)
     known = OWN if bundled(name) or ":" in name else system_names()  # which looks through all packages
     return _load(canonical(name), known, "system", System)
 

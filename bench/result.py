@@ -37,6 +37,11 @@ def record_of(
         summary.crashes,
         summary.healed_at,
     )
+    if objection := played.world.objection:
+        if grade in ("valid", "vacuous", "inert") and not interrupted:
+            grade, sentence = objection
+        else:
+            warnings = (objection[1], *warnings)
     if interrupted and grade != "crashed":
         grade, sentence = "interrupted", interrupted
     return RunRecord(

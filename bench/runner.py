@@ -38,6 +38,7 @@ from .actions import (
     Completed,
     Crashed,
     Discard,
+    FaultsOver,
     Heal,
     Healed,
     Inject,
@@ -253,6 +254,8 @@ class Runner:
             case Undone(unit):
                 family = self._units[unit].fault.family
                 self._journal.write(NemesisEvent(what="stop", time=now, unit=unit, fault=family))
+            case FaultsOver() if self.phase == "faults":
+                self._phases[0] = replace(self._phases[0], generator=Each(()))
             case Healed():
                 self._healing = False
                 self._healed_at = now

@@ -24,6 +24,7 @@ from .arguments import Option
 from .chosen_requests import require_possible
 from .defaults import best_network, defaults_of
 from .hosts import Remote
+from .probe import Probe
 from .worlds.names import WORLDS
 from .worlds.networks.names import AUTO, NETWORKS
 
@@ -63,6 +64,7 @@ class Arguments(TypedDict, total=False):
     binaries: Mapping[str, str] | Iterable[tuple[str, str]]
     remote: Remote | Sequence[str] | None
     requests: "Request | Iterable[Request]"
+    probe: Probe | None
 
 
 class Test(msgspec.Struct, frozen=True, kw_only=True):
@@ -82,6 +84,9 @@ class Test(msgspec.Struct, frozen=True, kw_only=True):
     `requests` are all that clients ask, where they are chosen instead of drawn by the workload: each at its time, while
     there are faults, which end at `time`. Those without a time come after that: they must succeed, as the workload's
     own probes must, within the time that the system may take to recover.
+
+    `system` may also be the URL or the file of a cluster that already runs. `probe` is then a command that takes the
+    place of the faults.
 
     Objects may stand for their names (`system=my_system`), lists and mappings for texts (`faults=["kill", "pause"]`,
     `options={"reads": "serializable"}`). Raises UsageError for what cannot be meant, such as a time of 20: times are
@@ -188,6 +193,7 @@ class Test(msgspec.Struct, frozen=True, kw_only=True):
     ] = ()
     remote: Annotated[Remote | None, Option(arguments.remote)] = None
     requests: Annotated[Requests, Option(arguments.requests, usual=())] = ()
+    probe: Annotated[Probe | None, Option(arguments.probe)] = None
 
     if TYPE_CHECKING:
 
@@ -241,10 +247,12 @@ _OPTIONAL: Final = tuple(field.name for field in msgspec.structs.fields(Test) if
 
 
 def as_data(test: Test) -> dict[str, Any]:
-    """The test as it is stored: without `requests`, where none were chosen."""
+    """The test as it is stored: without `requests` and `probe` unless it has them."""
     data: dict[str, Any] = msgspec.to_builtins(test)
     if not test.requests:
         del data["requests"]
+    if test.probe is None:
+        del data["probe"]
     return data
 
 

@@ -1,5 +1,6 @@
 """Decides which faults the world and the network of a test can inject into a system."""
 
+import os
 import sys
 from collections.abc import Iterable
 from dataclasses import replace
@@ -11,6 +12,7 @@ from ..nemesis.handwritten import is_plan
 from ..nemesis.selection import NONE, SWARM, parse
 from ..systems.system import System
 from .test import Test
+from .worlds.names import RUNNING
 from .worlds.networks.names import CAPTURING, CARRIED, NETWORKS
 
 NEED_CUTS: Final = ("partition", "moving")
@@ -26,6 +28,10 @@ def within(system: System, test: Test) -> System:
     Raises UsageError for faults that were asked for by name and cannot be done there, and for a world in which the
     system cannot run.
     """
+    if system.cluster is not None:
+        return _running(system, test)
+    if test.world == RUNNING or test.probe is not None:
+        raise UsageError(f"{system.name} is not a cluster that already runs: give its URL or its file")
     if test.world != "simulated" and system.processes is not None:
         system = system.processes
     if system.database is None and not system.program:
@@ -54,7 +60,7 @@ def refuse(test: Test, families: Iterable[str], capture: bool, foreign: bool = F
     `families` may name patterns as well: these are made of what every world can do. `foreign` says that servers are
     programs of a database.
     """
-    if test.world != "simulated" and not sys.platform.startswith("linux"):
+    if test.world not in ("simulated", RUNNING) and not sys.platform.startswith("linux"):
         raise UsageError(
             f"--world {test.world} starts processes, which needs Linux, and this is {sys.platform}: "
             "bundled systems run in --world simulated"
@@ -80,6 +86,15 @@ def refuse(test: Test, families: Iterable[str], capture: bool, foreign: bool = F
         raise UsageError(f"faults: {', '.join(disks)} is for databases: use families of disk.* here")
     if capture and not (test.world == "local" and test.network in CAPTURING):
         raise UsageError(f"--pcap: {where} has no packets: use --world local --network {' or '.join(CAPTURING)}")
+
+
+def _running(system: System, test: Test) -> System:
+    """A cluster that already runs. Liveness is not judged in a probe, because its command may never be undone."""
+    if os.name != "posix":
+        raise UsageError("the commands for a running cluster need a POSIX shell: on Windows use WSL")
+    if (test.world, test.servers, test.remote, test.binaries) != (RUNNING, system.servers, None, ()):
+        raise UsageError(f"{system.name} already runs: leave out --world, --servers, --hosts and --binary")
+    return replace(system, fault_model=replace(system.fault_model, liveness=None)) if test.probe else system
 
 
 def _named(test: Test) -> bool:

@@ -102,7 +102,8 @@ class Effect(msgspec.Struct, kw_only=True, gc=False):
     whose clocks went wrong, or of administrative operations that were answered ok; of milliseconds that slow nodes
     stood still in all, of processes whose open files were limited, and of syncs and writes that failed. A unit with
     count 0 had no effect. `detail` names the targets in one phrase. `packets` says that packets were counted instead of
-    messages. `moot` says that there was nothing that it could have had an effect on.
+    messages. `moot` says that there was nothing that it could have had an effect on. `seen` has the symptoms in
+    words, where a fault is known only by them; `count` is then the number of servers that showed one.
     """
 
     unit: int
@@ -115,12 +116,15 @@ class Effect(msgspec.Struct, kw_only=True, gc=False):
     detail: str = ""
     packets: bool = False
     moot: bool = False
+    seen: str = ""
 
     @property
     def done(self) -> str:
         """What it did in words, such as `3 nodes killed`."""
         if not self.count:
             return "no effect"
+        if self.seen:
+            return self.seen
         words = FAMILIES[self.family].counts[self.count != 1]
         return f"{self.count:,} {words.replace('message', 'packet') if self.packets else words}"
 

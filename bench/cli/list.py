@@ -20,15 +20,23 @@ from ..exits import SEVERITY
 from .common_options import runs_dir
 from .terminal import shown_path, width
 
-KINDS = ("systems", "workloads", "faults", "models", "levels", "checkers", "bugs", "runs")
+KINDS = ("systems", "options", "workloads", "faults", "models", "levels", "checkers", "bugs", "runs")
 
 
 @click.command()
 @click.argument("kind", type=click.Choice(KINDS))
+@click.argument("system", required=False)
 @runs_dir
-def command(kind: str, runs_dir: Path) -> None:
-    """List the names that other commands take. Runs are listed with failures first, and the newest first."""
-    if kind == "bugs":
+def command(kind: str, system: str | None, runs_dir: Path) -> None:
+    """List the names that other commands take. Runs are listed with failures first, and the newest first.
+
+    `list options SYSTEM` shows the options of a system, and the settings for a cluster of it that already runs.
+    """
+    if (kind == "options") != (system is not None):
+        raise UsageError("a system belongs after `options` only, as in: splitbrain list options etcd")
+    if system is not None:
+        options(system)
+    elif kind == "bugs":
         bugs()
     elif kind == "runs":
         kept = list(runs(runs_dir))
@@ -50,6 +58,28 @@ def command(kind: str, runs_dir: Path) -> None:
 
 def systems() -> Iterable[Sequence[str]]:
     return ((name, system.summary) for name, system in loaded())
+
+
+def options(name: str) -> None:
+    from ...systems.running.clients import ALIASES, CLIENTS, client_named
+    from ...systems.running.description import options_of
+    from ...systems.running.settings import COMMON, variables_of
+
+    kind = ALIASES.get(name, name)
+    client = client_named(kind) if kind in CLIENTS else None
+    system = client.system if client and not registry.bundled(name) else registry.system(name)
+    click.echo(f"Workloads (--workload NAME): {', '.join(registry.served(system))}\n")
+    click.echo("Options (-o NAME=VALUE; the first value is the default)" if system.options else "No options")
+    for option, values in system.options.items():
+        running = options_of(client).get(option, ()) if client else values
+        note = "" if running == values else f"  (in a running cluster: {' | '.join(running) or 'not available'})"
+        click.echo(printable(f"  {option} = {' | '.join(values)}{note}"))
+    if client is not None:
+        click.echo(f"\nA running cluster: {kind}://USER@HOST:{client.port},HOST:{client.port}?SETTING=VALUE")
+        click.echo(f"A run uses only the {client.data.format(prefix='splitbrain_<id>')}.\n")
+        click.echo("Settings (in the URL, in the cluster file, or in the environment)")
+        settings = {**COMMON, **client.settings}
+        echo([(f"  {each}", f"{about} ({', '.join(variables_of(client, each))})") for each, about in settings.items()])
 
 
 def workloads() -> Iterable[Sequence[str]]:

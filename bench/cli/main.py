@@ -23,13 +23,14 @@ COMMANDS: Final = {
     "demo": "Find a planted split-brain bug, then test the same store without the bug.",
     "new": "Write a small project that works, to plug in a system of your own.",
     "run": "Run a system under a workload while faults are injected, and judge what happened.",
+    "probe": "Judge a cluster that already runs while a command of yours disturbs it.",
     "campaign": "Run many tests on all cores, and sort their failures by cause.",
     "check": "Judge recorded histories.",
     "replay": "Run a recorded test again, and compare the two runs.",
     "shrink": "Find the fewest faults and operations with which a run still fails.",
     "maelstrom-node": "Serve as a node of Maelstrom: one of the bundled systems behind its protocol.",
-    "clean": "Remove the processes and files that killed runs have left behind.",
-    "list": "List systems, workloads, faults, models, checkers, bugs, or the runs that are kept.",
+    "clean": "Undo the faults and remove the processes and data that killed runs have left behind.",
+    "list": "List systems, their options, workloads, faults, models, checkers, bugs, or the runs that are kept.",
 }
 TRACEBACK: Final = "SPLITBRAIN_TRACEBACK"
 

@@ -48,7 +48,8 @@ FEW: Final = 20
 def command(system: str, seed: int | None, seeds: int, requested: Requested, runs_dir: Path) -> int:
     """Run SYSTEM under a workload while faults are injected, and judge what happened.
 
-    SYSTEM is a name (see `splitbrain list systems`) or module:attribute.
+    SYSTEM is a name (see `splitbrain list systems`) or module:attribute. For a cluster that already runs, it is a
+    compose file or a cluster file (.toml).
     """
     test = requested.test(system, draw_seed() if seed is None else seed)
     drawn = " (drawn)" if seed is None else ""

@@ -6,6 +6,7 @@ from functools import wraps
 from typing import Any, Final, TypeVar, cast
 
 import click
+from msgspec.structs import replace
 
 from ...checkers.checker import Budget
 from ...errors import UsageError
@@ -74,6 +75,21 @@ def run_options(command: F) -> F:
     return cast(F, decorated)
 
 
+def client_options(command: F) -> F:
+    """Like `run_options`, but only with the options about clients, for a command that starts no servers."""
+
+    @wraps(command)
+    def combined(budget: Budget, **others: Any) -> object:
+        fields = {name: others.pop(name) for name in _OF_CLIENTS}
+        return command(requested=Requested(fields, None, budget, pcap=False, keep_data=False), **others)
+
+    decorated: Any = budget(combined)
+    for name in reversed(_OF_CLIENTS):
+        about = _FIELDS[name].help.partition(" [default")[0]  # the defaults depend on the database
+        decorated = _option(name, replace(_FIELDS[name], help=about))(decorated)
+    return cast(F, decorated)
+
+
 def _option(name: str, option: Option) -> Callable[[F], F]:
     """The field of that name on the command line."""
     flags = option.flags or (f"--{name.replace('_', '-')}",)
@@ -94,6 +110,7 @@ def _option(name: str, option: Option) -> Callable[[F], F]:
 
 
 _FIELDS: Final = {name: option for name, option in OPTIONS.items() if option.help}
+_OF_CLIENTS: Final = ("workload", "options", "clients", "keys", "rate", "operations", "timeout")
 _FURTHER: Final = (
     click.option(
         "--availability",

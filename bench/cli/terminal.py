@@ -87,6 +87,10 @@ class Reporter:
 
     def __call__(self, progress: "Progress") -> None:
         """Take in how far the run is, to be shown when it is time."""
+        if progress.waits.startswith("warning: "):  # it is needed before the run, and must stay on the screen
+            with self.silent():
+                click.echo(printable(progress.waits), err=True)
+            return
         if self._progress is None or self._progress.phase != progress.phase:
             self._since = time.monotonic()
         self._progress = progress

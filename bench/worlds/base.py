@@ -4,7 +4,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Generic, TypeVar
 
 from ...nemesis.fault import Effect
-from ...reports.record import Finding
+from ...reports.record import Finding, Grade
 from ...reports.server_record import ServerRecord
 from ..actions import Action, Arm, Discard, Heal, Inject, Injected, Invoke, Report, Undo, Undone
 from .faults import Controls, Faults
@@ -94,6 +94,11 @@ class BaseWorld(Generic[C]):
     def warnings(self) -> Sequence[str]:
         """What happened that nobody asked for."""
         return ()
+
+    @property
+    def objection(self) -> tuple[Grade, str] | None:
+        """The grade and its reason if the run cannot pass although its answers are correct, as when a command fails."""
+        return None
 
     def findings(self) -> Sequence[Finding]:
         """What is wrong in the end, when nothing is asked any more."""

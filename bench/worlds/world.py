@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any, Protocol
 
 from ...nemesis.fault import Effect
-from ...reports.record import Finding
+from ...reports.record import Finding, Grade
 from ...reports.server_record import ServerRecord
 from ...systems.system import Deployment, System
 from ..actions import Action, Report
@@ -42,6 +42,8 @@ class World(Protocol):
     def facts(self) -> Sequence[tuple[str, str]]: ...
     @property
     def warnings(self) -> Sequence[str]: ...
+    @property
+    def objection(self) -> tuple[Grade, str] | None: ...
     def server_record(self) -> ServerRecord | None: ...
     def event_log_hash(self) -> str: ...
     def findings(self) -> Sequence[Finding]: ...
@@ -62,6 +64,10 @@ def world_of(
     file that packets are written to. `trace` has a simulation remember its messages. What programs have in their
     directories in the end is copied to `data`, and `say` is told what their start waits for."""
     # Each world is imported when it is chosen: all but the simulated one need Linux.
+    if system.cluster is not None:
+        from .running.world import RunningWorld
+
+        return RunningWorld(test, system, logs, say)
     if system.database is not None:
         from .external.world import ExternalWorld
 

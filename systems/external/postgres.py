@@ -190,7 +190,8 @@ class Client:
         if old is None:
             statement = f"insert into {self._schema}.registers values ({key}, {new}) on conflict (key) do nothing"
         else:
-            statement = f"update {self._schema}.registers set value = {new} where key = {key} and value = {_text(json.dumps(old))}"
+            which = f"key = {key} and value = {_text(json.dumps(old))}"
+            statement = f"update {self._schema}.registers set value = {new} where {which}"
         return self._session.ask(statement).affected == 1
 
     def _transfer(self, source: int, target: int, amount: int) -> None:

@@ -22,8 +22,13 @@ COMMON: Final = {
 SYNONYMS: Final = {"sslmode": "tls", "sslrootcert": "ca", "sslcert": "cert", "sslkey": "key", "dbname": "database"}
 TLS_MODES: Final = {
     **{mode: mode for mode in ("off", "on", "ca", "unverified", "prefer")},
-    "false": "off", "true": "on", "disable": "off", "allow": "prefer", "require": "unverified",
-    "verify-ca": "ca", "verify-full": "on",
+    "false": "off",
+    "true": "on",
+    "disable": "off",
+    "allow": "prefer",
+    "require": "unverified",
+    "verify-ca": "ca",
+    "verify-full": "on",
 }
 FILES: Final = ("password_file", "ca", "cert", "key")
 

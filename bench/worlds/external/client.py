@@ -151,6 +151,7 @@ class _Worker:
             return Completed(op.operation, "fail", error=f"no connection: {_words(error)}")
         if self._given_up:  # while it connected; the run may be over, and its data removed
             return Completed(op.operation, "fail", error="not sent")
+        self._sent(op.operation, getattr(connection, "answered_by", ""))
         try:
             return Completed(op.operation, "ok", connection.invoke(op))
         except Refused as error:
@@ -158,7 +159,7 @@ class _Worker:
         except (Unknown, OSError) as error:
             self._disconnect()
             return Completed(op.operation, "fail" if op.f in READS else "info", error=_words(error))
-        finally:
+        finally:  # it may have found another primary meanwhile
             self._sent(op.operation, getattr(connection, "answered_by", ""))
 
     def _disconnect(self) -> None:

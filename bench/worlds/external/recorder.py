@@ -36,6 +36,10 @@ class Recorder:
         """Note that a client sent an operation to its `own` server, or to an `other` one if one is named."""
         self._asked[operation] = other or own
 
+    def server_of(self, operation: int) -> str:
+        """The server to which an operation was sent; "" if it was not sent yet."""
+        return self._asked.get(operation, "")
+
     def role(self, server: str, role: str) -> None:
         """Note the role that a server has now; "" if it has none or does not answer."""
         with self._lock:

@@ -34,6 +34,7 @@ from ..shims.preload import objection
 from .client import Client
 from .commands import commands_of
 from .controls import DatabaseControls
+from .facts import settings_and_limits
 from .faults import DatabaseFaults
 from .inside import Inside, being, dialling
 from .listening import listening
@@ -74,8 +75,7 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
             raise UsageError("databases are run on Linux only, with /proc")
         clean()
         self._database = database
-        self._system = system
-        self._chosen = dict(test.options)
+        self._facts = settings_and_limits(system, test)
         binaries = find(programs_of(database), dict(test.binaries))
         self._workspace = Workspace(data)
         self._logs = logs
@@ -152,14 +152,7 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
 
     @property
     def facts(self) -> tuple[tuple[str, str], ...]:
-        """The settings that nobody has chosen, and what the database does not promise."""
-        system = self._system
-        settings = [f"{name}={values[0]}" for name, values in system.options.items() if name not in self._chosen]
-        limits = filter(None, system.fault_model.note.split("; "))
-        return (
-            *((("by default", ", ".join(settings)),) if settings else ()),
-            *(("" if number else "limits", limit) for number, limit in enumerate(limits)),
-        )
+        return self._facts
 
     @property
     def warnings(self) -> tuple[str, ...]:

@@ -1,0 +1,61 @@
+"""`splitbrain probe`"""
+
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+import click
+
+from ...errors import UsageError
+from ...histories.units import SECOND
+from ...systems.running.description import cluster_of
+from ...systems.running.names import is_cluster
+from ..probe import Probe
+from .common_options import draw_seed, runs_dir
+from .option_types import length, number
+from .run import run_one
+from .run_options import Requested, client_options
+
+EXAMPLE: Final = "splitbrain probe etcd://127.0.0.1:2379 -- docker restart etcd1"
+
+
+@click.command(epilog=f"Example: {EXAMPLE}")
+@click.argument("cluster")
+@click.argument("words", nargs=-1, metavar="-- COMMAND...")
+@length("--before", default="3s", help="Time for which clients work before COMMAND starts.")
+@length("--after", default="15s", help="Time for which clients work after COMMAND has ended.")
+@click.option(
+    "--undo",
+    default="",
+    metavar="TEXT",
+    help="Shell command that ends the effect of COMMAND. It runs after --after, and also if this process is killed.",
+)
+@length("--time", default="1h", help="Maximum time for the whole probe.")
+@number("--seed", low=0, help="Seed of the clients' operations. [default: random; printed]")
+@client_options
+@runs_dir
+def command(
+    cluster: str,
+    words: tuple[str, ...],
+    before: int,
+    after: int,
+    undo: str,
+    time: int,
+    seed: int | None,
+    requested: Requested,
+    runs_dir: Path,
+) -> int:
+    """Let clients use CLUSTER before, while and after COMMAND runs, and judge the answers.
+
+    CLUSTER is a URL, a cluster file or a compose file. Clients use only keys of their own, which are removed at the
+    end. If neither servers nor clients show a change, the result is `inert`.
+    """
+    if not is_cluster(cluster) or not words:
+        raise UsageError(f"give the URL or the file of a cluster, and a command after --, as in: {EXAMPLE}")
+    if time < before + after + SECOND:
+        raise UsageError("--time must be longer than --before and --after together")
+    masked = cluster_of(cluster).masked
+    probe = Probe(command=tuple(map(masked, words)), undo=masked(undo), before=before, after=after)
+    requested = replace(requested, fields={**requested.fields, "probe": probe, "time": time})
+    test = requested.test(cluster, draw_seed() if seed is None else seed)
+    return run_one(test, runs_dir, " (drawn)" if seed is None else "", requested.budget, pcap=False, keep_data=False)

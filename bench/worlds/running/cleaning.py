@@ -1,0 +1,50 @@
+"""Restores the clusters of runs whose bench and guardian were both killed, or whose undo failed."""
+
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+
+from ....errors import UsageError
+from ....systems.running.cluster import RunningCluster
+from ....systems.running.description import cluster_of
+from ....systems.running.names import is_secret
+from ....systems.running.settings import settings_of
+from .guardian import Guardian
+from .ledger import Ledger
+from .shell import shown
+
+
+def restore(ledger: Ledger, say: Callable[[str], None]) -> bool:
+    """Undo the faults of a run and remove its data, and say what was done. Returns whether nothing is left."""
+    try:
+        run = ledger.run()
+        if ledger.is_held("guardian"):
+            say(f"{run.cluster.source}: waiting for the run's guardian, which is restoring the cluster")
+        with ledger.locked("guardian"):
+            steps = ledger.steps()
+            problems = Guardian(ledger, _secrets(run.cluster)).restore().problems
+    except (OSError, UsageError, msgspec.DecodeError) as error:
+        if ledger.directory.exists():
+            say(f"{ledger.directory}: {error}")
+        return not ledger.directory.exists()  # then the guardian has finished
+    done = [f"ran {shown(step.undo)}" for step in steps if step not in ledger.steps()]
+    if not problems:
+        client = run.cluster.new_client()
+        verb = "removed" if client.removes else "the client cannot remove"
+        done.append(f"{verb} the run's data ({client.data.format(prefix=run.prefix)})")
+    for line in (*done, *problems):
+        say(f"{run.cluster.source}: {line}")
+    return not problems
+
+
+def _secrets(cluster: RunningCluster) -> dict[str, str]:
+    """The passwords from the cluster's file, if that still describes it, or else from the environment."""
+    with suppress(UsageError):
+        if "://" not in cluster.source and (now := cluster_of(cluster.source)).nodes.items() <= cluster.nodes.items():
+            return now.secrets
+    with suppress(UsageError):
+        settings = settings_of(cluster.new_client(), cluster.settings, Path(cluster.directory))
+        return {name: value for name, value in settings.items() if is_secret(name)}
+    return {}

@@ -1,0 +1,220 @@
+"""The guardian runs every command of a run, and restores the cluster when the bench ends, however that happens.
+
+    python -m splitbrain.bench.worlds.running.guardian ID
+
+It reads JSON Lines from the bench: first the passwords, then requests. The end of its input means that the bench is
+gone. `splitbrain clean` uses the same class for a run whose guardian was killed too.
+"""
+
+import os
+import signal
+import sys
+import threading
+import time
+from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, suppress
+from itertools import cycle
+from math import inf
+from typing import Final, Literal, TypeAlias
+
+import msgspec
+
+from ....systems.database import Site
+from .ledger import Ledger, Step
+from .observers import reason_of
+from .shell import Result, execute, shown
+
+COMMAND: Final = 120.0
+"""Seconds that a command of a cluster file may take."""
+GRACE: Final = 2.0
+"""Seconds that a command which begins a fault may go on after the run has ended, before it is stopped and undone."""
+RETURN: Final = 20.0
+"""Seconds that servers have to come back after the last undo, and then to remove the run's data."""
+ANSWER: Final = 5.0
+SETTLE: Final = 1.0
+"""Seconds for the requests that waited behind a fault to be carried out, before the run's data is removed."""
+
+Verb: TypeAlias = Literal["begin", "undo", "settle", "fetch", "restore"]
+
+
+class Request(msgspec.Struct, frozen=True):
+    """A call of the guardian's method `verb`. The answer is the pair of `number` and the result."""
+
+    number: int
+    verb: Verb
+    steps: tuple[Step, ...]
+
+
+class Guardian:
+    """Begins and undoes the steps of a run. Steps of different nodes run at the same time, those of one in turn."""
+
+    def __init__(self, ledger: Ledger, secrets: Mapping[str, str]) -> None:
+        self._ledger = ledger
+        self._run = run = ledger.run()
+        self._cluster = msgspec.structs.replace(run.cluster, settings={**run.cluster.settings, **secrets})
+        self._missing = [name for name in run.secrets if name not in secrets]
+        variables = {**os.environ, **run.environment}
+        self._environment = {name: value for name, value in variables.items() if value is not None}
+        self._turns = {node: threading.Lock() for node in ("", *run.cluster.nodes)}
+        self._failed: set[Step] = set()
+        self._undone: set[Step] = set()
+        self._ended = inf
+
+    @property
+    def ended(self) -> bool:
+        """Whether `restore` was called. No fault begins after that."""
+        return self._ended < inf
+
+    def begin(self, steps: Sequence[Step]) -> Result:
+        """Write down each step's undo, then run its command."""
+        return self._each(self._begin, steps)
+
+    def undo(self, steps: Sequence[Step]) -> Result:
+        """Run the undo of the steps that are in force."""
+        return self._each(self._undo, steps[::-1])
+
+    def settle(self, steps: Sequence[Step]) -> Result:
+        """Note that the nodes of these steps answer again."""
+        for step in steps:
+            self._ledger.settle(step)
+        return Result()
+
+    def fetch(self, steps: Sequence[Step]) -> Result:
+        """Run commands that change nothing."""
+        return self._each(lambda step: self._execute(step, step.command, lambda seconds: seconds > RETURN), steps)
+
+    def restore(self, _: Sequence[Step] = ()) -> Result:
+        """Undo all faults, and remove the run's data. If there is a problem, the ledger stays for another try."""
+        self._ended = time.monotonic()
+        disturbed = any(turn.locked() for turn in self._turns.values()) or bool(self._ledger.steps())
+        for turn in self._turns.values():
+            with turn:  # wait for the commands that are running
+                pass
+        if not self._ledger.directory.exists():
+            return Result()
+        failures = self.undo(self._ledger.steps()).problems
+        if self._missing:
+            self.settle(list(self._undone))
+            variables = " and ".join(f"SPLITBRAIN_{name.upper()}" for name in self._missing)
+            return Result((*failures, f"the run's data cannot be removed without the password: set {variables}"))
+        problems = self._remove_data(disturbed)
+        if self._ledger.steps():
+            problems = (*failures, *problems)
+        elif not problems:
+            self._ledger.remove()
+        return Result(tuple(map(self._cluster.masked, problems)))
+
+    def _each(self, act: Callable[[Step], Result], steps: Sequence[Step]) -> Result:
+        def at(node: str) -> list[Result]:
+            with self._turns[node]:
+                return [act(step) for step in steps if step.node == node]
+
+        with ThreadPoolExecutor(len(self._turns)) as pool:
+            results = [each for some in pool.map(at, dict.fromkeys(step.node for step in steps)) for each in some]
+        problems = tuple(problem for result in results for problem in result.problems)
+        return Result(problems, "".join(result.output for result in results))
+
+    def _begin(self, step: Step) -> Result:
+        def too_long(seconds: float) -> bool:
+            # A probed command (no node) has no limit. Without an undo it is never stopped: it may repair its fault.
+            return bool((step.node and seconds > COMMAND) or (step.undo and time.monotonic() > self._ended + GRACE))
+
+        if self.ended:
+            return Result()
+        if step.undo:
+            self._ledger.add(step)
+        result = self._execute(step, step.command, too_long)
+        if result.problems:
+            self._failed.add(step)
+        return result
+
+    def _undo(self, step: Step) -> Result:
+        if step in self._undone or step not in self._ledger.steps():
+            return Result()
+        if any(f"{{{name}" in word for name in self._missing for word in step.undo):
+            return Result((f"{shown(step.undo)} needs the password",))
+        result = self._execute(step, step.undo, lambda seconds: seconds > COMMAND)
+        if not result.problems:
+            self._undone.add(step)
+        if not step.silences and (not result.problems or step in self._failed):
+            self._ledger.settle(step)
+        return result
+
+    def _execute(self, step: Step, command: Sequence[str], too_long: Callable[[float], bool]) -> Result:
+        words = [self._cluster.unmasked(word) for word in command]
+        failure, output = execute(words, step.directory, self._environment, too_long)
+        output = self._cluster.masked(output)
+        message = " ".join(output[-400:].split())
+        return Result((f"{shown(command)} {failure}{message and f': {message}'}",) if failure else (), output)
+
+    def _remove_data(self, disturbed: bool) -> tuple[str, ...]:
+        """A server that is away may still carry out a write when it returns, so that counts as a problem."""
+        client = self._cluster.new_client()
+        sites = self._cluster.sites(self._run.prefix, ANSWER, {}, self._ledger.keys())
+
+        def wait_for(site: Site) -> str:
+            def look() -> None:
+                with closing(client.watch(site)) as statuses:
+                    status = next(statuses)
+                self.settle([step for step in self._ledger.steps() if step.silences and step.node == site.name])
+                if status.trouble:
+                    raise ConnectionError(f"it {status.trouble}")
+
+            error = self._retried(look)
+            return error and f"{site.name} is not back: {error}"
+
+        with ThreadPoolExecutor(len(sites)) as pool:
+            away = list(pool.map(wait_for, sites))
+        time.sleep(SETTLE * disturbed)
+        back = [site for site, problem in zip(sites, away, strict=True) if not problem]
+        turns = cycle(back)
+        error = self._retried(lambda: client.remove(next(turns))) if back else "no server is back"
+        data = client.data.format(prefix=self._run.prefix)
+        return tuple(filter(None, (*away, error and f"the run's data ({data}) could not be removed: {error}")))
+
+    def _retried(self, act: Callable[[], None]) -> str:
+        """Try until it succeeds or the time is up. Returns the last error, or ""."""
+        end = time.monotonic() + min(RETURN, self._cluster.recovery_time / 1e9)
+        while True:
+            try:
+                act()
+                return ""
+            except Exception as error:  # the client may be the user's
+                if time.monotonic() > end:
+                    return reason_of(error)
+            time.sleep(0.2)
+
+
+def main() -> None:
+    """Serve the bench until it is gone."""
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, lambda number, frame: None)  # not SIG_IGN, which commands would inherit
+    answers, writing = os.fdopen(os.dup(1), "wb"), threading.Lock()
+    os.dup2(2, 1)  # the user's client may print
+
+    def serve(request: Request) -> None:
+        try:
+            result = getattr(guardian, request.verb)(request.steps)
+        except Exception as error:
+            result = Result((f"the guardian could not {request.verb}: {error}",))
+        with writing, suppress(OSError):  # the bench is gone
+            answers.write(msgspec.json.encode((request.number, result)) + b"\n")
+            answers.flush()
+
+    ledger = Ledger(sys.argv[1])
+    with ledger.locked("guardian"):
+        guardian = Guardian(ledger, msgspec.json.decode(sys.stdin.buffer.readline(), type=dict[str, str]))
+        with ThreadPoolExecutor(64) as pool:
+            restoring = False
+            with suppress(msgspec.DecodeError):  # the bench was killed in the middle of a line
+                for line in sys.stdin.buffer:
+                    request = msgspec.json.decode(line, type=Request)
+                    restoring |= request.verb == "restore"
+                    pool.submit(serve, request)
+            if not restoring:
+                guardian.restore()
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,178 @@
+"""Watches the servers of a running cluster and the clients' operations for symptoms of faults."""
+
+import ssl
+import threading
+from collections import deque
+from collections.abc import Callable, Sequence
+from contextlib import closing
+from dataclasses import dataclass, field, replace
+from itertools import takewhile
+from statistics import median
+from typing import Final
+
+from ....histories.event import Invocation
+from ....histories.operation import Outcome
+from ....histories.units import MILLISECOND, SECOND
+from ....systems.database import Site
+from ....systems.running.clients.client import LEADER, ClusterClient, Status
+
+LOOK: Final = 0.1
+"""Seconds between two questions to a server."""
+SILENCE: Final = 1500 * MILLISECOND
+"""A server that takes longer to answer is silent. One that takes longer to receive a write has fallen behind."""
+CALM: Final = SECOND
+"""The cluster has recovered when it has shown no symptom for this long."""
+WINDOW: Final = 20
+"""Failures and latency are judged over this many consecutive operations at a server."""
+SLOWER, LATER = 5, 100 * MILLISECOND
+"""A server is slow if its median latency has grown both by this factor and by this time since the first window."""
+WRITES: Final = ("write", "add", "transfer")
+SILENT: Final = "did not answer"
+
+
+@dataclass(frozen=True)
+class Symptom:
+    """A sign of a fault, seen at `seen`. `onset` is the time of the request that showed it (nanoseconds)."""
+
+    server: str
+    text: str
+    onset: int
+    seen: int
+
+    def __str__(self) -> str:
+        return f"{self.server} {self.text}"
+
+
+@dataclass
+class _Server:
+    status: Status | None
+    """None while it is silent."""
+    answered: int = 0
+    """When the last question was asked that it has answered."""
+    moved: int = 0
+    """When its position changed last."""
+    owed: int | None = None
+    """When the first write was acknowledged that began after `moved`."""
+    failures: int = 0
+    latencies: deque[int] = field(default_factory=lambda: deque(maxlen=WINDOW))
+    usual_latency: float | None = None
+
+
+class Observers:
+    """Keeps the state of each server. A symptom that lasts is recorded again at every look."""
+
+    def __init__(self, statuses: dict[str, Status], now: Callable[[], int], role: Callable[[str, str], None]) -> None:
+        self._servers = {name: _Server(status) for name, status in statuses.items()}
+        self._now = now
+        self._role = role
+        self._symptoms: list[Symptom] = []
+        self._closed = threading.Event()
+        self._lock = threading.Lock()
+        for name, status in statuses.items():
+            role(name, status.role)
+
+    def start(self, client: ClusterClient, sites: Sequence[Site]) -> None:
+        """Ask each server for its status again and again, in a thread of its own."""
+        for site in sites:
+            hurried = replace(site, timeout=SILENCE / SECOND)
+            threading.Thread(target=self._watch, args=(client, hurried), daemon=True).start()
+
+    def close(self) -> None:
+        self._closed.set()
+
+    def roles(self) -> dict[str, str]:
+        """The roles of the servers that answer."""
+        return {name: status.role for name, server in self._servers.items() if (status := server.status)}
+
+    def answers(self, name: str, since: int) -> bool:
+        """Whether the server has answered its last question, and that was asked after `since`."""
+        return self._servers[name].status is not None and self._servers[name].answered >= since
+
+    def symptoms(self, since: int) -> list[Symptom]:
+        """The symptoms since that time, oldest first, except those that the cluster had just before."""
+        recent = self._since(since - CALM)
+        old = {str(each) for each in recent if each.seen < since}
+        return [each for each in recent if each.seen >= since and str(each) not in old]
+
+    def troubles(self, since: int) -> list[str]:
+        """The symptoms that began after `since` and are not over, in words."""
+        now, leaders = self._now(), [name for name, role in self.roles().items() if role == LEADER]
+        found = [str(each) for each in self.symptoms(since) if now - each.seen < CALM]
+        found += [f"{name} {SILENT}" for name, server in self._servers.items() if server.status is None]
+        found += [f"{' and '.join(leaders)} led at once"] if len(leaders) > 1 else []
+        return list(dict.fromkeys(found))
+
+    def completed(self, name: str, op: Invocation, outcome: Outcome) -> None:
+        """Take in an operation that was sent to this server, and has just ended."""
+        with self._lock:
+            now = self._now()
+            if outcome == "ok" and op.f in WRITES:
+                for each in self._servers.values():
+                    if each.owed is None and op.time > each.moved:
+                        each.owed = now
+            if outcome == "info":
+                self._note(name, "left operations unanswered", op.time)
+            elif server := self._servers.get(name):
+                server.failures = server.failures + 1 if outcome == "fail" else 0
+                if server.failures >= WINDOW:
+                    self._note(name, "refused operations", op.time)
+                if outcome == "ok" and _is_slow(server, now - op.time):
+                    self._note(name, "answered slowly", op.time)
+
+    def looked(self, name: str, status: Status | None, asked: int) -> None:
+        """Take in a server's answer to a question at the time `asked`; None if it gave none."""
+        with self._lock:
+            server = self._servers[name]
+            before, server.status = server.status, status
+            self._role(name, status.role if status else "")
+            if status is None:
+                self._note(name, SILENT, asked)
+                return
+            server.answered = asked
+            if status.trouble:
+                self._note(name, status.trouble, asked)
+            elif before and before.role and status.role not in ("", before.role):
+                self._note(name, f"became {status.role}", asked)
+            if before is None or status.position is None or status.position != before.position:
+                server.moved, server.owed = self._now(), None
+            elif server.owed is not None and asked - server.owed > SILENCE:
+                self._note(name, "fell behind", server.owed)
+
+    def _since(self, time: int) -> list[Symptom]:
+        return list(takewhile(lambda each: each.seen >= time, reversed(self._symptoms)))[::-1]
+
+    def _note(self, name: str, text: str, onset: int) -> None:
+        self._symptoms.append(Symptom(name, text, onset, self._now()))
+
+    def _watch(self, client: ClusterClient, site: Site) -> None:
+        while not self._closed.is_set():
+            asked = self._now()
+            try:
+                with closing(client.watch(site)) as statuses:
+                    for status in statuses:
+                        self.looked(site.name, status, asked)
+                        if self._closed.wait(LOOK):
+                            return
+                        asked = self._now()
+            except Exception:  # a server that dies in the middle of an answer can cause any error
+                self.looked(site.name, None, asked)
+                self._closed.wait(2 * LOOK)
+
+
+def reason_of(error: BaseException) -> str:
+    """An error of a client in a few words."""
+    if isinstance(error, ssl.SSLCertVerificationError):
+        return f"its certificate is not trusted ({error.verify_message}): set ca=FILE, or see the setting tls"
+    if isinstance(error, ssl.SSLError):
+        return f"TLS failed ({error.reason}): see the settings tls, cert and key"
+    return " ".join(str(getattr(error, "strerror", None) or error).split())[:300] or type(error).__name__
+
+
+def _is_slow(server: _Server, latency: int) -> bool:
+    server.latencies.append(latency)
+    if len(server.latencies) < WINDOW:
+        return False
+    typical = median(server.latencies)
+    if server.usual_latency is None:
+        server.usual_latency = typical
+    return typical > max(SLOWER * server.usual_latency, server.usual_latency + LATER)

@@ -1,0 +1,83 @@
+"""The faults for a running cluster: one at a time, each after the cluster has recovered from the one before."""
+
+from collections.abc import Mapping
+from typing import Final
+
+from ....errors import UsageError
+from ....histories.units import SECOND
+from ....nemesis.draws import weighted
+from ....nemesis.family import Family
+from ....nemesis.fault import Fault, Trigger
+from ....nemesis.partitions import SHAPES
+from ....nemesis.selection import NONE, SWARM
+from ....systems.running.cluster import RunningCluster
+from ....systems.running.recipes import UNDO, names_link
+from ....systems.streams import stream
+from ...test import Test
+
+VERBS: Final[Mapping[Family, str]] = {"kill": "kill", "pause": "pause", "partition": "cut"}
+"""The command that begins each family of faults."""
+AIMS: Final = {"primaries": 5, "one": 3, "minority": 2}
+PARTITIONS: Final = {"isolate": 5, "deaf": 2, "random-halves": 1, "bridge": 1}
+FIRST: Final = 3 * SECOND
+"""The time before the first fault, in which the cluster shows its usual behaviour."""
+
+
+def families_of(test: Test, cluster: RunningCluster) -> list[Family]:
+    """The families of the test's faults. Raises UsageError for faults that the cluster has no commands for."""
+    if test.probe is not None or (test.faults == NONE and not test.schedule):
+        return []
+    able = [family for family, verb in VERBS.items() if verb in cluster.commands]
+    if test.faults == SWARM and not test.schedule:
+        if not able:
+            raise UsageError(
+                f"{test.system} has no commands for faults: use a cluster file with a recipe, `splitbrain probe` "
+                "with a command of yours, or --faults none"
+            )
+        return able
+    asked = {str(fault.family) for fault in test.schedule} or {name.strip() for name in test.faults.split(",")}
+    if others := sorted(asked - VERBS.keys()):
+        raise UsageError(f"faults: a running cluster has no {others[0]!r}: choose among {', '.join(VERBS)}")
+    for family, verb in VERBS.items():
+        if family in asked and family not in able:
+            raise UsageError(f"faults: {family} needs the commands {verb} and {UNDO[verb]}: see docs/your-cluster.md")
+    for fault in test.schedule:
+        _require_possible(fault, cluster)
+    return [family for family in able if family in asked]
+
+
+def plan(test: Test, cluster: RunningCluster) -> tuple[Fault, ...]:
+    """More faults than fit into the run. The families take turns, and each is aimed at the leader first."""
+    if test.probe is not None:
+        return (Fault(unit=0, family="admin", at=test.probe.before, lasts=test.time),)
+    families, random = families_of(test, cluster), stream(test.seed, "nemesis", "plan")
+    faults = []
+    for unit in range(len(families) + test.time // SECOND // 2 if families else 0):
+        family, first = families[unit % len(families)], unit < len(families)
+        later = Trigger(moment="stop", follows=unit - 1, wait=int(random.uniform(0, SECOND)))
+        varied = not first and len(cluster.nodes) > 2 and names_link(cluster.commands.get("cut", ""))
+        shape = weighted(PARTITIONS, random) if varied else "isolate"
+        faults.append(
+            Fault(
+                unit=unit,
+                family=family,
+                at=later if unit else min(FIRST, test.time // 4),
+                lasts=int(cluster.fault_time * random.uniform(0.75, 1.25)),
+                on="primaries" if first else weighted(AIMS, random),
+                shape=shape if family == "partition" else "",
+            )
+        )
+    return tuple(faults)
+
+
+def _require_possible(fault: Fault, cluster: RunningCluster) -> None:
+    if fault.until is not None or (isinstance(fault.at, Trigger) and fault.at.moment not in ("start", "stop")):
+        raise UsageError(
+            f"fault {fault.unit}: in a running cluster `at` must be a time, or the start or stop of another fault, "
+            "and there is no `until`"
+        )
+    if fault.family == "partition":
+        links = names_link(cluster.commands["cut"])
+        shapes = [name for name, shape in SHAPES.items() if not shape.clients] if links else ["isolate"]
+        if fault.shape not in shapes:
+            raise UsageError(f"fault {fault.unit}: the command cut cannot make {fault.shape}: use {', '.join(shapes)}")

@@ -1,0 +1,74 @@
+"""Runs a command of another tool, and describes its failure."""
+
+import os
+import re
+import shlex
+import signal
+import subprocess
+import tempfile
+import time
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from typing import Final
+
+import msgspec
+
+SHELL: Final = ("/bin/sh", "-c")
+MOST_OUTPUT: Final = 16 << 20
+"""Bytes that are kept of the end of a command's output."""
+
+
+class Result(msgspec.Struct, frozen=True):
+    """The result of commands: a sentence for each problem, and their output."""
+
+    problems: tuple[str, ...] = ()
+    output: str = ""
+
+
+def execute(
+    command: Sequence[str], directory: str, environment: Mapping[str, str], too_long: Callable[[float], bool]
+) -> tuple[str, str]:
+    """Run a command until it ends, or until `too_long(seconds)`. Returns how it failed ("" if not), and its output."""
+    with tempfile.TemporaryFile() as output:  # not a pipe, which a server that the command starts would keep open
+        try:
+            process = subprocess.Popen(
+                command,
+                cwd=directory,
+                env=environment,
+                stdin=subprocess.DEVNULL,
+                stdout=output,
+                stderr=output,
+                start_new_session=True,
+            )
+        except OSError as error:
+            return f"could not be started: {error.filename}: {error.strerror}", ""
+        failure = _wait(process, too_long)
+        output.seek(max(0, os.fstat(output.fileno()).st_size - MOST_OUTPUT))
+        return failure, output.read().decode(errors="replace")
+
+
+def shown(command: Sequence[str]) -> str:
+    """The command as the user would type it, in backquotes."""
+    return f"`{command[-1] if tuple(command[:-1]) == SHELL else shlex.join(command)}`"
+
+
+def missing_program(text: str, directory: str) -> str:
+    """The first word of a shell command, if that is a plain word which the shell cannot run; otherwise ""."""
+    word = re.match(r"\s*([\w./-]+)(\s|$)", text)
+    if word is None:
+        return ""
+    test = 'test -x "$0"' if "/" in word[1] else 'command -v "$0"'
+    return word[1] if subprocess.run([*SHELL, test, word[1]], cwd=directory, capture_output=True).returncode else ""
+
+
+def _wait(process: subprocess.Popen[bytes], too_long: Callable[[float], bool]) -> str:
+    begun = time.monotonic()
+    while not too_long(seconds := time.monotonic() - begun):
+        with suppress(subprocess.TimeoutExpired):
+            code = process.wait(0.05)
+            return f"failed with code {code}" if code else ""
+    for number in (signal.SIGTERM, signal.SIGKILL):
+        with suppress(OSError, subprocess.TimeoutExpired):
+            os.killpg(process.pid, number)
+            process.wait(0.5)
+    return f"did not end within {seconds:.0f} s"

@@ -1,0 +1,113 @@
+"""Looks at all servers of a running cluster before anything is written, and reports every problem at once."""
+
+from collections.abc import Callable, Iterable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, suppress
+from dataclasses import dataclass
+from typing import Final, TypeVar
+
+import msgspec
+
+from ....errors import UsageError
+from ....systems.database import Refused, Site, Unknown
+from ....systems.running.clients.client import LEADER, ClusterClient, Status
+from ....systems.running.cluster import Address, RunningCluster, address_of, dial
+from .ledger import abandoned
+from .observers import reason_of
+
+T = TypeVar("T")
+R = TypeVar("R")
+PATIENCE: Final = 5.0
+"""Seconds that a server has for each step of its first answer."""
+LOGIN_WORDS: Final = ("password", "auth", "access", "user name", "permi", "wrongpass")
+
+
+@dataclass(frozen=True)
+class Survey:
+    """The cluster with the servers that only sentinels named, the first status of each server, and warnings."""
+
+    cluster: RunningCluster
+    statuses: dict[str, Status]
+    warnings: tuple[str, ...]
+
+
+def survey(cluster: RunningCluster, client: ClusterClient, prefix: str, problems: Sequence[str]) -> Survey:
+    """Raises UsageError with the given problems and those of the servers, if there are any."""
+    leftovers = _leftovers(cluster)
+    statuses = _statuses(cluster, client, prefix, problems, leftovers)
+    found = _at_once(lambda site: _announced(client, site), cluster.sites(prefix, PATIENCE, {}))
+    others = sorted({address for some in found for address in some} - {*cluster.nodes.values()}, key=str)
+    errors = dict(zip(others, _at_once(_unreachable, others), strict=True))
+    warnings = [*cluster.notes, *leftovers]
+    if unreachable := ", ".join(f"{address} ({error})" for address, error in errors.items() if error):
+        warnings.append(f"the cluster announces addresses that cannot be reached from here: {unreachable}")
+    if client.needs_announced(statuses):
+        nodes = {str(address): address for address, error in errors.items() if not error}
+        cluster = msgspec.structs.replace(cluster, nodes=cluster.nodes | nodes)
+        statuses = _statuses(cluster, client, prefix, (), leftovers)
+        if unreachable and all(status.role != LEADER for status in statuses.values()):
+            raise UsageError(f"{warnings[-1]}: add the servers to the nodes, with addresses that can be reached")
+    leaders = [name for name, status in statuses.items() if status.role == LEADER]
+    if len(leaders) > 1:
+        raise UsageError(f"{' and '.join(leaders)} each claim to be the primary: list the nodes of one cluster only")
+    return Survey(cluster, statuses, tuple(warnings))
+
+
+def explained(cluster: RunningCluster, error: Exception) -> str:
+    """The reason of an error at the start, with a hint at its usual cause."""
+    reason = cluster.masked(reason_of(error))
+    if any(word in reason.lower() for word in LOGIN_WORDS) and not cluster.secrets:
+        return f"{reason} (no password is given: set SPLITBRAIN_PASSWORD)"
+    if isinstance(error, ConnectionResetError | TimeoutError):
+        return f"{reason} (is it up, and does it need tls=on?)" if cluster.settings["tls"] == "off" else reason
+    return reason
+
+
+def _statuses(
+    cluster: RunningCluster, client: ClusterClient, prefix: str, problems: Sequence[str], hints: Sequence[str]
+) -> dict[str, Status]:
+    def look(site: Site) -> Status | str:
+        try:
+            with closing(client.watch(site)) as statuses:
+                return next(statuses)
+        except Exception as error:  # another kind of server can cause any error
+            return explained(cluster, error)
+
+    found = dict(zip(cluster.nodes, _at_once(look, cluster.sites(prefix, PATIENCE, {})), strict=True))
+    by_reason: dict[str, list[str]] = {}
+    for name, status in found.items():
+        if isinstance(status, str):
+            address = str(cluster.nodes[name])
+            by_reason.setdefault(status, []).append(name if name == address else f"{name} at {address}")
+    problems = [*problems, *(f"{', '.join(names)}: {reason}" for reason, names in by_reason.items())]
+    if problems:
+        raise UsageError(f"the cluster cannot be tested: {'; '.join((*problems, *hints))}")
+    return {name: status for name, status in found.items() if isinstance(status, Status)}
+
+
+def _announced(client: ClusterClient, site: Site) -> list[Address]:
+    with suppress(OSError, Refused, Unknown, UsageError):  # the user may lack the permission to ask
+        return [address_of(text, client.port) for text in client.announced(site) if not text.startswith("0.0.0.0:")]
+    return []
+
+
+def _unreachable(address: Address) -> str:
+    try:
+        dial(address.host, address.port, PATIENCE / 2).close()
+    except OSError as error:
+        return reason_of(error)
+    return ""
+
+
+def _leftovers(cluster: RunningCluster) -> tuple[str, ...]:
+    for ledger in abandoned():
+        with suppress(OSError, msgspec.DecodeError):
+            if {*ledger.run().cluster.nodes.values()} & {*cluster.nodes.values()}:
+                left = "faults" if ledger.steps() else "data"
+                return (f"an earlier run has left {left} in this cluster: run `splitbrain clean`",)
+    return ()
+
+
+def _at_once(function: Callable[[T], R], items: Iterable[T]) -> list[R]:
+    with ThreadPoolExecutor(32) as pool:
+        return list(pool.map(function, items))

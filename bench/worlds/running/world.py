@@ -1,0 +1,254 @@
+"""A cluster that already runs, as the runner drives it (bench/actions.py)."""
+
+import secrets
+import socket
+import time
+from collections.abc import Callable
+from contextlib import ExitStack, suppress
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from queue import Empty, Queue
+from typing import Any, Final
+from urllib.parse import quote
+
+import msgspec
+
+from ....errors import UsageError, WorldError
+from ....histories.event import Invocation
+from ....histories.operation import Outcome
+from ....histories.units import SECOND
+from ....nemesis.fault import Effect
+from ....reports.record import Finding, Grade
+from ....reports.server_record import ServerRecord
+from ....reports.words import printable
+from ....systems.database import Site
+from ....systems.running.names import secrets_of
+from ....systems.system import System
+from ...actions import Action, Arm, Completed, Discard, Heal, Healed, Inject, Invoke, Report, Undo, Undone
+from ...interrupts import PRESSES
+from ...test import Test
+from ..base import BaseWorld
+from ..external.client import Client
+from ..external.facts import settings_and_limits
+from ..external.inside import Inside
+from ..external.recorder import Recorder
+from ..nodes.clock import MonotonicClock
+from .faults import CommandFaults, Surroundings
+from .guardian import Guardian
+from .guardian_line import GONE, GuardianLine
+from .ledger import Ledger
+from .observers import LOOK, Observers, reason_of
+from .plan import families_of
+from .steps import log_step, missing_programs
+from .survey import explained, survey
+
+PATIENCE: Final = 30.0
+"""Seconds that the cluster has to create or compare the run's data."""
+RECONNECT: Final = 2 * SECOND
+"""During a fault, half of the clients connect anew this often. New connections find a new primary, and the old ones
+show what the former primary still answers."""
+HERE: Final = Inside(partial(socket.socket, socket.AF_INET), ())
+
+
+class RunningWorld(BaseWorld[Any]):
+    """Clients c0, c1, … on this machine, and servers that are only reached through their ports and through commands.
+
+    Fetched logs are written to the directory `logs`. To be used in a `with` statement, at whose end the faults are
+    undone and the run's data is removed. Raises UsageError if the cluster cannot be tested.
+    """
+
+    def __init__(self, test: Test, system: System, logs: Path | None, say: Callable[[str], None]) -> None:
+        assert system.cluster is not None
+        self._test, self._system, self._cluster, self._logs = test, system, system.cluster, logs
+        self._client = self._cluster.new_client()
+        self._ledger = Ledger(f"splitbrain_{secrets.token_hex(6)}")
+        self._prefix = self._cluster.settings.get("prefix", "") + self._ledger.name
+        self._data = self._client.data.format(prefix=self._prefix)
+        self._survey = survey(self._cluster, self._client, self._prefix, [*missing_programs(self._cluster, test)])
+        self._notes = list(self._survey.warnings)
+        for warning in self._notes:
+            say(f"warning: {warning}")
+        options = {name: values[0] for name, values in system.options.items()} | dict(test.options)
+        self._sites = self._survey.cluster.sites(self._prefix, test.timeout / SECOND, options)
+        self._clock = MonotonicClock(time.monotonic_ns())
+        self._recorder = Recorder(self._clock)
+        self._observers = Observers(self._survey.statuses, lambda: self.now, self._recorder.role)
+        self._inbox: Queue[Report | BaseException] = Queue()
+        self._open: dict[int, tuple[int, Invocation]] = {}
+        self._keys: set[str] = set()
+        self._healing = self._removed = False
+        self._reconnected = self._ended = 0
+
+    def __enter__(self) -> "RunningWorld":
+        with ExitStack() as stack:
+            stack.enter_context(self._ledger.created(self._survey.cluster, self._prefix))
+            self._guardian = GuardianLine(self._ledger, self._cluster.secrets)
+            stack.callback(self._guardian.close)
+            if self._guardian.ask("settle").result() is GONE:
+                self._ledger.remove()
+                raise WorldError("the guardian, the process that undoes faults, could not be started")
+            contacts = [site for site in self._sites if site.name in self._client.contacts(self._survey.statuses)]
+            self._set_up(replace(contacts[0], timeout=PATIENCE))
+            self._clock.origin = time.monotonic_ns()
+            self._observers.start(self._client, self._sites)
+            self._clients = [self._new_client(n, contacts[n % len(contacts)]) for n in range(self._test.clients)]
+            parts = Surroundings(self._cluster, self._guardian, self._observers, lambda: self.now, self._inbox.put)
+            self._commands = CommandFaults(self._test, self._system.fault_model, parts)
+            self._stack = stack.pop_all()
+        return self
+
+    @PRESSES.held()
+    def __exit__(self, *error: object) -> None:
+        self._ended = self.now
+        with self._stack:
+            self._commands.close()
+            self._observers.close()
+            for client in self._clients:
+                client.close()
+            if self._commands.output is None and self._test.probe and not self._test.probe.undo:
+                self._notes.append(
+                    "the command has no --undo, so it runs on to its end, after which the run's data is removed"
+                )
+            else:
+                self._restore()
+                self._fetch_logs()
+
+    @property
+    def now(self) -> int:
+        return self._clock.now
+
+    def perform(self, action: Action) -> None:
+        match action:
+            case Invoke(thread, op):
+                if op.key is not None and str(op.key) not in self._keys:
+                    self._keys.add(str(op.key))
+                    self._ledger.add_key(str(op.key))
+                self._open[op.operation] = thread, op
+                self._clients[thread].invoke(op)
+            case Discard(thread):
+                for operation in [number for number, (its, _) in self._open.items() if its == thread]:
+                    self._observe(operation, "info")
+                self._clients[thread].discard()
+            case Inject(fault) | Arm(fault):
+                self._commands.add(fault)
+            case Undo(unit):
+                self._commands.end(unit)
+            case Heal():
+                self._healing = True
+                self._commands.heal()
+
+    def advance(self, until: int | None) -> list[Report]:
+        """Wait for the next report, to `until` at most (nanoseconds). Returns [] if there is none yet."""
+        if self._guardian.gone:
+            raise WorldError(GONE.problems[0])
+        if self._healing and self._commands.idle and self._inbox.empty():
+            self._healing = False
+            self._reconnect(first=0)
+            return [Healed()]
+        if self._commands.in_force and self.now - self._reconnected > RECONNECT:
+            self._reconnect(first=len(self._clients) // 2)
+        try:
+            report = self._inbox.get(timeout=LOOK if until is None else min(LOOK, max(0, until - self.now) / SECOND))
+        except Empty:
+            return []
+        if isinstance(report, BaseException):
+            report.args = (self._cluster.masked(str(report)),)
+            raise report
+        if isinstance(report, Undone):
+            self._reconnect(first=0)
+        if isinstance(report, Completed):
+            self._observe(report.operation, report.outcome)
+            report = replace(report, error=report.error and self._cluster.masked(report.error))
+        return [report]
+
+    @property
+    def effects(self) -> tuple[Effect, ...]:
+        return tuple(msgspec.structs.replace(effect) for _, effect in sorted(self._commands.effects.items()))
+
+    @property
+    def objection(self) -> tuple[Grade, str] | None:
+        return self._commands.objection
+
+    @property
+    def facts(self) -> tuple[tuple[str, str], ...]:
+        facts = [("data", f"{self._data}, {'removed' if self._removed else 'may still be there'}")]
+        if variables := " and ".join(f"SPLITBRAIN_{name.upper()}" for name in secrets_of(self._test.system)):
+            facts.append(("password", f"not stored; set {variables} to run the test again"))
+        return (*facts, *settings_and_limits(self._system, self._test))
+
+    @property
+    def warnings(self) -> tuple[str, ...]:
+        injected = {effect.family for effect in self.effects}
+        left = " and no ".join(family for family in families_of(self._test, self._cluster) if family not in injected)
+        short = left and self._ended > self._test.time - SECOND
+        unreached = (f"there was time for no {left}: give a longer --time",) if short else ()
+        return (*self._commands.notes, *self._commands.restarts, *unreached, *self._notes)
+
+    def server_record(self) -> ServerRecord:
+        return self._recorder.record({site.name: self._log(site.name) for site in self._sites}, self._ended)
+
+    def findings(self) -> tuple[Finding, ...]:
+        """Differences in the run's data between the servers, which are compared only if all have recovered."""
+        if self._observers.troubles(0):
+            return ()
+        try:
+            sentence = self._client.differences([replace(site, timeout=PATIENCE) for site in self._sites])
+        except Exception as error:  # the history is complete, and must still be judged
+            self._notes.append(f"the data of the servers could not be compared: {reason_of(error)}")
+            return ()
+        found = Finding(monitor="convergence", sentence=sentence, node=self._sites[0].name, time=self.now)
+        return (found,) if sentence else ()
+
+    def _set_up(self, site: Site) -> None:
+        try:
+            self._client.set_up(site)
+        except Exception as error:
+            if not isinstance(error, TimeoutError):  # after a timeout the data may yet appear, so the ledger stays
+                with suppress(Exception):  # it fails for the same reason if nothing was created
+                    self._client.remove(site)
+                self._ledger.remove()
+            reason = explained(self._cluster, error)
+            raise UsageError(f"the run's data ({self._data}) cannot be created: {reason}") from None
+
+    def _new_client(self, number: int, site: Site) -> Client:
+        connect, sent = partial(self._client.connect, site), partial(self._recorder.sent, site.name)
+        return Client(f"c{number}", connect, self._inbox.put, HERE, self._client.database.longest_silence, sent)
+
+    def _observe(self, operation: int, outcome: Outcome) -> None:
+        if operation in self._open:
+            self._observers.completed(self._recorder.server_of(operation), self._open.pop(operation)[1], outcome)
+
+    def _reconnect(self, first: int) -> None:
+        self._reconnected = self.now
+        for client in self._clients[first:]:
+            client.reconnect()
+
+    def _restore(self) -> None:
+        result = self._guardian.ask("restore").result()
+        if result is GONE and self._ledger.directory.exists():
+            result = Guardian(self._ledger, self._cluster.secrets).restore()
+        if result.problems:
+            self._notes.append(f"the cluster is not restored: {'; '.join(result.problems)}; run `splitbrain clean`")
+        elif not self._client.removes:
+            self._notes.append(f"the run's {self._data} stay, because the client has no method remove(site)")
+        else:
+            self._removed = True
+
+    def _fetch_logs(self) -> None:
+        texts = {"command": self._commands.output}
+        if "logs" in self._cluster.commands and self._logs is not None and not self._guardian.gone:
+            since = time.time() - self.now / SECOND
+            asked = {n: self._guardian.ask("fetch", [log_step(self._cluster, n, since)]) for n in self._cluster.nodes}
+            results = {node: future.result() for node, future in asked.items()}
+            texts |= {node: result.output for node, result in results.items() if not result.problems}
+            self._notes += [f"logs are missing: {each.problems[0]}" for each in results.values() if each.problems][:1]
+        for name, text in texts.items():
+            if text and (path := self._log(name)):
+                try:
+                    path.write_text("".join(f"{printable(line)}\n" for line in text.splitlines()), encoding="utf-8")
+                except OSError as error:
+                    self._notes.append(f"{path} cannot be written: {error.strerror}")
+
+    def _log(self, name: str) -> Path | None:
+        return None if self._logs is None else self._logs / f"{quote(name, safe='')}.log"
