@@ -70,12 +70,18 @@ class Completed:
 
 @dataclass(frozen=True, slots=True)
 class Injected:
+    """A fault has begun: now, or at the time `since`, if it took a while to recognise it."""
+
     unit: Unit
+    since: int | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class Undone:
+    """A fault has ended: now, or at the time `since`."""
+
     unit: int
+    since: int | None = None
 
 
 @dataclass(frozen=True, slots=True)

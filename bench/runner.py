@@ -233,7 +233,7 @@ class Runner:
                 if operation in self._open:
                     said = None if error is None else encodable(error)
                     self._complete(operation, outcome, self._value(operation, output), said, now)
-            case Injected(unit):
+            case Injected(unit, since):
                 self._units[unit.fault.unit] = unit
                 self._armed.pop(unit.fault.unit, None)
                 if self._healed_at is None and not self._waiting:
@@ -244,16 +244,16 @@ class Runner:
                 self._journal.write(
                     NemesisEvent(
                         what="start",
-                        time=now,
+                        time=since or now,
                         unit=effect.unit,
                         fault=effect.family,
                         targets=effect.targets,
                         detail="; ".join(filter(None, (effect.detail, effect.downgraded))),
                     )
                 )
-            case Undone(unit):
+            case Undone(unit, since):
                 family = self._units[unit].fault.family
-                self._journal.write(NemesisEvent(what="stop", time=now, unit=unit, fault=family))
+                self._journal.write(NemesisEvent(what="stop", time=since or now, unit=unit, fault=family))
             case FaultsOver() if self.phase == "faults":
                 self._phases[0] = replace(self._phases[0], generator=Each(()))
             case Healed():

@@ -1,6 +1,5 @@
 """Decides which faults the world and the network of a test can inject into a system."""
 
-import os
 import sys
 from collections.abc import Iterable
 from dataclasses import replace
@@ -90,7 +89,7 @@ def refuse(test: Test, families: Iterable[str], capture: bool, foreign: bool = F
 
 def _running(system: System, test: Test) -> System:
     """A cluster that already runs. Liveness is not judged in a probe, because its command may never be undone."""
-    if os.name != "posix":
+    if sys.platform == "win32":
         raise UsageError("the commands for a running cluster need a POSIX shell: on Windows use WSL")
     if (test.world, test.servers, test.remote, test.binaries) != (RUNNING, system.servers, None, ()):
         raise UsageError(f"{system.name} already runs: leave out --world, --servers, --hosts and --binary")

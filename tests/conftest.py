@@ -56,6 +56,12 @@ def pytest_unconfigure() -> None:
             os.kill(process.pid, signal.SIGKILL)
 
 
+@pytest.fixture(scope="session", autouse=True)
+def own_state(tmp_path_factory: pytest.TempPathFactory) -> None:
+    """Keep `splitbrain clean` in tests away from the clusters that the developer has tested."""
+    os.environ["XDG_STATE_HOME"] = str(tmp_path_factory.mktemp("state"))
+
+
 @pytest.fixture(params=[pytest.param(0.1, id="few"), pytest.param(1.0, id="many", marks=pytest.mark.slow)])
 def share(request: pytest.FixtureRequest) -> float:
     """How many of its random inputs a test tries: a tenth by default, and all as a slow test."""

@@ -1,6 +1,5 @@
 """`splitbrain clean`"""
 
-import os
 import sys
 
 import click
@@ -17,7 +16,7 @@ def command(forget: bool) -> int:
     Only things that a run recorded as its own are removed. Runs that are still going on are left alone. A cluster's
     password comes from its file or from SPLITBRAIN_PASSWORD. The exit code is 2 if a cluster could not be restored.
     """
-    restored = _restore_clusters(forget) if os.name == "posix" else []
+    restored = _restore_clusters(forget) if sys.platform != "win32" else []
     found = sys.platform.startswith("linux") and _remove_workspaces()  # nowhere else does a bench start processes
     if not restored and not found:
         click.echo("nothing was left behind")

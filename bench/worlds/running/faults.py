@@ -154,7 +154,7 @@ class CommandFaults:
         if seen:
             self._hold(unit, effect, seen[-1].seen, shortest)
         if seen and not unit.nodes:
-            _describe(effect, self._observers.symptoms(since), since)
+            _describe(effect, self._observers.symptoms(since))
         self._undo(steps)
         self._stop(effect)
         if not self._failures and not self._test.schedule and (troubles := self._recover(since)):
@@ -185,12 +185,13 @@ class CommandFaults:
         """Report that the fault has begun. The history names only those targets at which it was seen."""
         nodes = tuple(node for node in unit.nodes if any(each.server == node for each in seen))
         real = msgspec.structs.replace(unit, nodes=nodes, grudge=unit.grudge if seen else ())
-        effect = self.effects[unit.fault.unit] = begin(real if seen else unit, self._now())
+        effect = self.effects[unit.fault.unit] = begin(real if seen else unit, since)
         if seen:
-            _describe(effect, seen, since)
+            effect.started = max(since, self._observers.onset(seen))
+            _describe(effect, seen)
         else:
             effect.count, effect.targets = 0, ()
-        self._tell(Injected(real))
+        self._tell(Injected(real, effect.started))
         self._pass("start", unit.fault.unit)
         return effect
 
@@ -259,7 +260,7 @@ class CommandFaults:
             self.notes.append(f"the effect of {shown(step.command)} may still be in force: {troubles}")
         effect = self.effects.get(fault.unit) or self._announce(unit, seen, since)
         if seen := seen and self._observers.symptoms(since):
-            _describe(effect, seen, since)
+            _describe(effect, seen)
             effect.targets, effect.stopped = tuple(sorted({each.server for each in seen})), seen[-1].seen
         period = f"while it ran and for {probe.after / SECOND:g} s after it (--after)"
         self._judge(f"{shown(step.command)} had no effect: no server or client showed a change {period}", bool(seen))
@@ -277,7 +278,7 @@ class CommandFaults:
         effect.stopped = effect.stopped or self._now()
         with self._lock:
             del self._active[effect.unit]
-        self._tell(Undone(effect.unit))
+        self._tell(Undone(effect.unit, effect.stopped))
 
     def _pass(self, moment: Moment, unit: int) -> None:
         """Begin the faults that have waited for this moment."""
@@ -310,9 +311,8 @@ class CommandFaults:
         return True
 
 
-def _describe(effect: Effect, seen: Sequence[Symptom], since: int) -> None:
-    """Let the effect begin with its first symptom, and name the first few symptoms."""
+def _describe(effect: Effect, seen: Sequence[Symptom]) -> None:
+    """Name the first few symptoms in the effect."""
     texts = list(dict.fromkeys(map(str, seen)))
-    effect.started = max(since, min(each.onset for each in seen))
     effect.count = len({each.server for each in seen})
     effect.seen = ", ".join(texts[:3]) + (f", and {len(texts) - 3} more" if texts[3:] else "")

@@ -94,6 +94,13 @@ class Observers:
         old = {str(each) for each in recent if each.seen < since}
         return [each for each in recent if each.seen >= since and str(each) not in old]
 
+    def onset(self, symptoms: Sequence[Symptom]) -> int:
+        """When the trouble began. A server that shows a symptom may have received no write for a while before."""
+        servers = [
+            self._servers[each.server] for each in symptoms if each.text != SILENT and each.server in self._servers
+        ]
+        return min([each.onset for each in symptoms] + [each.moved for each in servers if each.moved])
+
     def troubles(self, since: int) -> list[str]:
         """The symptoms that began after `since` and are not over, in words."""
         now, leaders = self._now(), [name for name, role in self.roles().items() if role == LEADER]
@@ -136,7 +143,7 @@ class Observers:
             if before is None or status.position is None or status.position != before.position:
                 server.moved, server.owed = self._now(), None
             elif server.owed is not None and asked - server.owed > SILENCE:
-                self._note(name, "fell behind", server.owed)
+                self._note(name, "fell behind", server.moved)
 
     def _since(self, time: int) -> list[Symptom]:
         return list(takewhile(lambda each: each.seen >= time, reversed(self._symptoms)))[::-1]

@@ -44,6 +44,7 @@ def server() -> Iterator[Callable[[bytes], Session]]:
 def client(session: Session) -> Client:
     made = Client.__new__(Client)
     made._session = session
+    made._schema = "public"
     return made
 
 
