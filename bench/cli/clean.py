@@ -1,6 +1,7 @@
 """`splitbrain clean`"""
 
 import sys
+from importlib.util import find_spec
 
 import click
 
@@ -16,7 +17,7 @@ def command(forget: bool) -> int:
     Only things that a run recorded as its own are removed. Runs that are still going on are left alone. A cluster's
     password comes from its file or from SPLITBRAIN_PASSWORD. The exit code is 2 if a cluster could not be restored.
     """
-    restored = _restore_clusters(forget) if sys.platform != "win32" else []
+    restored = _restore_clusters(forget) if find_spec("fcntl") else []
     found = sys.platform.startswith("linux") and _remove_workspaces()  # nowhere else does a bench start processes
     if not restored and not found:
         click.echo("nothing was left behind")
