@@ -2,6 +2,7 @@
 
 import shlex
 import sys
+from collections.abc import Sequence
 from typing import Any, Final
 
 from ..histories.units import MILLISECOND, SECOND
@@ -71,14 +72,16 @@ def _reached(remote: Remote) -> list[str]:
     return words + (["--remote-python", remote.python] if remote.python != PYTHON else [])
 
 
-def again(test: Test) -> str:
+def again(test: Test, unseeded: Sequence[str] = ()) -> str:
     """What running the command again guarantees, to follow "this": in the simulated world the very same run.
 
     The command line fixes Python's hashes. A run from Python may have had others, and with them another order of sets,
-    on which no bundled system depends.
+    on which no bundled system depends. `unseeded` names libraries whose random numbers the seed does not control.
     """
     if test.world != "simulated":
         return "runs the same test again"
+    if unseeded:
+        return f"replays it, except for random numbers that native code draws (in {', '.join(unseeded)})"
     exact = test.system in SYSTEMS or not sys.flags.hash_randomization
     return "replays it exactly" if exact else "replays it, exactly if no node depends on the order of a set"
 

@@ -17,8 +17,8 @@ from ..systems.streams import stream
 from ..systems.system import Deployment, System
 from . import registry
 from .directories.directory import Recorded
-from .directories.provenance import provenance
-from .test import Test
+from .directories.provenance import KERNEL, provenance
+from .test import TASK_ORDERS, Test
 from .workloads.workload import Workload
 from .world_support import refuse, within
 from .worlds.external.programs import find, versions
@@ -89,6 +89,12 @@ def deploy(system: System, test: Test) -> Deployment:
     alone = next((name for name in deployment.servers if name not in deployment.groups), None)
     if alone is not None:
         raise ContractError(f"{test.system}: deploy gave no group for {alone}: name it in `groups`")
+    if test.task_order not in TASK_ORDERS:
+        raise UsageError(f"task_order is {' or '.join(TASK_ORDERS)}, not {test.task_order!r}")
+    if test.task_order == "fixed":
+        if deployment.platform is None:
+            raise UsageError("--task-order is for asyncio services in the simulated world: leave it out")
+        deployment.platform.fix_task_order()
     chosen = {name: value for name, value in test.options if name in deployment.client_options}
     return replace(deployment, client=partial(deployment.client, **chosen)) if chosen else deployment
 
@@ -148,6 +154,8 @@ def recorded_now(test: Test, system: System) -> Recorded:
     """The `test.json` that this test would get if it ran now: the test, and the versions that it depends on."""
     if system.program:
         return Recorded(test=test, provenance=provenance(system.deploy.__module__, dict(test.binaries)))
+    if system.processes is not None:
+        return Recorded(test=test, provenance=provenance(system.deploy.__module__, {}, KERNEL))
     programs = {} if system.database is None else programs_of(system.database)
     said = versions(programs, find(programs, dict(test.binaries)))
     return Recorded(test=test, provenance=provenance(system.deploy.__module__, said))

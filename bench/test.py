@@ -37,6 +37,8 @@ if TYPE_CHECKING:
 else:
     Requests = tuple[Any, ...]  # their values nest to any depth, which no schema says
 
+TASK_ORDERS: Final = ("varied", "fixed")
+
 LEFT_OUT: Final[Any] = None
 """Stands for what the system is to decide, until the test is made."""
 
@@ -58,6 +60,7 @@ class Arguments(TypedDict, total=False):
     timeout: float | timedelta | None
     beyond_tolerance: bool
     stop_on_violation: bool
+    task_order: str
     schedule: Fault | Iterable[Fault]
     rate: int | None
     options: Mapping[str, object] | Iterable[tuple[str, str]]
@@ -194,6 +197,16 @@ class Test(msgspec.Struct, frozen=True, kw_only=True):
     remote: Annotated[Remote | None, Option(arguments.remote)] = None
     requests: Annotated[Requests, Option(arguments.requests, usual=())] = ()
     probe: Annotated[Probe | None, Option(arguments.probe)] = None
+    task_order: Annotated[
+        str,
+        Option(
+            arguments.unchanged,
+            "Scheduling of a simulated asyncio service: varied holds servers up now and then, so that requests "
+            "overlap; fixed never does. [default: varied]",
+            choices=TASK_ORDERS,
+            usual="varied",
+        ),
+    ] = "varied"
 
     if TYPE_CHECKING:
 

@@ -161,12 +161,29 @@ _SHORTEST: Final = 1_000_000
 """Nanoseconds: whoever promises an answer in less means another unit."""
 
 
+@dataclass(frozen=True)
+class Remarks:
+    """A platform's observations of a run. `unseeded` names libraries whose random numbers the seed does not control."""
+
+    warnings: tuple[str, ...] = ()
+    unseeded: tuple[str, ...] = ()
+
+
 class Platform(Protocol):
     """What nodes run on that are whole programs (systems/services). It takes the place of the guard that keeps other
     nodes to their ctx: a simulation enters it before nodes run, and leaves it after."""
 
     def __enter__(self) -> object: ...
     def __exit__(self, *error: object) -> None: ...
+    @property
+    def starting(self) -> bool:
+        """Whether the run must still wait for the servers to be ready."""
+        ...
+
+    def fix_task_order(self) -> None:
+        """Never hold a server up, so that it finishes with each message before it takes the next."""
+        ...
+
     def killed(self, node: Node, context: Context, fault: str) -> None:
         """Say by `context` what the machine of a node says that a fault of this family has just killed."""
         ...
@@ -179,7 +196,7 @@ class Platform(Protocol):
         """What the machine of a node that is down answers to a message, None for nothing."""
         ...
 
-    def close(self, nodes: Iterable[Node]) -> None:
+    def close(self, nodes: Iterable[Node]) -> Remarks:
         """The run is over, in which these nodes were up at last."""
         ...
 

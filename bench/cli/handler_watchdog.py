@@ -19,7 +19,7 @@ SAY, END = 5, 60
 
 SIMULATOR: Final = "bench.worlds.simulated.loop"
 SERVICES: Final = ".systems.services."
-SCHEDULER: Final = "splitbrain.systems.services.scheduler"
+THREADS: Final = "splitbrain.systems.services.threads"
 
 
 def watch_handlers() -> None:
@@ -63,6 +63,8 @@ def handler_of(frame: types.FrameType | None) -> types.FrameType | None:
 
 def code_of(handler: types.FrameType, frame: types.FrameType | None) -> types.FrameType:
     """The user's code that the handler runs, where the innermost frame is this one: of a service, its coroutine."""
+    if frame is not None and THREADS in sys.modules:
+        frame = sys.modules[THREADS].innermost(frame)
     while SERVICES in _module(handler) and frame is not None and frame is not handler:
         if SERVICES not in _module(frame) and _module(frame).partition(".")[0] not in sys.stdlib_module_names:
             return frame
@@ -72,8 +74,8 @@ def code_of(handler: types.FrameType, frame: types.FrameType | None) -> types.Fr
 
 def _caller(frame: types.FrameType) -> types.FrameType | None:
     """The frame that waits for this one: services have a stack of their own, for which a handler waits."""
-    scheduler = sys.modules.get(SCHEDULER)
-    return frame.f_back if frame.f_back is not None or scheduler is None else scheduler.waits_for(frame)
+    threads = sys.modules.get(THREADS)
+    return frame.f_back if frame.f_back is not None or threads is None else threads.caller_of(frame)
 
 
 def _module(frame: types.FrameType) -> str:

@@ -38,7 +38,8 @@ def command(recorded: str, exact: bool, runs_dir: Path, budget: Budget) -> int:
     before = read_recorded(path)
     record = read_record(path)
     system, _ = resolve(before.test)
-    changed = differences(before.provenance, recorded_now(before.test, system).provenance)
+    current = recorded_now(before.test, system).provenance
+    changed = differences(before.provenance, current)
     if changed:
         what = f"{path}: recorded by other code: {'; '.join(changed)}"
         if exact:
@@ -59,6 +60,10 @@ def command(recorded: str, exact: bool, runs_dir: Path, budget: Budget) -> int:
     )
     same = compared(record, result.record)
     if record and record.event_log != result.record.event_log and result.directory is not None:
+        if before.provenance.kernel < current.kernel:
+            same += (
+                " The simulation of services was corrected after this run was recorded, so differences are expected."
+            )
         same += first_difference(path / EVENTS, result.directory / EVENTS)
     click.echo(same)
     return result.exit_code

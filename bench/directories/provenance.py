@@ -15,6 +15,8 @@ from ... import __version__
 PACKAGE = __package__.partition(".")[0]
 DEPENDENCIES = ("msgspec",)
 """The libraries that take part in a run. The others only show it, or took part in earlier versions."""
+KERNEL = 1
+"""The version of the simulated kernel. Raise it when a correction changes the run that a seed gives for a service."""
 
 
 class Provenance(msgspec.Struct, frozen=True, kw_only=True):
@@ -22,7 +24,7 @@ class Provenance(msgspec.Struct, frozen=True, kw_only=True):
 
     `commits` has the git commit of Splitbrain's sources, and of those of a system from elsewhere, where they are under
     git, with `-dirty` after it if there were uncommitted changes. `programs` has what the programs of a
-    database say of their versions.
+    database say of their versions. `kernel` is the version of the simulated kernel, 0 for a run without it.
     """
 
     splitbrain: str
@@ -30,9 +32,10 @@ class Provenance(msgspec.Struct, frozen=True, kw_only=True):
     commits: dict[str, str]
     dependencies: dict[str, str]
     programs: dict[str, str] = {}
+    kernel: int = 0
 
 
-def provenance(system_module: str, programs: Mapping[str, str]) -> Provenance:
+def provenance(system_module: str, programs: Mapping[str, str], kernel: int = 0) -> Provenance:
     """What a run of a system of that module would depend on here and now, given its programs' versions by name."""
     modules = {"splitbrain": __name__}
     if not system_module.startswith(f"{PACKAGE}."):
@@ -44,6 +47,7 @@ def provenance(system_module: str, programs: Mapping[str, str]) -> Provenance:
         commits={name: commit for name, commit in commits.items() if commit},
         dependencies={name: metadata.version(name) for name in DEPENDENCIES},
         programs=dict(programs),
+        kernel=kernel,
     )
 
 
@@ -52,6 +56,8 @@ def differences(recorded: Provenance, current: Provenance) -> tuple[str, ...]:
     found = []
     if recorded.splitbrain != current.splitbrain:
         found.append(f"splitbrain {recorded.splitbrain}, now {current.splitbrain}")
+    if recorded.kernel != current.kernel:
+        found.append(f"simulated kernel {recorded.kernel}, now {current.kernel}")
     if _minor(recorded.python) != _minor(current.python):
         found.append(f"Python {_minor(recorded.python)}, now {_minor(current.python)}")
     for name in sorted({*recorded.commits, *current.commits}):

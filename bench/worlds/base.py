@@ -100,6 +100,11 @@ class BaseWorld(Generic[C]):
         """The grade and its reason if the run cannot pass although its answers are correct, as when a command fails."""
         return None
 
+    @property
+    def unseeded(self) -> Sequence[str]:
+        """The libraries in a simulated run whose random numbers the seed does not control."""
+        return ()
+
     def findings(self) -> Sequence[Finding]:
         """What is wrong in the end, when nothing is asked any more."""
         return ()

@@ -7,14 +7,10 @@ import asyncio
 from asyncio.sslproto import SSLProtocol
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
-from contextvars import Context
 from functools import cache
-from importlib import import_module
-from importlib.util import find_spec
-from types import ModuleType
 from typing import Any, Final
 
-from .machine.machine import Machine
+from .machine.machine import Machine, PowerCut, here
 from .machine.refusal import refuse
 from .network.names import look_up
 from .stand_ins.hashes import number
@@ -51,11 +47,13 @@ class NodeLoop(_Base):  # type: ignore[misc]
     """What the program makes its tasks with, None for nothing of its own."""
 
     def time(self) -> float:
-        scheduler = self._scheduler
-        scheduler.turns -= 1
-        if scheduler.turns < 0:
-            scheduler.hold_up()
+        self._scheduler.poll()
         return self.machine.clock / SECOND
+
+    def run_forever(self) -> None:
+        if self.machine.dead:
+            raise PowerCut
+        super().run_forever()
 
     def close(self) -> None:
         self._selector = self._waits_by  # unless it is closed, whoever has replaced it, as tests of asyncio do
@@ -78,17 +76,6 @@ class NodeLoop(_Base):  # type: ignore[misc]
     def __del__(self) -> None:
         """Nothing: a process that was killed has closed nothing."""
 
-    def run_in_executor(self, executor: Any, func: Callable[..., Any], *args: Any) -> Any:
-        """Call the function here and now, as there are no threads. What it gives comes once it would have slept."""
-        future = self.create_future()
-        try:
-            result, seconds = self.machine.call(lambda: Context().run(func, *args))
-        except Exception as error:
-            future.set_exception(error)
-        else:
-            self.call_later(seconds, _settle, future, result)
-        return future
-
     async def getaddrinfo(self, host: Any, port: Any, **options: Any) -> Any:
         return look_up(self.machine, host, port, **options)
 
@@ -97,15 +84,13 @@ class NodeLoop(_Base):  # type: ignore[misc]
 
 
 def _new_task(loop: NodeLoop, coro: Coroutine[Any, Any, Any], *, name: Any = None, **options: Any) -> Task:
+    if loop.machine.dead:
+        coro.close()
+        raise PowerCut
     task = Task.__new__(Task)  # its hash is asked for by its constructor
     loop._made = task.number = loop._made + 1
     task.__init__(coro, loop=loop, name=name or f"Task-{task.number}", **options)  # type: ignore[misc]
     return task
-
-
-def _settle(future: asyncio.Future[Any], result: Any) -> None:
-    if not future.done():
-        future.set_result(result)
 
 
 @cache
@@ -121,6 +106,7 @@ def new_loop(machine: Machine, loop: Any, selector: Any = None) -> None:
     loop._scheduler = machine.scheduler
     REAL_INIT(loop, selector)
     loop._waits_by = loop._selector
+    loop._selector.of_loop = True
     loop.set_task_factory(None)
     machine.loops.append(loop)
 
@@ -140,12 +126,7 @@ def abandon(machine: Machine) -> None:
     """End all tasks of a node where they wait, for good, and have its transports believe that they are closed."""
     for loop in machine.loops:
         for task in asyncio.all_tasks(loop):
-            try:
-                task.get_coro().close()
-            except KeyboardInterrupt:
-                raise
-            except BaseException:  # what it still does or raises has no effect
-                pass
+            _unwind(task.get_coro())
         for transport in [*loop._transports.values()]:
             with suppress(RuntimeError):  # its loop is closed
                 transport.abort()
@@ -154,26 +135,46 @@ def abandon(machine: Machine) -> None:
                 protocol.connection_lost(None)
 
 
+def _unwind(coroutine: Any) -> None:
+    """Raise PowerCut in a coroutine until it ends. Each `finally` on the way may wait again."""
+    try:
+        for _ in range(100):
+            coroutine.throw(PowerCut())
+    except KeyboardInterrupt:
+        raise
+    except BaseException:  # the errors of a dead process have no effect
+        pass
+
+
+class _Ended:
+    """The true value of `StreamReader._eof`. It counts the reads at the end, which never reach the kernel."""
+
+    def __init__(self, buffer: bytearray) -> None:
+        self._buffer = buffer
+
+    def __bool__(self) -> bool:
+        if not self._buffer and here.machine is not None:
+            here.machine.scheduler.read_nothing()
+        return True
+
+
+def _feed_eof(machine: Machine, reader: Any) -> None:
+    FEED_EOF(reader)
+    reader._eof = _Ended(reader._buffer)
+
+
 def _set_policy(machine: Machine, policy: Any) -> None:
-    """As asyncio's function. Libraries with loops of their own set policies that give them; here they get asyncio's."""
-    library = "" if policy is None else type(policy).__module__.partition(".")[0]
-    if library not in ("", "asyncio", *(module.__name__ for module in OTHER_LOOPS)):
-        raise refuse("an event loop policy of its own", "use `asyncio.run`")
-    SET_POLICY(policy if library == "asyncio" else None)
+    """Accept the policies whose loops are known to be simulated. Another loop might use the real network."""
+    modules = {kind.__module__ for kind in type(policy).__mro__}
+    if policy is not None and not modules & {"asyncio.unix_events", "uvloop"}:
+        raise refuse("an event loop policy of its own", "derive it from asyncio's default policy")
+    vars(asyncio.events)["_event_loop_policy"] = policy
 
 
-SET_POLICY: Final = asyncio.set_event_loop_policy
-OTHER_LOOPS: Final = [import_module(name) for name in ("uvloop",) if find_spec(name)]
-"""Libraries with event loops of their own, as far as they are installed: they would use the real network."""
+FEED_EOF: Final = asyncio.StreamReader.feed_eof
 
-FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
-    asyncio: {"new_event_loop": lambda machine: asyncio.SelectorEventLoop(), "set_event_loop_policy": _set_policy},
-    **{
-        library: {
-            "run": lambda machine, main, **options: asyncio.run(main, debug=options.get("debug")),
-            "new_event_loop": lambda machine: asyncio.SelectorEventLoop(),
-        }
-        for library in OTHER_LOOPS
-    },
+FUNCTIONS: Final = {asyncio.events: dict.fromkeys(("set_event_loop_policy", "_set_event_loop_policy"), _set_policy)}
+METHODS: Final[dict[tuple[Any, str], Any]] = {
+    (LOOPS, "__init__"): new_loop,
+    (asyncio.StreamReader, "feed_eof"): _feed_eof,
 }
-"""What stands for functions that give event loops."""

@@ -3,6 +3,7 @@
 import asyncio
 import contextvars
 from collections.abc import Callable
+from concurrent.futures.thread import _threads_queues
 from inspect import iscoroutine
 from pathlib import Path
 from typing import Any, cast
@@ -11,25 +12,28 @@ from ...errors import ContractError
 from ...histories.event import Invocation
 from ..database import READS, Refused, Site, Unknown
 from ..node import ClientNode, Context, Node
+from .cluster import Cluster
 from .machine.addresses import Addresses
-from .machine.directories import Directories
 from .machine.machine import Kernel, Machine, outside
 from .network.network import Network
 from .place import Place
 from .scheduler import Scheduler
 from .segments import Data, Datagram, Fin, Rst, Syn, SynAck, Unreachable, WindowUpdate
-from .session import Session, asked, ended, opened
+from .session import Session, asked, ended, opened, unready
 from .stand_ins.hashes import number_objects
 
 REST = 0.05
 """Seconds for which a client rests that has found nobody, so that it does not use up the operations of the others."""
+STARTUP = 60
+"""Seconds within which all servers must be ready."""
 
 
 class Service(Node):
     """A process on a simulated machine. Each handler lets it go on until it waits."""
 
-    def __init__(self, servers: tuple[str, ...]) -> None:
-        self.servers = servers
+    def __init__(self, cluster: Cluster) -> None:
+        self.cluster = cluster
+        self.servers = cluster.servers
 
     def start(self, ctx: Context) -> None:
         """Boot the machine, and begin the program in it."""
@@ -43,66 +47,87 @@ class Service(Node):
         """All that the process does."""
         raise NotImplementedError
 
-    def on_Syn(self, ctx: Context, src: str, msg: Syn) -> None:
-        self.scheduler.handle(cast("Kernel", ctx), self.network.receive, src, msg)
+    def visited(self, ctx: Kernel, src: str) -> None:
+        """Note that another node has connected, accepted a connection, or sent a datagram."""
 
-    def on_SynAck(self, ctx: Context, src: str, msg: SynAck) -> None:
-        self.scheduler.handle(cast("Kernel", ctx), self.network.receive, src, msg)
+    def load(self, place: Place) -> Any:
+        """Import this node's copy of a function or class."""
+        loaded = place.load()
+        for module in self.machine.modules.loaded().values():
+            number_objects(module)  # also of modules that another loader has imported, such as pytest's
+        return loaded
 
-    def on_Data(self, ctx: Context, src: str, msg: Data) -> None:
-        self.scheduler.handle(cast("Kernel", ctx), self.network.receive, src, msg)
+    def on_Syn(self, ctx: Kernel, src: str, msg: Syn) -> None:
+        self.scheduler.handle(ctx, self.network.receive, src, msg)
+        self.visited(ctx, src)
 
-    def on_WindowUpdate(self, ctx: Context, src: str, msg: WindowUpdate) -> None:
-        self.scheduler.handle(cast("Kernel", ctx), self.network.receive, src, msg)
+    def on_SynAck(self, ctx: Kernel, src: str, msg: SynAck) -> None:
+        self.scheduler.handle(ctx, self.network.receive, src, msg)
+        self.visited(ctx, src)
 
-    def on_Fin(self, ctx: Context, src: str, msg: Fin) -> None:
-        self.scheduler.handle(cast("Kernel", ctx), self.network.receive, src, msg)
+    def on_Data(self, ctx: Kernel, src: str, msg: Data) -> None:
+        self.scheduler.handle(ctx, self.network.receive, src, msg)
 
-    def on_Rst(self, ctx: Context, src: str, msg: Rst) -> None:
-        self.scheduler.handle(cast("Kernel", ctx), self.network.receive, src, msg)
+    def on_WindowUpdate(self, ctx: Kernel, src: str, msg: WindowUpdate) -> None:
+        self.scheduler.handle(ctx, self.network.receive, src, msg)
 
-    def on_Datagram(self, ctx: Context, src: str, msg: Datagram) -> None:
-        self.scheduler.handle(cast("Kernel", ctx), self.network.receive_datagram, src, msg)
+    def on_Fin(self, ctx: Kernel, src: str, msg: Fin) -> None:
+        self.scheduler.handle(ctx, self.network.receive, src, msg)
 
-    def on_Unreachable(self, ctx: Context, src: str, msg: Unreachable) -> None:
-        self.scheduler.handle(cast("Kernel", ctx), self.network.receive_datagram, src, msg)
+    def on_Rst(self, ctx: Kernel, src: str, msg: Rst) -> None:
+        self.scheduler.handle(ctx, self.network.receive, src, msg)
 
-    def on_timer_wake(self, ctx: Context) -> None:
+    def on_Datagram(self, ctx: Kernel, src: str, msg: Datagram) -> None:
+        self.scheduler.handle(ctx, self.network.receive_datagram, src, msg)
+        self.visited(ctx, src)
+
+    def on_Unreachable(self, ctx: Kernel, src: str, msg: Unreachable) -> None:
+        self.scheduler.handle(ctx, self.network.receive_datagram, src, msg)
+
+    def on_timer_wake(self, ctx: Kernel) -> None:
         """The process has waited long enough."""
-        self.scheduler.handle(cast("Kernel", ctx), _nothing)
+        self.scheduler.handle(ctx, self.scheduler.expire)
 
 
 class ServerNode(Service):
     """Runs `main(name, port, peers, directory)` of a service, which does not end by itself."""
 
-    def __init__(self, main: Place, servers: tuple[str, ...], port: int, directories: Directories) -> None:
-        super().__init__(servers)
-        self.main = main
-        self.port = port
-        self.directories = directories
+    _visited = False
 
-    def on_Syn(self, ctx: Context, src: str, msg: Syn) -> None:
-        self.directories.in_use = self.directories.in_use or src not in self.servers
-        super().on_Syn(ctx, src, msg)
+    def visited(self, ctx: Kernel, src: str) -> None:
+        cluster = self.cluster
+        if src in self.network.visitors and src not in self.servers and not cluster.starting:
+            cluster.directories.in_use = True
+        if not self._visited:  # until now there was no request with which another could overlap
+            self._visited = True
+            seed = ctx.random.getrandbits(64)
+            if cluster.varies_task_order:
+                self.scheduler.vary(seed)
 
     def run(self) -> None:
         machine = self.machine
         assert machine.context is not None
         with outside():
-            machine.files = self.directories.boot(machine.name, machine.context.storage, lambda: machine.date)
+            machine.files = self.cluster.directories.boot(machine.name, machine.context.storage, lambda: machine.date)
         try:
-            main: Callable[..., Any] = self.main.load()
-            number_objects(machine.modules.new().values())
-            running = main(machine.name, self.port, self.servers, str(machine.files.root))
+            main: Callable[..., Any] = self.load(self.cluster.service.main)
+            running = main(machine.name, self.cluster.service.port, self.servers, str(machine.files.root))
             if iscoroutine(running):
                 asyncio.run(running)
-        except Exception as error:
+            self.scheduler.wait(None, self._has_no_threads)
+        except (Exception, asyncio.CancelledError, BaseExceptionGroup) as error:
             self._end(f"has ended with {type(error).__name__}: {error}", error)
         else:
             self._end("has returned, and the service with it: end it with `await server.serve_forever()`")
 
+    def _has_no_threads(self) -> bool:
+        """Whether Python would exit. It does not wait for daemon threads, and it ends those of pools."""
+        return all(
+            each.ended or each.thread.daemon or each.thread in _threads_queues for each in self.scheduler.started
+        )
+
     def _end(self, what: str, error: BaseException | None = None) -> None:
-        failure = ContractError(f"{self.main} {what}")
+        failure = ContractError(f"{self.cluster.service.main} {what}")
         failure.__cause__ = error
         self.machine.fail(failure)
 
@@ -110,25 +135,36 @@ class ServerNode(Service):
 class SessionNode(Service, ClientNode):
     """Carries out operations by a session of its own with the service."""
 
-    def __init__(self, session: Place, servers: tuple[str, ...]) -> None:
-        super().__init__(servers)
-        self.kind = session
-        self.session: Session | None = None
+    session: Session | None = None
 
     def run(self) -> None:
         """Serve what is asked: the session is opened when there is something to ask."""
-        self.kind.load()
-        number_objects(self.machine.modules.new().values())
-        loop = asyncio.new_event_loop()
-        asyncio.set_event_loop(loop)
-        loop.run_forever()
+        self.loop: Any = asyncio.SelectorEventLoop()
+        asyncio.set_event_loop(self.loop)
+        service = self.cluster.service
+        self.kind = self.load(service.session)
+        if service.ready is not None and (self.machine.name, self.machine.epoch) == ("c0", 0):
+            self.cluster.starting = True
+            self.loop.run_until_complete(self._wait_until_ready(service.ready))
+            self.cluster.starting = False
+        self.loop.run_forever()
+
+    async def _wait_until_ready(self, ready: Place) -> None:
+        deadline = self.loop.time() + STARTUP
+        for server in self.servers:
+            while reason := await unready(self.load(ready), self.kind, self._site(server)):
+                if self.loop.time() > deadline:
+                    raise ContractError(f"{server} is not ready after {STARTUP} simulated seconds: {reason}")
+                await asyncio.sleep(REST)
 
     def on_invoke(self, ctx: Context, op: Invocation) -> None:
         self.scheduler.handle(cast("Kernel", ctx), self._take, op)
 
     def _take(self, op: Invocation) -> None:
-        loop = self.machine.loops[0]
-        loop.create_task(self._carry_out(op), name=f"{op.f} {op.operation}", context=contextvars.Context())
+        self.task = self.loop.create_task(
+            self._carry_out(op), name=f"{op.f} {op.operation}", context=contextvars.Context()
+        )
+        self.loop._selector.wake()
 
     async def _carry_out(self, op: Invocation) -> None:
         outcome: Any = "ok"
@@ -136,7 +172,7 @@ class SessionNode(Service, ClientNode):
         try:
             if self.session is None:
                 try:
-                    self.session = await opened(self.kind.load(), self._site())
+                    self.session = await opened(self.kind, self._site())
                 except Refused:
                     await asyncio.sleep(REST)
                     raise
@@ -154,10 +190,10 @@ class SessionNode(Service, ClientNode):
         if self.machine.context is not None:
             self.machine.context.complete(op, outcome, output, reason)
 
-    def _site(self) -> Site:
+    def _site(self, server: str = "") -> Site:
         """The server that this client asks, and where it finds the others."""
         addresses = {name: self.machine.addresses.of(name) for name in self.servers}
-        name = self.servers[int(self.machine.name[1:]) % len(self.servers)]
+        name = server or self.servers[int(self.machine.name[1:]) % len(self.servers)]
         return Site(name, addresses, Path("/data"), {}, {}, _dial, 1.0)
 
 

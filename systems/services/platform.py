@@ -7,14 +7,16 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Final, cast
 
 from ..node import Context, Message, Node
-from .machine.directories import Directories
-from .machine.machine import Kernel
+from ..system import Remarks
+from .cluster import Cluster
+from .loop import first_task
+from .machine.machine import Kernel, outside
 from .machine.memory import data_of
 from .machine.modules import bench
+from .machine.native_code import unseeded
 from .nodes import Service
 from .segments import refusal
 from .stand_ins import hashes, loggers
-from .stand_ins.libraries import Anyio
 from .stand_ins.printed import Input, Output
 from .stand_ins.sqlite import SQLITE
 from .stand_ins.stand_ins import StandIns
@@ -23,11 +25,20 @@ from .stand_ins.stand_ins import StandIns
 class ServicePlatform:
     """See `systems.system.Platform`. While it is entered, Python's modules answer for nodes where nodes run."""
 
-    def __init__(self) -> None:
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
         self._dead: list[Service] = []
         """Python would run the `finally` of their tasks at some time, if nobody kept them."""
         self._entered = 0
-        self.directories = Directories()
+
+    @property
+    def starting(self) -> bool:
+        """Whether the run must still wait for the servers to be ready."""
+        return self._cluster.starting
+
+    def fix_task_order(self) -> None:
+        """Never hold a server up."""
+        self._cluster.varies_task_order = False
 
     def __enter__(self) -> None:
         self._entered += 1
@@ -44,33 +55,39 @@ class ServicePlatform:
         """Its peers are told that its connections are gone, by what is left of the machine."""
         assert isinstance(node, Service)
         node.machine.context = cast("Kernel", context)
-        node.network.end()
-        node.machine.die()
         self._dead.append(node)
-        if node.machine.files is not None:
-            node.machine.files.close()
-        if fault == "disk.loss":
-            self.directories.lose(context.id)
+        with outside():  # a fault may strike in the middle of a node's handler
+            node.network.end()
+            node.machine.die()
+            if fault == "disk.loss":
+                self._cluster.directories.lose(context.id)
 
     def memory(self, node: Node) -> Mapping[str, object]:
         """The data that its program has."""
         assert isinstance(node, Service)
-        return data_of(node.machine.modules.loaded(), node.scheduler.main())
+        return data_of(node.machine.modules.loaded(), first_task(node.machine))
 
     def unheard(self, message: Message) -> Message | None:
         """What is answered to a message that comes for a node that is down."""
         return refusal(message)
 
-    def close(self, nodes: Iterable[Node]) -> None:
-        """The run is over. What these nodes and the dead ones would still do has no effect."""
-        for node in (*self._dead, *nodes):
-            assert isinstance(node, Service)
+    def close(self, nodes: Iterable[Node]) -> Remarks:
+        """End the programs of these nodes and of the dead ones."""
+        services = [node for node in (*self._dead, *nodes) if isinstance(node, Service)]
+        blocked = [(node.machine.name, line) for node in services if (line := node.scheduler.blocked_at())]
+        for node in services:
             node.machine.die()
-            if node.machine.files is not None:
-                node.machine.files.close()
+            node.machine.modules.take_over()
             node.scheduler.end()
+        bench.take_over()
         self._dead.clear()
-        self.directories.remove()
+        self._cluster.directories.remove()
+        return Remarks(
+            tuple(
+                f"{name} blocked its event loop and never went on, at {line}" for name, line in dict.fromkeys(blocked)
+            ),
+            unseeded(name for node in services for name in node.machine.imports),
+        )
 
 
 class _Process:
@@ -78,7 +95,6 @@ class _Process:
 
     def __init__(self) -> None:
         self._stand_ins = StandIns()
-        self._anyio = Anyio()
         self._streams: tuple[Any, ...] = ()
         self._collects = self._frozen = True
         self._warnings = warnings.catch_warnings()
@@ -86,7 +102,6 @@ class _Process:
     def lend(self) -> None:
         """Nodes are about to run."""
         self._stand_ins.install()
-        self._anyio.install()
         hashes.install()
         self._streams = sys.stdin, sys.stdout, sys.stderr, sys.argv
         sys.stdin, sys.stdout, sys.stderr = Input(sys.stdin), Output(sys.stdout), Output(sys.stderr)
@@ -109,7 +124,6 @@ class _Process:
         SQLITE.remove()
         self._warnings.__exit__(None, None, None)
         hashes.remove()
-        self._anyio.remove()
         self._stand_ins.remove()
         sys.stdin, sys.stdout, sys.stderr, sys.argv = self._streams
         loggers.remove()

@@ -5,16 +5,21 @@ addresses gets the server's own here, and names of servers stand for their addre
 """
 
 import asyncio
+import os
 import socket
 import sys
+from collections.abc import Mapping
 from inspect import iscoroutine
-from typing import Any
+from pathlib import Path
+from typing import Any, Final
 
 import msgspec
 
 from ...histories.standard_output import keep_output
 from .machine.addresses import ANY
 from .place import Place
+
+LOOKUPS: Final = {name: vars(socket)[name] for name in ("getaddrinfo", "gethostbyname", "gethostbyname_ex")}
 
 
 class Server(msgspec.Struct, frozen=True):
@@ -27,34 +32,51 @@ class Server(msgspec.Struct, frozen=True):
     directory: str
 
 
-def live_at(addresses: dict[str, str], name: str) -> None:
-    """Have this process be the server of that name."""
-    look_up: Any = socket.getaddrinfo
-    kind: Any = socket.socket
-    bind = kind.bind
+def lookups(addresses: Mapping[Any, str]) -> dict[str, Any]:
+    """Replacements for the functions of `socket` that resolve names. They know these names too."""
 
-    def getaddrinfo(host: Any, *args: Any, **kwargs: Any) -> Any:
-        everywhere = host is None or host in ANY
-        return look_up(addresses[name] if everywhere else addresses.get(host, host), *args, **kwargs)
+    def knowing(real: Any) -> Any:
+        def look_up(host: Any, *args: Any, **kwargs: Any) -> Any:
+            return real(addresses.get(host.decode() if isinstance(host, bytes) else host, host), *args, **kwargs)
 
-    def bind_here(end: Any, address: Any) -> None:
-        if isinstance(address, tuple) and address[0] in ANY:
-            address = addresses[name], *address[1:2]
-        bind(end, address)
+        return look_up
 
-    vars(socket).update(
-        getaddrinfo=getaddrinfo,
-        gethostbyname=lambda host: getaddrinfo(host, 0, socket.AF_INET)[0][4][0],
-        gethostname=lambda: name,
-    )
-    kind.bind = bind_here
+    return {name: knowing(real) for name, real in LOOKUPS.items()}
+
+
+def udp_marker(directory: str | Path) -> Path:
+    """The file with the process id of a server that has bound its port for UDP, which no connection could show."""
+    return Path(f"{directory}.udp")
+
+
+def live_at(server: Server) -> None:
+    """Give this process the name and the address of the server."""
+    own = server.addresses[server.name]
+    addresses: dict[Any, str] = {**server.addresses, **dict.fromkeys((None, *ANY), own)}
+
+    def knowing(real: Any) -> Any:
+        def method(end: socket.socket, *args: Any) -> Any:
+            *before, address = args
+            if isinstance(address, tuple) and address[0] in addresses:
+                host = addresses[address[0]]
+                address = host if end.family == socket.AF_INET else f"::ffff:{host}", address[1]
+            result = real(end, *before, address)
+            if real.__name__ == "bind" and end.type == socket.SOCK_DGRAM and address == (own, server.port):
+                udp_marker(server.directory).write_text(str(os.getpid()))
+            return result
+
+        return method
+
+    vars(socket).update(lookups(addresses), gethostname=lambda: server.name)
+    for name in ("bind", "connect", "connect_ex", "sendto"):
+        setattr(socket.socket, name, knowing(getattr(socket.socket, name)))
 
 
 def main() -> None:
     """Run the server."""
     keep_output()  # its log may be on a disk that is full, which is no failure of the service
     server = msgspec.json.decode(sys.argv.pop(), type=Server)
-    live_at(server.addresses, server.name)
+    live_at(server)
     run = server.main.load()
     running = run(server.name, server.port, tuple(server.addresses), server.directory)
     if iscoroutine(running):  # else it has called `asyncio.run` itself

@@ -1,93 +1,208 @@
-"""Runs the program of a simulated process until it waits. The simulator decides what happens meanwhile.
+"""Runs the threads of a simulated process until all of them wait. The simulator decides what happens meanwhile.
 
-A program is ordinary code that calls what makes a process wait: a selector, a socket, `time.sleep`. It has a stack of
-its own (a greenlet), so that the handler of the node can return where it waits, and go on there with the next event.
+Code takes no simulated time, so each request would be finished before the next one arrives. To make requests overlap,
+the seed holds a thread up now and then, as a busy machine does. The order of asyncio's callbacks is never changed.
 """
 
 import asyncio
+import threading
 from collections.abc import Callable
 from math import ceil
-from types import FrameType
+from random import Random
 from typing import Any, Final
 
-from greenlet import getcurrent, greenlet
-
 from ...errors import ContractError
-from .loop import abandon, first_task
+from ...histories.units import SECOND
+from .loop import abandon
 from .machine.machine import Kernel, Machine, PowerCut, here
+from .machine.refusal import line_of
+from .threads import MainThread, StartedThread, Thread, never
 
 WAKE: Final = "wake"
-"""The timer of the node."""
-MOST: Final = 1000
-"""So often a program may ask for the time. Then some passes, since it may wait by asking again and again."""
-POLLS: Final = 0.01
-"""How long that has taken, seconds."""
-MOST_ENDS: Final = 100
-"""So often a program may go on to wait although its machine has no power."""
+"""The name of the node's only timer."""
+
+TURNS: Final = 12
+"""Mean number of turns between two hold-ups. A turn is a call of a selector, or a thread that wakes up."""
+SHORTEST, LONGEST = 0.000_1, 0.01
+"""Bounds of the length of a hold-up, in seconds."""
+
+BUSY: Final = 10_000
+"""After this many microseconds of polling in one handler, that time passes. Otherwise a busy wait would never end."""
+TURN: Final = 10
+"""The microseconds that a turn counts for."""
+EMPTY_READS: Final = 100_000
+"""A thread that reads the end of a stream this often without waiting is in an endless loop."""
+POWER_CUTS: Final = 1000
+"""After the run, waits raise PowerCut this often. Threads that still go on are left suspended."""
+
 EVENTS: Final[Any] = asyncio.events
-SECOND: Final = 1_000_000_000
-
-
-def _never() -> bool:
-    return False
-
-
-def waits_for(first: FrameType) -> FrameType | None:
-    """Where the simulator waits for the program that has this as its first frame, None for other frames."""
-    scheduler = first.f_locals["self"] if first.f_code is Scheduler._run.__code__ else None
-    frame: FrameType | None = None if scheduler is None else scheduler._simulator.gr_frame
-    return frame
 
 
 class Scheduler:
-    """The process of one boot of a node. `program` is all that it does."""
+    """The process of one boot of a node. `program` is the function of its main thread."""
 
     def __init__(self, machine: Machine, program: Callable[[], None]) -> None:
         self._machine = machine
-        self._program = greenlet(lambda: self._run(program))
-        self._simulator = getcurrent()
-        self._loop: Any = None
-        """The event loop that runs in the process while it waits."""
+        self.main = MainThread(lambda: self._run(program))
+        self.started: list[StartedThread] = []
+        """The other threads that have not ended."""
+        self.running: Thread = self.main
         self._policy: Any = None
-        """What gives the process its event loops."""
-        self._due: int | None = 0
-        """When the wait is over at the latest, by the monotonic clock."""
-        self._listens = True
-        """Whether the wait is over as soon as something has come."""
-        self._wakes: int | None = None
+        """The event loop policy of the process."""
+        self._timer: int | None = None
         """When the node's timer goes off, None if it is not set."""
-        self.turns = MOST
-        """How often the program may still ask for the time before some passes."""
-        self._ended = False
+        self._chance: Random | None = None
+        self._turns = 0
+        """Turns until the next hold-up. At 0 or less there are no hold-ups."""
+        self._busy = self._empty_reads = 0
+        self._blocked_since: int | None = None
+        self._power_cuts = 0
+
+    # Called by the node
 
     def handle(self, kernel: Kernel, function: Callable[..., object], *args: Any) -> None:
-        """One handler of the node: take in what has happened, and have the program go on until it waits again."""
-        machine = self._machine
+        """One handler of the node: call `function` to take an event in, then run all threads that can run."""
+        machine, main = self._machine, self.main
         machine.enter(kernel)
+        outer, EVENTS._event_loop_policy = EVENTS._event_loop_policy, self._policy
         try:
+            self._busy = self._empty_reads = 0
             function(*args)
-            if self._listens or (self._due is not None and self._due <= machine.clock):
-                self._go_on()
+            if main.condition() or (main.due is not None and main.due <= machine.clock):
+                main.resume()
+            due = self._run_threads() if self.started else main.due
             if not machine.dead:
                 if machine.files is not None:
                     machine.files.written()
                 machine.network.flush()
-                if self._due is not None:
-                    self._set_timer(kernel, self._due)
+                if due is not None and (self._timer is None or due < self._timer):
+                    self._timer = due
+                    kernel.set_timer(WAKE, max(0, due - machine.clock))
         finally:
+            self._policy, EVENTS._event_loop_policy = EVENTS._event_loop_policy, outer
             machine.leave()
 
-    def _go_on(self) -> None:
-        simulator, program = getcurrent(), self._program
-        if simulator is not self._simulator:
-            self._simulator = program.parent = simulator
-        others, EVENTS._event_loop_policy = EVENTS._event_loop_policy, self._policy
-        asyncio._set_running_loop(self._loop)
+    def expire(self) -> None:
+        """Note that the node's timer has gone off."""
+        self._timer = None
+
+    def vary(self, seed: int) -> None:
+        """Hold threads up from now on."""
+        self._chance = Random(seed)
+        self._turns = 1 + int(self._chance.expovariate(1 / TURNS))
+
+    def blocked_at(self) -> str:
+        """The line in which the main thread has blocked its event loop for a second or more, "" if it has not."""
+        since, frame = self._blocked_since, self.main.frame
+        return line_of(frame) if frame and since is not None and self._machine.clock - since >= SECOND else ""
+
+    def end(self) -> None:
+        """End all threads of a dead process by raising PowerCut where they wait."""
+        here.machine = self._machine
+        outer, EVENTS._event_loop_policy = EVENTS._event_loop_policy, self._policy
         try:
-            program.switch()
+            self._power_cuts, self._chance = POWER_CUTS, None
+            abandon(self._machine)
+            for thread in (self.main, *self.started):
+                if not thread.ended:
+                    self._power_cuts = POWER_CUTS
+                    self._resume(thread)
         finally:
-            asyncio._set_running_loop(None)
-            self._policy, EVENTS._event_loop_policy = EVENTS._event_loop_policy, others
+            here.machine, EVENTS._event_loop_policy = None, outer
+
+    # Called by the program
+
+    def start(self, thread: threading.Thread) -> None:
+        """Start a thread. It first runs when the present one waits."""
+        if self._machine.dead:
+            raise PowerCut
+        self.started.append(StartedThread(thread))
+
+    def wait(self, seconds: float | None, condition: Callable[[], object] = never) -> bool:
+        """Block the thread until the condition is true. Returns False if `seconds` have passed first."""
+        due = self.deadline(seconds)
+        while not condition():
+            if due is not None and due <= self._machine.clock:
+                return False
+            self._block(due, condition)
+            self.turn()
+        return True
+
+    def deadline(self, seconds: float | None) -> int | None:
+        """The time of the monotonic clock after so many seconds."""
+        return None if seconds is None else self._machine.clock + ceil(seconds * SECOND)
+
+    def idle(self, due: int | None, condition: Callable[[], object]) -> None:
+        """Suspend a thread that is in no task, until the time is `due` or the condition is true."""
+        if not self._power_cuts:
+            thread = self.running
+            thread.due, thread.condition = due, condition
+            thread.suspend()
+        if self._power_cuts:
+            self._power_cuts -= 1
+            raise PowerCut
+
+    def turn(self) -> None:
+        """Count a turn, and hold the thread up if the seed says so."""
+        self._turns -= 1
+        self._busy += TURN
+        if not self._turns and self._chance is not None:
+            self._turns = 1 + int(self._chance.expovariate(1 / TURNS))
+            self._block(self.deadline(SHORTEST * (LONGEST / SHORTEST) ** self._chance.random()))
+        elif self._busy >= BUSY:
+            self.poll()
+        elif self.started:
+            self._block(0)  # the other threads get their turn
+
+    def poll(self) -> None:
+        """Count a microsecond of polling, such as a look at the clock."""
+        self._busy += 1
+        if self._busy >= BUSY:
+            self._block(self._machine.clock + BUSY * 1000)
+
+    def read_nothing(self) -> None:
+        """Count a read at the end of a stream. A thread that does so without end never does anything else again."""
+        self._empty_reads += 1
+        if self._empty_reads >= EMPTY_READS:
+            self._block(None)
+
+    def _block(self, due: int | None, condition: Callable[[], object] = never) -> None:
+        """Suspend the thread, also in the middle of a task."""
+        loop: Any = asyncio._get_running_loop()
+        if loop is None or self.running is not self.main:
+            self.idle(due, condition)
+            return
+        task = asyncio.current_task(loop)
+        if task is not None:
+            asyncio.tasks._leave_task(loop, task)
+        self._blocked_since = self._machine.clock if due is None else None
+        try:
+            self.idle(due, condition)
+        finally:
+            self._blocked_since = None
+            if task is not None:
+                asyncio.tasks._enter_task(loop, task)
+
+    def _run_threads(self) -> int | None:
+        """Run threads in turns until all wait. Returns the time at which the first wait ends."""
+        machine, again = self._machine, True
+        while again and not machine.dead and machine.failure is None:
+            again = False
+            for thread in (*self.started, self.main):
+                if not machine.dead and (
+                    (thread.due is not None and thread.due <= machine.clock) or thread.condition()
+                ):
+                    self._resume(thread)
+                    again = True
+            self.started = [thread for thread in self.started if not thread.ended]
+        return min((thread.due for thread in (self.main, *self.started) if thread.due is not None), default=None)
+
+    def _resume(self, thread: Thread) -> None:
+        self.running = thread
+        try:
+            thread.resume()
+        finally:
+            self.running = self.main
 
     def _run(self, program: Callable[[], None]) -> None:
         try:
@@ -96,64 +211,7 @@ class Scheduler:
             return
         except SystemExit as error:
             self._machine.fail(ContractError(f"the program called sys.exit({error.code!r})"))
-        finally:
-            self._due, self._listens = None, False
-
-    def _set_timer(self, kernel: Kernel, due: int) -> None:
-        """Have the node wake up then, unless it does so before."""
-        now = self._machine.clock
-        if self._wakes is None or self._wakes <= now or due < self._wakes:
-            self._wakes = due
-            kernel.set_timer(WAKE, max(0, due - now))
-
-    def main(self) -> Any:
-        """The coroutine that the program runs, None if there is none."""
-        return first_task(self._machine)
-
-    # What the program does
-
-    def wait(self, seconds: float | None, *, listens: bool = True) -> None:
-        """Wait until something has come, or so many seconds are over. Without `listens` only time ends the wait."""
-        if self._ended:
-            raise PowerCut
-        self._due = None if seconds is None else self._machine.clock + ceil(seconds * SECOND)
-        self._listens, self.turns = listens, MOST
-        self._loop = asyncio._get_running_loop()
-        self._simulator.switch()
-        if self._ended:
-            raise PowerCut
-
-    def hold_up(self) -> None:
-        """Have time pass: the program has asked for it very often."""
-        self.sleep(POLLS)
-
-    def sleep(self, seconds: float | None, over: Callable[[], bool] = _never) -> bool:
-        """Have the whole process wait, in a coroutine or not, until something is `over`. False if it is too late."""
-        machine, loop = self._machine, asyncio._get_running_loop()
-        task = None if loop is None else asyncio.current_task(loop)
-        due = None if seconds is None else machine.clock + ceil(seconds * SECOND)
-        if task is not None:
-            asyncio.tasks._leave_task(loop, task)  # type: ignore[arg-type]
-        try:
-            while not over():
-                left = None if due is None else due - machine.clock
-                if left is not None and left <= 0:
-                    return False
-                self.wait(None if left is None else left / SECOND, listens=over is not _never)
-            return True
-        finally:
-            if task is not None:
-                asyncio.tasks._enter_task(loop, task)  # type: ignore[arg-type]
-
-    def end(self) -> None:
-        """End the program where it waits, for good. What it still does has no effect."""
-        here.machine = self._machine
-        try:
-            self._ended = True
-            abandon(self._machine)
-            for _ in range(MOST_ENDS):
-                if self._program.dead:
-                    break
-                self._go_on()
-        finally:
-            here.machine = None
+        except KeyboardInterrupt:
+            if not self._machine.signals.interrupted:
+                raise  # the user has pressed Ctrl-C
+            self._machine.fail(ContractError("the program ended itself with SIGINT"))

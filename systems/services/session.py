@@ -8,6 +8,8 @@ class Session:
     async def close(self) -> None: ...     # if there is something to close
 """
 
+import asyncio
+from collections.abc import Awaitable, Callable
 from typing import Any, Final, Protocol
 
 from ...errors import ContractError, HistoryError
@@ -30,6 +32,21 @@ class Session(Protocol):
     async def invoke(self, op: Invocation) -> Any:
         """Carry out the operation, and give its output. Raises Refused if it certainly did not happen."""
         ...
+
+
+Ready = Callable[[Site], Awaitable[object]]
+"""`async def ready(site)`: whether the server `site.name` can serve clients."""
+
+
+async def unready(ready: Ready, kind: type[Session], site: Site) -> str:
+    """The reason why a server is not ready, "" if it is ready. `kind` lists the exceptions that mean "not yet"."""
+    expected: tuple[type[Exception], ...] = (Refused, Unknown, *UNKNOWN, *_unknown(kind))
+    try:
+        async with asyncio.timeout(site.timeout):
+            answer = await ready(site)
+    except expected as error:
+        return f"`ready` raised {error!r}"
+    return "" if answer else f"`ready` returned {answer!r}"
 
 
 async def opened(kind: type[Session], site: Site) -> Session:
@@ -74,7 +91,7 @@ async def ended(session: Session) -> None:
             return
 
 
-def _unknown(session: Session) -> tuple[type[Exception], ...]:
+def _unknown(session: Session | type[Session]) -> tuple[type[Exception], ...]:
     given = getattr(session, "unknown", UNKNOWN)
     return tuple(given) if isinstance(given, tuple | list) else (given,)
 

@@ -65,7 +65,9 @@ class Asked:
 
 @contextmanager
 def simulated(system: System, seed: int = 1, *, beyond: bool = False) -> Iterator[Asked]:
-    """The system, started."""
+    """The system, started. Its servers are never held up, so that times are exact."""
     deployment = system.deploy(system.servers, None)
+    assert deployment.platform is not None
+    deployment.platform.fix_task_order()
     with Simulation(deployment, 1, seed, model=system.fault_model, beyond_tolerance=beyond) as simulation:
         yield Asked(simulation)

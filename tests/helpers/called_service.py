@@ -1,5 +1,6 @@
 """A service that does what it is asked to: each of its functions is something that programs do."""
 
+import ast
 import asyncio
 import datetime
 import inspect
@@ -7,12 +8,12 @@ import json
 import logging
 import os
 import random
-import socket
+import re
+import signal
 import sqlite3
 import ssl
 import subprocess
 import sys
-import threading
 import time
 import uuid
 from importlib import import_module
@@ -203,16 +204,14 @@ async def wait_in_thread(seconds: float) -> float:
 async def attempt(name: str) -> str:
     """Something that leaves the event loop; what comes of it is ignored."""
     try:
-        if name == "sleep":
-            time.sleep(1)
-        elif name == "thread":
-            threading.Thread(target=print).start()
+        if name == "signal":
+            signal.raise_signal(signal.SIGTERM)
+        elif name == "database":
+            sqlite3.connect("stray.db")
         elif name == "process":
             subprocess.run(["true"])
         elif name == "subprocess":
             await asyncio.create_subprocess_exec("true")
-        elif name == "blocking":
-            socket.create_connection(("s2", PORT))
         elif name == "stranger":
             await asyncio.open_connection("example.org", 80)
         elif name == "elsewhere":
@@ -224,6 +223,19 @@ async def attempt(name: str) -> str:
     except Exception:
         return "nothing happened"
     return "done"
+
+
+async def evaluate(expression: str) -> bool:
+    """Whether an expression is true. It may await, and use Python's modules and the arguments of `main`."""
+    modules = {
+        name: import_module(name)
+        for name in re.findall(r"(?<![.\w])(\w+)\.", expression)
+        if name in sys.stdlib_module_names
+    }
+    value = eval(
+        compile(expression, "example", "eval", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT), modules | HERE | {"port": PORT}
+    )
+    return bool(await value if inspect.iscoroutine(value) else value)
 
 
 def here() -> list[str]:

@@ -35,6 +35,7 @@ class _Thread(threading.local):
 _thread: Final = _Thread()
 _servers: Final[Counter[str]] = Counter()
 """For each address of a server, how many threads are in its network."""
+_NEW: Final = socket.socket.__init__
 _lock: Final = threading.Lock()
 
 
@@ -70,9 +71,18 @@ def _guard(servers: tuple[str, ...], more: int) -> None:
                 del _servers[server]
         kind: Any = socket.socket
         if _servers and not before:
-            kind.connect, kind.connect_ex = _connect, _connect_ex
+            kind.connect, kind.connect_ex, kind.__init__ = _connect, _connect_ex, _new
         elif before and not _servers:
             del kind.connect, kind.connect_ex
+            kind.__init__ = _NEW
+
+
+def _new(end: socket.socket, family: int = -1, type: int = -1, proto: int = -1, fileno: int | None = None) -> None:
+    """A UDP socket can send without connecting, so it is made in the thread's network from the start."""
+    inside = _thread.inside
+    if inside and inside.servers and fileno is None and family in (-1, socket.AF_INET) and type == socket.SOCK_DGRAM:
+        fileno = inside.make(type).detach()
+    _NEW(end, family, type, proto, fileno)
 
 
 def _connect(end: socket.socket, address: Any) -> None:

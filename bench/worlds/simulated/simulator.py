@@ -128,7 +128,7 @@ class Simulator(Loop):
         self._platform.killed(host.node, host.parts[""].context, family)
         last, unheard = host.outputs, host.backlog
         host.stop()
-        self._emit(host, last)
         for method, arguments in unheard:
             if method == self._deliver:
                 self._miss(*arguments)
+        self._emit(host, last)  # after the resets for unread data, or the peer would see a clean end of file

@@ -7,11 +7,12 @@ from math import inf
 from typing import Any, Self
 
 from ....histories.collector import rare_collections
+from ....histories.units import MILLISECOND
 from ....reports.story.steps import MOST, Step
 from ....systems.codec import Codec
 from ....systems.node import Node
 from ....systems.streams import derive
-from ....systems.system import Deployment, FaultModel, Monitor
+from ....systems.system import Deployment, FaultModel, Monitor, Remarks
 from ...actions import Action, Healed, Report
 from ..base import BaseWorld
 from ..faults import ADMIN, Faults
@@ -59,6 +60,7 @@ class Simulation(BaseWorld[Simulator]):
     ) -> None:
         self._log = EventLog(trace, inf if observed else MOST)
         self._platform = deployment.platform
+        self._remarks = Remarks()
         self._guard: AbstractContextManager[object] = self._platform or Guard()
         self._collections = rare_collections()
         self._hosts: dict[str, Host] = {}
@@ -98,8 +100,6 @@ class Simulation(BaseWorld[Simulator]):
         self._collections.__enter__()
         if self._platform is None:
             hold(self)
-        else:
-            self._platform.__enter__()
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -108,7 +108,7 @@ class Simulation(BaseWorld[Simulator]):
             release(self)
             return
         try:
-            self._platform.close(self.nodes.values())
+            self._remarks = self._platform.close(self.nodes.values())
         finally:
             self._platform.__exit__()
 
@@ -144,6 +144,14 @@ class Simulation(BaseWorld[Simulator]):
         self._controls.redraw(derive(seed, "network"))
         for host in self._hosts.values():
             host.random.seed(derive(seed, "node", host.name))
+
+    @property
+    def warnings(self) -> Sequence[str]:
+        return self._remarks.warnings
+
+    @property
+    def unseeded(self) -> Sequence[str]:
+        return self._remarks.unseeded
 
     @property
     def logs(self) -> dict[str, list[str]]:
@@ -190,5 +198,17 @@ class Simulation(BaseWorld[Simulator]):
 
     def _boot(self) -> None:
         with self._guard:
-            for host in self._hosts.values():
-                self._controls.start(host)
+            platform, controls = self._platform, self._controls
+            try:
+                for host in self._hosts.values():
+                    controls.start(host)
+                while platform is not None and platform.starting:
+                    later = controls.now + MILLISECOND
+                    controls.run(later)
+                    controls.now = later
+            except BaseException:
+                if platform is not None:
+                    platform.close(self.nodes.values())
+                raise
+            if platform is not None:
+                platform.__enter__()  # until `__exit__`: in a gap, the garbage collector would close sockets of nodes

@@ -27,7 +27,7 @@ class Addresses:
 
     def find(self, host: str, me: str) -> str | None:
         """The node of that name or address, None if there is none. `me` is who asks."""
-        if host in OWN:
+        if host in OWN or host == me:
             return me
         if host in self.servers:
             return host
@@ -35,7 +35,7 @@ class Addresses:
             address = int(IPv4Address(host))
         except AddressValueError:
             return None
-        if address >= int(CLIENTS):
+        if 0 <= address - int(CLIENTS) < 1 << 16:
             return f"c{address - int(CLIENTS)}"
         place = address - int(SERVERS)
         return self.servers[place] if 0 <= place < len(self.servers) else None

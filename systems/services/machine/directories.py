@@ -56,5 +56,5 @@ class Directories:
         """Remove them all."""
         if self._top is not None:
             shutil.rmtree(self._top, ignore_errors=True)
-        self._top = None
+        self._top, self.in_use = None, False
         self._files.clear()

@@ -105,6 +105,13 @@ class Files:
             self.written()
         return number, place[0]
 
+    def truncated(self, path: str) -> None:
+        """A file has got another size, perhaps without being open."""
+        number = self._number(stat(path))
+        if number is not None and number not in self._written:
+            self._written[number] = OpenFile(number, path, self._contents[number])
+        self.written(number)
+
     def make_synchronous(self, end: int) -> None:
         """What is written to the file that is open under this number is durable at once (O_DSYNC, O_SYNC)."""
         self._written[self._inodes[fstat(end).st_ino]].make_synchronous(end)

@@ -8,6 +8,7 @@ import threading
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager, suppress
 from errno import EIO
+from itertools import count
 from os import chdir, getcwd  # these, not what answers to nodes
 from string import ascii_lowercase, digits
 from typing import TYPE_CHECKING, Any, Final, Protocol
@@ -55,6 +56,15 @@ class Loggers:
         self.named: dict[str, Any] = {}
 
 
+class Signals:
+    """The signal handlers of one process. `interrupted` is whether it has sent itself SIGINT."""
+
+    def __init__(self) -> None:
+        self.handlers: dict[int, Any] = {}
+        self.wakeup = -1
+        self.interrupted = False
+
+
 class PowerCut(BaseException):
     """Ends the code of a node that was killed while it waited for its disk."""
 
@@ -74,6 +84,8 @@ class Machine:
         self.context: Kernel | None = None
         self.dead = False
         self.random = kernel.random
+        self.generator = self.random
+        """The generator of the module `random`. `random.seed` replaces it, and so leaves `os.urandom` alone."""
         self.failure: Exception | None = None
         self.modules = OwnModules()
         self.environment: dict[Any, Any] = ENVIRONMENT._data.copy()
@@ -95,8 +107,13 @@ class Machine:
         """What runs its program (scheduler.py)."""
         self.loops: list[Any] = []
         """Its event loops."""
-        self.slept: float | None = None
-        """For how many seconds the function has slept that is called in place of a thread, None if there is none."""
+        self.signals = Signals()
+        self.pools: dict[Any, Any] = {}
+        """For each pool that the program uses, the pool that has this node's threads."""
+        self.thread_numbers = count(1)
+        self.pipes: set[int] = set()
+        self.imports: set[str] = set()
+        """The names of the modules that its code has imported."""
         self._log = kernel.log
         self._line = ""
         self.clock = BOOTED
@@ -140,13 +157,15 @@ class Machine:
         """Lose power."""
         self.dead = True
         self.context = None
-        self.random = random.Random(0)  # what is drawn now must change nothing for the next boot
+        self.random = self.generator = random.Random(0)  # later draws must not change the next boot
         for number in self.numbers:
             with suppress(OSError):
                 os.close(number)
         self.numbers.clear()
         if self.temporary is not None:
             shutil.rmtree(self.temporary, ignore_errors=True)
+        if self.files is not None:
+            self.files.close()
 
     def sync(self, number: int | None) -> None:
         """Have what was written to the file, or directory, of that number be durable before anything else leaves. What
@@ -184,14 +203,6 @@ class Machine:
         """Names for files there, one after the other."""
         while True:
             yield "".join(self.random.choices(LETTERS, k=8))
-
-    def call(self, function: Callable[[], Any]) -> tuple[Any, float]:
-        """What a function gives that a program has called in another thread, and for how many seconds it has slept."""
-        before, self.slept = self.slept, 0.0
-        try:
-            return function(), self.slept
-        finally:
-            self.slept = before
 
     def print(self, text: str) -> None:
         """Write to the node's log, once a line is whole."""

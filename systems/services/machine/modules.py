@@ -8,6 +8,7 @@ import sys
 import sysconfig
 from collections.abc import Callable
 from functools import cache
+from itertools import filterfalse
 from types import ModuleType
 from typing import Any, Final
 
@@ -18,17 +19,23 @@ Modules = dict[str, ModuleType]
 
 _services: Final[set[str]] = set()
 """Top-level packages that are services, wherever they are installed."""
+_shared: Final[set[str]] = set()
+"""The names of the modules that were found to be shared."""
 
 
 def name_service(module: str) -> None:
     """Each node is to have its own copy of this module, and of all others of its package."""
-    _services.add(module.partition(".")[0])
-    is_library.cache_clear()
+    package = module.partition(".")[0]
+    if package not in _services:
+        _services.add(package)
+        is_library.cache_clear()
+        _shared.clear()
+        _present.count = 0
 
 
 def is_shared(module: ModuleType) -> bool:
     """Whether all nodes have the same one: it is Python's, or belongs to an installed library."""
-    space = vars(module)
+    space = getattr(module, "__dict__", {})
     places = (space.get("__file__"), *(space.get("__path__") or ()))
     return is_library(str(space.get("__name__")), next((str(place) for place in places if place), ""))
 
@@ -67,7 +74,9 @@ class OwnModules:
 
     def new(self) -> Modules:
         """Those that are loaded now, while they are Python's."""
-        return {name: module for name, module in [*sys.modules.items()] if not is_shared(module)}
+        unknown = {name: sys.modules[name] for name in [*filterfalse(_shared.__contains__, sys.modules)]}
+        _shared.update(name for name, module in unknown.items() if is_shared(module))
+        return {name: module for name, module in unknown.items() if name not in _shared}
 
     def loaded(self) -> Modules:
         """All that were imported so far."""
@@ -100,7 +109,7 @@ class _Present:
             self.note()
         if to.modules.keys() != owner.modules.keys():
             for name in owner.modules:
-                del loaded[name]
+                loaded.pop(name, None)
         loaded.update(to.modules)
         self.owner = to
         self.count = len(loaded)

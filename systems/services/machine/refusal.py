@@ -1,30 +1,44 @@
-"""Refuses what a simulation cannot do, and says where the program asks for it, and what to do instead."""
+"""Refuses operations that are not simulated, and names the line of the program that asked for them."""
 
 import sys
+from collections.abc import Callable
+from types import FrameType
+from typing import Any, NoReturn
 
 from ....errors import ContractError
 from .machine import here
-from .modules import is_library
+from .modules import OURS, is_library
 
 
 def refuse(what: str, instead: str) -> ContractError:
     """The error to raise. The run ends with it even if the program catches it."""
-    error = ContractError(f"{_caller()} uses {what}, which is not simulated: {instead}")
+    error = ContractError(f"{line_of(sys._getframe())} uses {what}, which is not simulated: {instead}")
     if here.machine is not None:
         here.machine.fail(error)
     return error
 
 
-def _caller() -> str:
-    """The line of the program that has asked, or of a library if it was none of the program."""
-    frame = sys._getframe(2)
-    first = None
-    while frame.f_back is not None:
+def refused(what: str, instead: str) -> Callable[..., NoReturn]:
+    """A stand-in that refuses every call."""
+
+    def answer(*args: Any, **kwargs: Any) -> NoReturn:
+        raise refuse(what, instead)
+
+    return answer
+
+
+def line_of(frame: FrameType | None) -> str:
+    """The innermost line of the program in a stack; without one, that of a library, or else of Python."""
+    libraries: list[str] = []
+    python: list[str] = []
+    while frame is not None:
         name = str(frame.f_globals.get("__name__"))
-        if not name.startswith(__package__.rpartition(".")[0]):
-            place = f"{frame.f_code.co_filename}:{frame.f_lineno}"
-            first = first or place
-            if not is_library(name, frame.f_code.co_filename):
-                return place
+        package, place = name.partition(".")[0], f"{frame.f_code.co_filename}:{frame.f_lineno}"
+        if package in sys.stdlib_module_names:
+            python.append(place)
+        elif not is_library(name, frame.f_code.co_filename):
+            return place
+        elif package != OURS:
+            libraries.append(place)
         frame = frame.f_back
-    return first or "the program"
+    return (libraries or python or ["the program"])[0]

@@ -16,6 +16,7 @@ from errno import (
     EPIPE,
 )
 from os import strerror
+from select import POLLIN, POLLNVAL, POLLOUT, poll  # the real one, not its stand-in
 from selectors import EVENT_READ, EVENT_WRITE
 from socket import SHUT_RD, SHUT_RDWR, SHUT_WR, SO_ERROR, SO_LINGER, SOL_SOCKET
 from typing import TYPE_CHECKING, Any, Final
@@ -29,6 +30,8 @@ if TYPE_CHECKING:
 READ, WRITE = EVENT_READ, EVENT_WRITE
 BOTH: Final = READ | WRITE
 
+NUMBERS: Final = 1 << 30
+"""The file numbers of sockets begin after this one, so that no real file has them."""
 WINDOW: Final = 256 * 1024
 """So many bytes may be under way, or wait at the other end to be read."""
 REPORTED: Final = WINDOW // 4
@@ -90,6 +93,21 @@ class Endpoint:
         """Nobody has it any more."""
 
 
+class Pipe(Endpoint):
+    """An end of a real pipe. It cannot report changes, so selectors poll it."""
+
+    def __init__(self, network: "Network", number: int) -> None:
+        super().__init__(network)
+        self._poll = poll()
+        self._poll.register(number, POLLIN | POLLOUT)
+
+    def poll(self) -> int:
+        """Update `ready`, and return it."""
+        events = sum(events for _, events in self._poll.poll(0)) & ~POLLNVAL
+        self.turn((READ if events & ~POLLOUT else 0) | (WRITE if events & ~POLLIN else 0))
+        return self.ready
+
+
 class Stream(Endpoint):
     """One end of a connection, or what waits for connections. `tell` brings a segment to the other end."""
 
@@ -141,10 +159,10 @@ class Stream(Endpoint):
         """What has come, so many bytes at most."""
         come = self._come
         if not come:
-            if self._ended:
-                return b""
-            self.check()
-            if self._gone:
+            if not self._ended:
+                self.check()
+            if self._ended or self._gone:
+                self.network.machine.scheduler.read_nothing()
                 return b""
             if self.tell is None:
                 raise failed(ENOTCONN)
@@ -271,10 +289,10 @@ class Stream(Endpoint):
                 self.turn(self.ready | WRITE)
         elif kind is SynAck:
             self.connected()
-        elif kind is Fin:
+        elif kind is Fin and not self.connecting:
             self._ended = True
             self.turn(BOTH if self._finished else self.ready | READ)
-        elif kind is Rst:
+        else:
             self._broken()
 
     def connected(self) -> None:
@@ -305,6 +323,10 @@ class Datagrams(Endpoint):
         self.ready = WRITE
         self._come: deque[tuple[bytes, Any]] = deque()
         self._size = 0
+
+    def take_error(self) -> int:
+        self.ready = BOTH if self._come else WRITE
+        return super().take_error()
 
     def recvfrom(self, size: int) -> tuple[bytes, Any]:
         """The datagram that has come first, cut short if it is longer, and where it is from."""

@@ -15,6 +15,8 @@ def node_at(machine: Machine, host: Any) -> str:
     """The node of that name or address. There are no others, and who asks for one is told so."""
     name = host.decode() if isinstance(host, bytes) else str(host or "")
     found = machine.addresses.find(name, machine.name)
+    if name.endswith(".invalid"):  # such names exist nowhere (RFC 6761)
+        raise socket.gaierror(socket.EAI_NONAME, "Name or service not known")
     if found is None:
         there = ", ".join(machine.addresses.servers)
         raise refuse(f"the host {name!r}", f"the simulated network has {there}, and nobody else")
@@ -30,6 +32,10 @@ def look_up(
         address = "0.0.0.0" if flags & socket.AI_PASSIVE or name else "127.0.0.1"
     elif name in OWN:
         address = "127.0.0.1"
+    elif name.replace(".", "").isdigit():
+        address = name
+    elif flags & socket.AI_NUMERICHOST:
+        raise socket.gaierror(socket.EAI_NONAME, "Name or service not known")
     else:
         address = machine.addresses.of(node_at(machine, name))
     number = socket.getservbyname(port) if isinstance(port, str) and not port.isdigit() else int(port or 0)

@@ -4,7 +4,7 @@ What is between two sockets of the same node arrives at once. All else goes by m
 """
 
 import os
-from errno import EADDRINUSE, EADDRNOTAVAIL, EBADF, ECONNREFUSED, EINPROGRESS, ENOENT
+from errno import EADDRINUSE, EADDRNOTAVAIL, EALREADY, EBADF, ECONNREFUSED, EINPROGRESS, EINVAL, EISCONN, ENOENT
 from functools import partial
 from ipaddress import ip_address
 from socket import AF_INET6, AF_UNIX, SO_REUSEADDR, SO_REUSEPORT, SOCK_DGRAM, SOCK_STREAM, SOL_SOCKET
@@ -14,13 +14,12 @@ from ...node import Message
 from ..machine.addresses import ANY, OWN
 from ..machine.machine import Machine
 from ..segments import Datagram, Segment, Syn, SynAck, Unreachable, refusal
-from .endpoints import Datagrams, Endpoint, Stream, failed
+from ..stand_ins.disk import may_change
+from .endpoints import NUMBERS, Datagrams, Endpoint, Stream, failed
 from .names import node_at
 
 EPHEMERAL: Final = 32768
 """From here on ports are given to whoever asks for none."""
-NUMBERS: Final = 1_000_000
-"""The numbers of sockets as files begin after this one: no real file has them."""
 LOOPBACK: Final = "127.0.0.1"
 EVERYWHERE: Final = "0.0.0.0"
 
@@ -43,6 +42,8 @@ class Network:
         self._paths: dict[Any, Endpoint] = {}
         """Unix sockets by what their file is."""
         self._connected = 0
+        self.visitors: set[str] = set()
+        """The nodes whose connections or datagrams have reached a socket."""
 
     # Files
 
@@ -82,7 +83,7 @@ class Network:
             self._bind_path(endpoint, address)
             return
         host, port = self.resolve(address)
-        if host not in (EVERYWHERE, LOOPBACK, self.machine.address):
+        if host not in (EVERYWHERE, self.machine.address) and not host.startswith("127."):
             raise failed(EADDRNOTAVAIL)
         port = port or self._free_port(kind)
         there = self._bound.setdefault((kind, port), [])
@@ -103,6 +104,7 @@ class Network:
     def _bind_path(self, endpoint: Endpoint, path: Any) -> None:
         place = _place(path)
         if isinstance(place, str):
+            may_change(self.machine, place)
             try:
                 os.mknod(place, 0o140777)  # a socket, as it is seen by whoever looks into the directory
             except FileExistsError:
@@ -174,6 +176,9 @@ class Network:
 
     def connect(self, stream: Stream, family: int, address: Any) -> None:
         """Ask for a connection. It stands, or is refused, once the endpoint is ready to be written to."""
+        stream.check()
+        if stream.tell is not None:
+            raise failed(EALREADY if stream.connecting else EISCONN)
         if family == AF_UNIX:
             listener = self._paths.get(_file(_place(address)))
             if not _listens(listener):
@@ -212,7 +217,7 @@ class Network:
         host, port = self.resolve(address)
         host = LOOPBACK if host == EVERYWHERE else host
         if endpoint.address is None:
-            own = self.machine.address if self._node(host) else host
+            own = host if host.startswith("127.") else self.machine.address
             self.bind(endpoint, SOCK_DGRAM, family, (own, 0))
         endpoint.remote = host, port
 
@@ -259,6 +264,8 @@ class Network:
         if not endpoint.address:
             self.bind(endpoint, SOCK_DGRAM, 0, (EVERYWHERE, 0))
         if peer:
+            if endpoint.address[0].startswith("127."):
+                raise failed(EINVAL)
             self.send(peer, Datagram(port, endpoint.address[1], data))
             return
         own = endpoint.address[0]
@@ -291,6 +298,7 @@ class Network:
         stream.connected()
         self.send(source, SynAck(syn.connection))
         listener.arrive(stream)
+        self.visitors.add(source)
 
     def receive_datagram(self, source: str, datagram: Datagram) -> None:
         """Take in a datagram, or the news that one has reached nobody."""
@@ -301,6 +309,7 @@ class Network:
                 there.fail(ECONNREFUSED)
         elif isinstance(there, Datagrams):
             there.arrive(datagram.data, sender)
+            self.visitors.add(source)
         else:
             self.send(source, refusal(datagram))  # type: ignore[arg-type]
 

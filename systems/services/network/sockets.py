@@ -7,10 +7,10 @@ from typing import Any, Final, TypeVar
 
 from ..machine.machine import here
 from ..machine.refusal import refuse
-from .endpoints import Datagrams, Endpoint, Stream, failed
+from ..stand_ins import hashes
+from .endpoints import READ, WRITE, Datagrams, Endpoint, Stream, failed
 from .network import Network, shown
 
-REAL: Final = socket.socket
 BUFFER: Final = 212_992
 """What a socket tells of its buffers."""
 
@@ -42,7 +42,9 @@ class Socket(socket.socket):
         self._number = -1 if fileno is None else fileno
         self._end: Any = known
 
-    # What it is
+    __hash__ = hashes.number
+
+    # Properties
 
     @property
     def family(self) -> socket.AddressFamily:
@@ -158,10 +160,12 @@ class Socket(socket.socket):
     def recv(self, size: int, flags: int = 0) -> bytes:
         if flags or self._waits != 0.0:
             end = self._open()
-            if flags & socket.MSG_DONTWAIT:
-                return bytes(end.recv(size))
             take = end.peek if flags & socket.MSG_PEEK else end.recv
+            if flags & socket.MSG_DONTWAIT:
+                return bytes(take(size))
             data: bytes = self._after_wait(take, size)
+            while flags == socket.MSG_WAITALL and len(data) < size and (more := self.recv(size - len(data))):
+                data += more
             return data
         return self._end.recv(size)  # type: ignore[no-any-return]
 
@@ -186,6 +190,8 @@ class Socket(socket.socket):
     def send(self, data: Any, flags: int = 0) -> int:
         if self._waits != 0.0:
             sent: int = self._after_wait(self._open().send, data)
+            while sent < memoryview(data).nbytes and self._waits is None:
+                sent += self._after_wait(self._open().send, memoryview(data).cast("B")[sent:])
             return sent
         return self._end.send(data)  # type: ignore[no-any-return]
 
@@ -229,12 +235,11 @@ class Socket(socket.socket):
             except BlockingIOError:
                 if self._waits == 0.0:
                     raise
-                before = end.ready
-                self._wait(lambda: bool(end.ready & ~before or end.error))  # noqa: B023
+                self._wait(lambda: bool(end.ready & (WRITE if call.__name__ == "send" else READ)))
 
     def _wait(self, over: Callable[[], bool]) -> None:
         """Have the process wait. Raises TimeoutError."""
-        if not self._network.machine.scheduler.sleep(self._waits, over):
+        if not self._network.machine.scheduler.wait(self._waits, over):
             raise TimeoutError("timed out")
 
 

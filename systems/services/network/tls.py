@@ -76,15 +76,3 @@ class Plain:
 def wrap_bio(machine: Machine, context: Any, *args: Any, **kwargs: Any) -> Plain:
     """As `SSLContext.wrap_bio`, by which libraries speak TLS that do without asyncio's."""
     return Plain(context, *args, **kwargs)
-
-
-def known_of(context: Any, server_side: bool, hostname: str | None = None) -> dict[str, Any]:
-    """What the transport of such a connection tells of it, by name."""
-    there = Plain(context, ssl.MemoryBIO(), ssl.MemoryBIO(), server_side, hostname)
-    return {
-        "sslcontext": context,
-        "ssl_object": there,
-        "peercert": there.getpeercert(),
-        "cipher": there.cipher(),
-        "compression": None,
-    }

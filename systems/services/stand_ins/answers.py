@@ -1,26 +1,17 @@
-"""What Python's own functions answer to the code of a simulated node: its time, its randomness, its network."""
+"""Stand-ins for time and randomness, which a node takes from the simulation."""
 
 import datetime
 import os
 import random
-import signal
 import socket
-import subprocess
-import threading
+import ssl
 import time
 import uuid
 from collections.abc import Callable
-from concurrent import futures
-from functools import partial
-from importlib import import_module
-from importlib.machinery import SourceFileLoader
 from types import ModuleType
 from typing import Any, Final
 
 from ..machine.machine import Machine
-from ..machine.modules import code_of
-from ..machine.refusal import refuse
-from .sqlite import SQLITE
 
 SECOND: Final = 1_000_000_000
 
@@ -49,32 +40,35 @@ LOCAL_TIME: Final = time.localtime
 OF_A_TUPLE: Final = time.strftime, time.asctime
 
 
-def _clock(machine: Machine, clock: int) -> int:
+def _clock(machine: Machine, clock: int = time.CLOCK_MONOTONIC) -> int:
+    machine.scheduler.poll()
     return machine.date if clock in (time.CLOCK_REALTIME, 5) else machine.clock
 
 
+def _seconds(machine: Machine, clock: int = time.CLOCK_MONOTONIC) -> float:
+    return _clock(machine, clock) / SECOND
+
+
 def _date(machine: Machine, kind: type[datetime.datetime], tz: datetime.tzinfo | None = None) -> datetime.datetime:
-    return kind.fromtimestamp(machine.date / SECOND, tz)
+    return kind.fromtimestamp(_seconds(machine, time.CLOCK_REALTIME), tz)
 
 
 def _sleep(machine: Machine, seconds: float) -> None:
-    if machine.slept is not None:
-        machine.slept += seconds
-        return
-    machine.scheduler.sleep(seconds)
+    if seconds < 0:
+        raise ValueError("sleep length must be non-negative")
+    if seconds:
+        machine.scheduler.wait(seconds)
+    else:
+        machine.scheduler.turn()
 
+
+CLOCKS: Final = ("clock_gettime", "monotonic", "perf_counter", "process_time", "thread_time")
 
 TIME: Final[dict[str, Answer]] = {
-    "time": lambda machine: machine.date / SECOND,
-    "time_ns": lambda machine: machine.date,
-    **dict.fromkeys(
-        ("monotonic", "perf_counter", "process_time", "thread_time"), lambda machine: machine.clock / SECOND
-    ),
-    **dict.fromkeys(
-        ("monotonic_ns", "perf_counter_ns", "process_time_ns", "thread_time_ns"), lambda machine: machine.clock
-    ),
-    "clock_gettime": lambda machine, clock: _clock(machine, clock) / SECOND,
-    "clock_gettime_ns": _clock,
+    "time": lambda machine: _seconds(machine, time.CLOCK_REALTIME),
+    "time_ns": lambda machine: _clock(machine, time.CLOCK_REALTIME),
+    **dict.fromkeys(CLOCKS, _seconds),
+    **{f"{name}_ns": _clock for name in CLOCKS},
     "sleep": _sleep,
     "localtime": _moment(time.localtime),
     "gmtime": _moment(time.gmtime),
@@ -83,18 +77,17 @@ TIME: Final[dict[str, Answer]] = {
     "strftime": _moment(time.strftime, 1),
 }
 
-DATES: Final[dict[tuple[type, str], Answer]] = {
-    (datetime.datetime, "now"): _date,
-    (datetime.datetime, "utcnow"): lambda machine, kind: _date(machine, kind, datetime.UTC).replace(tzinfo=None),
-}
-"""Class methods of a class that cannot be changed in the usual way. (`today` asks `time.time`.)"""
-
 
 # Randomness
 
 
 def _drawn(name: str) -> Answer:
-    return lambda machine, *args, **kwargs: getattr(machine.random, name)(*args, **kwargs)
+    def answer(machine: Machine, *args: Any, **kwargs: Any) -> Any:
+        if name in ("seed", "setstate"):
+            machine.generator = random.Random(0)
+        return getattr(machine.generator, name)(*args, **kwargs)
+
+    return answer
 
 
 def _bytes(machine: Machine, size: int, *_: Any) -> bytes:
@@ -114,72 +107,21 @@ def _node(machine: Machine) -> int:
     return int.from_bytes(socket.inet_aton(machine.address)) | 0x02_00 << 32
 
 
-# What a node may not do
-
-
-def _refused(what: str, instead: str) -> Answer:
-    def answer(machine: Machine, *args: Any, **kwargs: Any) -> Any:
-        raise refuse(what, instead)
-
-    return answer
-
-
-def _inline(machine: Machine, pool: Any, function: Function, /, *args: Any, **kwargs: Any) -> futures.Future[Any]:
-    """What a pool of threads does with a function: call it here and now."""
-    future: futures.Future[Any] = futures.Future()
-    try:
-        future.set_result(machine.call(partial(function, *args, **kwargs))[0])
-    except Exception as error:
-        future.set_exception(error)
-    return future
-
-
-ALONE: Final = "a simulated node is one process: try it with --world local"
-
-SIGNALS: Final[dict[str, Answer]] = {
-    "signal": lambda machine, number, handler: signal.SIG_DFL,  # nobody sends signals: nodes are killed
-    "set_wakeup_fd": lambda machine, *_, **__: -1,
-    "siginterrupt": lambda machine, number, flag: None,
-    **{name: _refused(f"signal.{name}", "use `asyncio.timeout`") for name in ("alarm", "setitimer")},
-}
-
-
 FUNCTIONS: Final[dict[ModuleType, dict[str, Answer]]] = {
     time: TIME,
     random: {name: _drawn(name) for name in random.__all__ if not isinstance(getattr(random, name), type)},
-    os: {
-        "urandom": _bytes,
-        "getrandom": _bytes,
-        "getpid": lambda machine: 1000 + machine.epoch,
-        **dict.fromkeys(("putenv", "unsetenv"), lambda machine, *_: None),  # os.environ has what the node sets
-        **{name: _refused(f"os.{name}", ALONE) for name in ("fork", "forkpty", "kill", "killpg", "popen", "system")},
-    },
+    os: {"urandom": _bytes, "getrandom": _bytes},
+    ssl: {"RAND_bytes": _bytes},
     uuid: {"uuid1": _uuid1, "getnode": _node},
-    signal: SIGNALS,
 }
-"""What stands for functions of modules, by name."""
 
 SEED: Final[Any] = random.Random.seed
-SOURCES: Final[Any] = SourceFileLoader.__mro__[2]
-GET_CODE: Final[Any] = SOURCES.get_code
-
-
-def _code(machine: Machine, loader: Any, name: str) -> Any:
-    """The code of a module that is imported."""
-    if name == "sqlite3.dbapi2":
-        import_module("_sqlite3")
-        SQLITE.install()
-    return code_of(GET_CODE, loader, name)
-
 
 METHODS: Final[dict[tuple[Any, str], Answer]] = {
-    (threading.Thread, "start"): _refused("a thread", "use `await asyncio.to_thread` or a task"),
-    (subprocess.Popen, "__init__"): _refused("a process", ALONE),
-    (futures.ThreadPoolExecutor, "submit"): _inline,
-    (futures.ProcessPoolExecutor, "submit"): _inline,
-    (SOURCES, "get_code"): _code,
+    (datetime.datetime, "now"): _date,
+    (datetime.datetime, "utcnow"): lambda machine, kind: _date(machine, kind, datetime.UTC).replace(tzinfo=None),
+    (datetime.date, "today"): lambda machine, kind: kind.fromtimestamp(machine.date / SECOND),
     (random.Random, "seed"): lambda machine, this, a=None, version=2: SEED(
         this, machine.random.getrandbits(64) if a is None else a, version
     ),
 }
-"""What stands for methods of classes that are written in Python."""

@@ -7,6 +7,7 @@ import sys
 import tempfile
 from collections.abc import Callable
 from errno import EIO
+from multiprocessing.connection import Connection
 from types import ModuleType
 from typing import Any, Final
 from zlib import crc32
@@ -14,6 +15,7 @@ from zlib import crc32
 from ..machine.files import Files
 from ..machine.machine import Machine
 from ..machine.refusal import refuse
+from ..network.endpoints import NUMBERS, READ, Pipe
 from .synchronous import synchronous
 
 OPEN: Final = builtins.open
@@ -27,6 +29,8 @@ CHANGES: Final = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_APPEND
 
 def _open(machine: Machine, file: Any, mode: str = "r", *args: Any, **kwargs: Any) -> Any:
     """As `open`."""
+    if isinstance(file, int) and file > NUMBERS:
+        raise refuse("`open` for a socket", "use `socket.makefile`")
     if not isinstance(mode, str) or not set(mode) & set("wax+"):
         opened = OPEN(file, mode, *args, **kwargs)
         machine.numbers.discard(opened.fileno())
@@ -57,9 +61,41 @@ def _open_number(machine: Machine, path: Any, flags: int, mode: int = 0o777, *, 
 
 def _close(machine: Machine, number: int) -> None:
     """As `os.close`. What a node has open is closed when it dies, and somebody else may have the number by then."""
-    if not machine.dead:
+    if number > NUMBERS:
+        machine.network.close(number)
+    elif not machine.dead:
         machine.numbers.discard(number)
+        machine.pipes.discard(number)
         CLOSE(number)
+
+
+def _pipe(machine: Machine) -> tuple[int, int]:
+    """As `os.pipe`. The pipe is a real one, with both ends in this node."""
+    ends = PIPE()
+    machine.numbers.update(ends)
+    machine.pipes.update(ends)
+    return ends
+
+
+def _own_pipe(machine: Machine, connection: Any, number: int, *args: Any, **kwargs: Any) -> None:
+    """The constructor of a `multiprocessing` connection, which closes its pipe itself."""
+    machine.numbers.discard(number)
+    CONNECTION(connection, number, *args, **kwargs)
+
+
+def _read(machine: Machine, number: int, size: int) -> bytes:
+    """As `os.read`."""
+    if number > NUMBERS:
+        return bytes(machine.network.behind(number).recv(size))
+    if number in machine.pipes and os.get_blocking(number):
+        pipe = Pipe(machine.network, number)
+        machine.scheduler.wait(None, lambda: pipe.poll() & READ)
+    return READ_NUMBER(number, size)
+
+
+PIPE: Final = os.pipe
+READ_NUMBER: Final = os.read
+CONNECTION: Final = Connection.__init__
 
 
 def _writing(real: Callable[..., Any]) -> Callable[..., Any]:
@@ -69,6 +105,10 @@ def _writing(real: Callable[..., Any]) -> Callable[..., Any]:
         if number in (1, 2) and real is WRITE:
             machine.print(bytes(data).decode(errors="replace"))
             return len(data)
+        if machine.dead:
+            raise OSError(EIO, "Input/output error")  # the number may belong to another file by now
+        if number > NUMBERS:
+            return machine.network.behind(number).send(data if real is WRITE else b"".join(data))
         result = real(number, data, *args)
         files = machine.files
         if files is not None:
@@ -252,13 +292,16 @@ FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
     os: {
         "open": _open_number,
         "close": _close,
+        "pipe": _pipe,
+        "read": _read,
+        "truncate": _change(os.truncate, Files.truncated),
         **{name: _writing(getattr(os, name)) for name in ("write", "pwrite", "writev", "pwritev") if hasattr(os, name)},
         "fsync": _sync,
         "fdatasync": _sync,
         "sync": lambda machine: machine.sync_all(),
         **{name: _change(getattr(os, name), Files.renamed, 2) for name in ("rename", "replace")},
         **{name: _change(getattr(os, name), Files.removed) for name in ("remove", "rmdir", "unlink")},
-        **{name: _change(getattr(os, name), _nothing) for name in ("chmod", "chown", "truncate")},
+        **{name: _change(getattr(os, name), _nothing) for name in ("chmod", "chown")},
         **{name: _go(getattr(os, name)) for name in ("chdir", "fchdir")},
         "mkdir": _mkdir,
         "link": _link,
@@ -278,7 +321,7 @@ FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
 _status_of_entry: Final = _status(os.DirEntry.stat)
 
 METHODS: Final[dict[tuple[type, str], Any]] = {
+    (Connection, "__init__"): _own_pipe,
     (os.DirEntry, "stat"): _status_of_entry,
     (os.DirEntry, "inode"): lambda machine, entry: _status_of_entry(machine, entry, follow_symlinks=False).st_ino,
 }
-"""Methods of classes that are written in C."""

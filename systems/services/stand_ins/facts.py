@@ -42,7 +42,11 @@ UNAME: Final = os.uname
 PLATFORM: Final = platform.uname
 
 FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
-    os: {"uname": _uname},
+    os: {
+        "uname": _uname,
+        **dict.fromkeys(("cpu_count", "process_cpu_count"), lambda machine: 4),  # thread pools are sized by it
+        **dict.fromkeys(("putenv", "unsetenv"), lambda machine, *_: None),  # os.environ has the node's variables
+    },
     platform: {
         "uname": _platform,
         "node": lambda machine: machine.name,

@@ -6,13 +6,19 @@ time, and a seed does not give the same run.
 
 import asyncio
 import weakref
-from collections.abc import Iterable
+from asyncio import selector_events
 from types import ModuleType
 from typing import Any, Final
 
 from ..machine.machine import here
 
-SHARED: Final[tuple[Any, ...]] = (asyncio.StreamReader, asyncio.StreamWriter)
+SHARED: Final[tuple[Any, ...]] = (
+    asyncio.StreamReader,
+    asyncio.StreamWriter,
+    asyncio.Queue,
+    asyncio.Event,
+    vars(selector_events)["_SelectorTransport"],
+)
 """Classes of Python's that programs like to have in sets."""
 
 _by_address: Final = object.__hash__
@@ -32,13 +38,12 @@ def number(thing: Any) -> int:
     return machine.hashed
 
 
-def number_objects(modules: Iterable[ModuleType]) -> None:
-    """Have objects hash by number whose classes these modules define, but for those that have a hash of their own."""
-    for module in modules:
-        for kind in [*vars(module).values()]:
-            defined = isinstance(kind, type) and kind.__module__ == module.__name__
-            if defined and kind.__hash__ is _by_address and kind.__weakrefoffset__:
-                kind.__hash__ = number
+def number_objects(module: ModuleType) -> None:
+    """Give this hash to the classes that a module defines, unless they have their own."""
+    for kind in [*vars(module).values()]:
+        defined = issubclass(type(kind), type) and kind.__module__ == module.__name__
+        if defined and kind.__hash__ is _by_address and kind.__weakrefoffset__:
+            kind.__hash__ = number
 
 
 def install() -> None:

@@ -1,44 +1,66 @@
-"""Installed libraries that start threads of their own, although asyncio has a way to do so."""
+"""Stand-ins for imports, and for installed libraries whose native code would use the real network."""
 
 import asyncio
-import sys
-from collections.abc import Callable
-from functools import partial
+import builtins
 from importlib import import_module
+from importlib.machinery import SourceFileLoader
+from random import Random
+from types import ModuleType
 from typing import Any, Final
 
-from ..machine.machine import here
+from ..machine.machine import Machine
+from ..machine.modules import code_of, is_shared
+from ..machine.refusal import refused
+from .hashes import number_objects
+from .sqlite import SQLITE
 
-ANYIO: Final = "anyio._backends._asyncio"
-"""What Starlette and FastAPI call functions with that are no coroutines."""
+IMPORT: Final = builtins.__import__
+GET_CODE: Final = SourceFileLoader.get_code
+EXECUTE: Final = SourceFileLoader.exec_module
+GRPC: Final = refused("grpcio with its sockets in C", "use grpclib, or --world local")
+
+LIBRARIES: Final[dict[str, dict[str, Any]]] = {
+    "uvloop": {
+        "run": lambda machine, main, **options: asyncio.run(main, debug=options.get("debug")),
+        "new_event_loop": lambda machine: asyncio.SelectorEventLoop(),
+        "Loop.__init__": refused("uvloop.Loop", "call `uvloop.new_event_loop`, which gives asyncio's loop here"),
+    },
+    "grpc": dict.fromkeys(("server", "insecure_channel", "secure_channel"), GRPC),
+    "grpc.aio": dict.fromkeys(("server", "insecure_channel", "secure_channel"), GRPC),
+    "zmq": {"Socket.__init__": refused("ZeroMQ with its sockets in C", "use --world local")},
+}
+"""Stand-ins for functions and methods by module. They are installed once the module is loaded."""
 
 
-class Anyio:
-    """Calls functions there and then where a node's code runs, once anyio is loaded."""
+def _import(
+    machine: Machine, name: str, globals: Any = None, locals: Any = None, fromlist: Any = (), level: int = 0
+) -> Any:
+    if not level:
+        machine.imports.add(name)
+    return IMPORT(name, globals, locals, fromlist, level)
 
-    def __init__(self) -> None:
-        self._backend: Any = None
-        self._real: Any = None
 
-    def install(self) -> None:
-        """Take the place of its threads."""
-        if "anyio" not in sys.modules:
-            return
-        self._backend = import_module(ANYIO).AsyncIOBackend
-        self._real = vars(self._backend)["run_sync_in_worker_thread"]
-        real = self._real.__func__
+def execute(machine: Machine, loader: Any, module: ModuleType) -> None:
+    """Run the code of a module that a node imports."""
+    if not is_shared(module):
+        EXECUTE(loader, module)
+        number_objects(module)
+        return
+    if module.__name__ == "sqlite3.dbapi2":
+        import_module("_sqlite3")
+        SQLITE.install()
+    # Only the first run of a process imports a library, and that run must not differ from later ones.
+    before = machine.random, machine.generator, machine.hashed, machine.imports
+    machine.random = machine.generator = Random(module.__name__)
+    machine.imports = set()
+    try:
+        EXECUTE(loader, module)
+    finally:
+        machine.random, machine.generator, machine.hashed, machine.imports = before
 
-        async def call(kind: Any, func: Callable[..., Any], args: Any, *more: Any, **options: Any) -> Any:
-            if here.machine is None:
-                return await real(kind, func, args, *more, **options)
-            result, seconds = here.machine.call(partial(func, *args))
-            await asyncio.sleep(seconds)
-            return result
 
-        self._backend.run_sync_in_worker_thread = classmethod(call)
+FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {builtins: {"__import__": _import}}
 
-    def remove(self) -> None:
-        """Give it its threads back."""
-        if self._backend is not None:
-            self._backend.run_sync_in_worker_thread = self._real
-            self._backend = None
+METHODS: Final[dict[tuple[Any, str], Any]] = {
+    (SourceFileLoader, "get_code"): lambda machine, loader, name: code_of(GET_CODE, loader, name),
+}

@@ -1,10 +1,13 @@
 """Standard streams of a service: what it writes are lines of its node's log, and there is nothing to read."""
 
 import io
+import logging
 import os
-from typing import Any, TextIO
+import sys
+from copy import copy
+from typing import Any, Final, TextIO
 
-from ..machine.machine import here
+from ..machine.machine import Machine, here
 
 
 class Output(io.TextIOBase):
@@ -91,3 +94,15 @@ class Input(io.TextIOWrapper):
 
     def fileno(self) -> int:
         return self._real.fileno() if here.machine is None else os.open(os.devnull, os.O_RDONLY)
+
+
+def _emit(machine: Machine, handler: Any, record: logging.LogRecord) -> None:
+    """As `StreamHandler.emit`. A handler that was made before the run has the real stream of the bench."""
+    if any(isinstance(each, Output) and each._real is handler.stream for each in (sys.stdout, sys.stderr)):
+        handler = copy(handler)
+        handler.stream = sys.stderr
+    EMIT(handler, record)
+
+
+EMIT: Final = logging.StreamHandler.emit
+METHODS: Final = {(logging.StreamHandler, "emit"): _emit}

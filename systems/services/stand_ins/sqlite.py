@@ -26,7 +26,9 @@ JOURNAL: Final = 0x800 | 0x4000 | 0x80000
 EPOCH: Final = 210_866_760_000_000
 """1970 in SQLite's milliseconds."""
 
-_Open = CFUNCTYPE(c_int, c_void_p, c_void_p, c_void_p, c_int, c_void_p)  # names by address, since SQLite keeps them
+# The name must be passed on as its address. SQLite keeps the pointer, and later appends "-shm" to the text there. With
+# c_char_p it would point to a freed copy, and SQLite would create a file of a random name in the working directory.
+_Open = CFUNCTYPE(c_int, c_void_p, c_void_p, c_void_p, c_int, c_void_p)
 _Delete = CFUNCTYPE(c_int, c_void_p, c_char_p, c_int)
 _Bytes = CFUNCTYPE(c_int, c_void_p, c_int, c_void_p)
 _Number = CFUNCTYPE(c_int, c_void_p, c_int)
@@ -135,7 +137,7 @@ class Sqlite:
     def _opened(self, vfs: int, name: int | None, file: int, flags: int, given: int) -> int:
         machine = here.machine
         path = "" if name is None else os.fsdecode(ctypes.string_at(name))
-        if machine is not None and path and flags & WRITES and machine.files is not None:
+        if machine is not None and path and flags & WRITES:
             try:
                 may_change(machine, path)
             except (ContractError, OSError):
@@ -187,6 +189,8 @@ class Sqlite:
     def _deleted(self, vfs: int, name: bytes, durably: int) -> int:
         machine = here.machine
         path = os.fsdecode(name)
+        if machine is not None and machine.dead:
+            return OK
         if machine is None or machine.files is None or not machine.files.owns(path) or not os.path.exists(path):
             return int(self._real.delete(vfs, name, durably))
         number, directory = machine.files.used(path)
@@ -215,7 +219,9 @@ def _randomness(machine: Machine, size: int, into: int) -> int:
 
 
 def _sleep(machine: Machine, microseconds: int) -> int:
-    return microseconds  # nobody unlocks the database meanwhile
+    with suppress(PowerCut):
+        machine.scheduler.wait(microseconds / 1e6)
+    return microseconds
 
 
 def _date(machine: Machine, into: Any) -> int:

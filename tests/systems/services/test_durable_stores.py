@@ -1,5 +1,8 @@
 """What a service has synced survives a power cut, however it does so, and what it has not synced is lost sometimes."""
 
+from pathlib import Path
+
+import called_service
 import durable_stores
 import pytest
 from asked_service import simulated
@@ -20,3 +23,14 @@ def test_only_stores_that_do_not_sync_lose_something(family: Family) -> None:
             asked.kill("s1", family)
             lost |= {name for name in durable_stores.STORES if asked.ask("load", "s1", name) != number}
     assert lost == {name for name, store in durable_stores.STORES.items() if store.lost}
+
+
+def test_sqlite_keeps_its_shared_memory_beside_the_database(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """SQLite derives that file's name from a pointer that it keeps, and opens the file without asking its VFS."""
+    monkeypatch.chdir(tmp_path)
+    script = "pragma journal_mode = wal; create table t (x)"
+    opened = f"(sqlite3.connect(directory + '/db').executescript({script!r}), 'db-shm' in os.listdir(directory))[1]"
+    with simulated(called_service.system) as asked:
+        assert asked.ask("evaluate", "s1", opened)
+        asked.kill("s1")
+    assert not [*tmp_path.iterdir()]

@@ -13,7 +13,8 @@ from asked_service import simulated
 from splitbrain import ContractError, Invocation, Site, System, Test, UsageError, run, service
 
 REFUSED = {
-    "thread": "uses a thread, which is not simulated: use `await asyncio.to_thread` or a task",
+    "signal": "ended the program with SIGTERM",
+    "database": "stray.db' to write to, which is not simulated",
     "process": "uses a process, which is not simulated: a simulated node is one process: try it with --world local",
     "subprocess": "uses a process, which is not simulated",
     "stranger": "uses the host 'example.org', which is not simulated: the simulated network has s1, s2, s3",

@@ -147,3 +147,29 @@ def test_files_that_are_replaced_again_and_again_give_the_same_run() -> None:
                 (asked.ask("read", "s1", "state"), asked.ask("read", "s1", "fixed"), asked.simulation.event_log_hash())
             )
     assert len(runs) == 1
+
+
+def test_a_server_that_is_killed_with_unread_data_resets_the_connection(asked: Asked) -> None:
+    connection = "sys.modules['called_service'].OPEN"
+    asked.ask("evaluate", "s1", f"{connection}.update(peer=socket.create_connection(('s2', port)))")
+    asked.begin("pause", "s2")
+    asked.ask("evaluate", "s1", f"{connection}['peer'].send(b'unread') and time.sleep(1)")
+    asked.begin("kill", "s2")
+    error = f"{connection}['peer'].getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)"
+    assert asked.ask("evaluate", "s1", f"time.sleep(1) or {error} == errno.ECONNRESET")
+
+
+def test_each_server_finalizes_its_own_generators(asked: Asked) -> None:
+    own = "sys.get_asyncgen_hooks().finalizer.__self__ is asyncio.get_running_loop()"
+    assert all(asked.ask("evaluate", server, own) for server in ("s1", "s2", "s3"))
+
+
+def test_each_server_has_its_own_copy_of_the_named_packages(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "site-packages").mkdir()
+    for name in ("copied_library", "shared_library"):
+        (tmp_path / "site-packages" / f"{name}.py").write_text("leaders = []")
+    monkeypatch.syspath_prepend(tmp_path / "site-packages")
+    with simulated(service("x", called_service.main, called_service.Session, packages="copied_library")) as asked:
+        for name, shared in (("copied_library", False), ("shared_library", True)):
+            asked.ask("evaluate", "s1", f"__import__({name!r}).leaders.append(name)")
+            assert asked.ask("evaluate", "s2", f"__import__({name!r}).leaders") is shared

@@ -1,0 +1,51 @@
+"""Finds the libraries of a service whose native code can draw random numbers, which no seed controls."""
+
+import sys
+from collections.abc import Iterable
+from functools import cache
+from importlib.machinery import EXTENSION_SUFFIXES
+from pathlib import Path
+from types import BuiltinFunctionType, FunctionType, ModuleType
+from typing import Final
+
+from .modules import OURS, is_shared
+
+SOURCES: Final = (b"getrandom", b"getentropy", b"/dev/urandom", b"arc4random", b"RAND_bytes", b"random_device")
+"""The names under which native code finds the machine's randomness."""
+FOREIGN_CALLS: Final = {"ctypes", "cffi"}
+"""With these a program can call any native code."""
+
+
+def unseeded(imports: Iterable[str]) -> tuple[str, ...]:
+    """The packages with such code among these modules and the packages that they use."""
+    waiting = {name.partition(".")[0] for name in imports}
+    found, seen = waiting & FOREIGN_CALLS, {OURS, "uvloop", *sys.stdlib_module_names}  # uvloop never runs in a node
+    while waiting := waiting - seen:
+        package = waiting.pop()
+        seen.add(package)
+        if package in sys.modules and is_shared(sys.modules[package]):
+            draws, used = _inspect(package, len(sys.modules))
+            waiting |= used
+            if draws:
+                found.add(package)
+    return tuple(sorted(found))
+
+
+@cache
+def _inspect(package: str, loaded: int) -> tuple[bool, set[str]]:
+    """Whether a package has such code, and the packages that it uses, while so many modules are `loaded`."""
+    modules = [module for name, module in [*sys.modules.items()] if name.partition(".")[0] == package]
+    spaces = [getattr(module, "__dict__", {}) for module in modules]
+    used = set()
+    for value in [value for space in spaces for value in space.values()]:
+        if type(value) is ModuleType:
+            used.add(value.__name__)
+        elif issubclass(type(value), type | FunctionType | BuiltinFunctionType):
+            used.add(str(getattr(value, "__module__", "")))
+    return any(_draws(str(space.get("__file__"))) for space in spaces), {name.partition(".")[0] for name in used}
+
+
+@cache
+def _draws(file: str) -> bool:
+    code = Path(file).read_bytes() if file.endswith(tuple(EXTENSION_SUFFIXES)) else b""
+    return any(source in code for source in SOURCES)

@@ -1,0 +1,151 @@
+"""The threads of a simulated process. Only one runs at a time, from `resume` until it calls `suspend`.
+
+The main thread is a greenlet, because switching to one is fast. Further threads are threads of this machine, so that
+`threading.local`, `current_thread` and reentrant locks work as usual.
+"""
+
+import asyncio
+import ctypes
+import sys
+import threading
+from collections.abc import Callable
+from types import FrameType
+from typing import Any, Final
+
+from greenlet import getcurrent, greenlet
+
+from .machine.machine import PowerCut, here, outside
+
+ACQUIRE: Final = type(threading.Lock()).acquire
+"""The real method. Its stand-in waits in simulated time."""
+
+
+def never() -> bool:
+    """The condition of a wait that only time ends."""
+    return False
+
+
+class Thread:
+    """A thread can run when `condition()` is true, or when the node's monotonic clock has reached `due`."""
+
+    def __init__(self) -> None:
+        self.due: int | None = 0
+        self.condition: Callable[[], object] = never
+        self.ended = False
+
+    def resume(self) -> None:
+        """Run the thread until it suspends itself or ends."""
+        raise NotImplementedError
+
+    def suspend(self) -> None:
+        """Return to the caller of `resume`."""
+        raise NotImplementedError
+
+    def _end(self) -> None:
+        self.due, self.condition, self.ended = None, never, True
+
+
+class MainThread(Thread):
+    """The first thread. It shares a real thread with all other nodes, so it brings asyncio's state along."""
+
+    def __init__(self, program: Callable[[], None]) -> None:
+        super().__init__()
+        self._greenlet = greenlet(lambda: self._run(program))
+        self._simulator = getcurrent()
+        self.loop: Any = None
+        """The event loop that was running when the thread suspended itself."""
+        self._hooks: tuple[Any, ...] = (None, None)
+
+    @property
+    def frame(self) -> FrameType | None:
+        """The innermost frame, while the thread is suspended."""
+        frame: FrameType | None = self._greenlet.gr_frame
+        return frame
+
+    def resume(self) -> None:
+        simulator = getcurrent()
+        if simulator is not self._simulator:
+            self._simulator = self._greenlet.parent = simulator
+        hooks = sys.get_asyncgen_hooks()
+        sys.set_asyncgen_hooks(*self._hooks)
+        asyncio._set_running_loop(self.loop)
+        try:
+            self._greenlet.switch()
+        finally:
+            self.loop, self._hooks = asyncio._get_running_loop(), sys.get_asyncgen_hooks()
+            asyncio._set_running_loop(None)
+            sys.set_asyncgen_hooks(*hooks)
+
+    def suspend(self) -> None:
+        self._simulator.switch()
+
+    def _run(self, program: Callable[[], None]) -> None:
+        try:
+            program()
+        finally:
+            self._end()
+
+
+class StartedThread(Thread):
+    """A `threading.Thread` that the program has started."""
+
+    def __init__(self, thread: Any) -> None:
+        super().__init__()
+        self.thread = thread
+        self._machine = here.machine
+        self._resumed, self._suspended = threading.Lock(), threading.Lock()
+        ACQUIRE(self._resumed)
+        ACQUIRE(self._suspended)
+        run, daemon = thread.run, thread.daemon
+        thread.run, thread._daemonic = lambda: self._run(run), True  # it must never keep the bench from exiting
+        try:
+            with outside():
+                threading.Thread.start(thread)
+        finally:
+            thread._daemonic = daemon
+
+    def resume(self) -> None:
+        try:
+            self._resumed.release()
+            while not ACQUIRE(self._suspended, timeout=0.5):
+                pass  # between two waits, Python raises an interrupt that another thread has requested
+        except BaseException:  # Ctrl-C, perhaps because this thread is in an endless loop
+            ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(self.thread.ident), ctypes.py_object(PowerCut))
+            if not ACQUIRE(self._suspended, timeout=1):
+                self._end()
+            raise
+        if self.ended:
+            with outside():
+                threading.Thread.join(self.thread)
+
+    def suspend(self) -> None:
+        self._suspended.release()
+        ACQUIRE(self._resumed)
+
+    def _run(self, run: Callable[[], None]) -> None:
+        ACQUIRE(self._resumed)
+        here.machine = self._machine
+        try:
+            run()
+        except PowerCut:
+            pass
+        except BaseException:
+            self.thread._invoke_excepthook(self.thread)
+        finally:
+            del self.thread.run
+            here.machine = None
+            self._end()
+            self._suspended.release()
+
+
+def caller_of(first: FrameType) -> FrameType | None:
+    """The simulator's frame that has resumed a main thread, given that thread's first frame; None for other frames."""
+    thread = first.f_locals.get("self") if first.f_globals is globals() else None
+    return thread._simulator.gr_frame if isinstance(thread, MainThread) else None
+
+
+def innermost(frame: FrameType) -> FrameType:
+    """The frame that is running: that of a started thread if `frame` waits for one, else `frame` itself."""
+    if frame.f_code is StartedThread.resume.__code__:
+        return sys._current_frames().get(frame.f_locals["self"].thread.ident, frame)
+    return frame

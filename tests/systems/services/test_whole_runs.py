@@ -1,0 +1,94 @@
+"""Whole runs of services: task order, threads, readiness, endless loops, and the promise of a replay."""
+
+import json
+import sys
+import threading
+from pathlib import Path
+from typing import Any
+
+import pytest
+import small_services
+from click.testing import CliRunner
+
+from splitbrain import ContractError, Fault, RunResult, Test, UsageError, run, service
+from splitbrain.bench.cli import replay
+from splitbrain.systems.services.machine.native_code import unseeded
+
+LOCAL = pytest.param("local", marks=[pytest.mark.slow, pytest.mark.skipif(sys.platform != "linux", reason="Linux")])
+
+
+def ran(name: str, directory: Path | None = None, **options: Any) -> RunResult:
+    arguments: dict[str, Any] = {"seed": 1, "faults": "none", **options}
+    return run(Test(system=f"small_services:{name}", **arguments), directory)
+
+
+def test_hold_ups_find_a_race_across_an_await(share: float) -> None:
+    seeds = range(int(200 * share))
+
+    def found(name: str, **options: Any) -> int:
+        return sum(not ran(name, seed=seed, clients=8, keys=1, **options) for seed in seeds)
+
+    assert found("race") >= len(seeds) / 10
+    assert found("correct") == found("race", task_order="fixed") == 0
+
+
+def test_the_task_order_is_recorded_and_is_only_for_services(tmp_path: Path) -> None:
+    assert "--task-order fixed" in ran("correct", tmp_path, task_order="fixed").record.command
+    assert json.loads((tmp_path / "test.json").read_text())["test"]["task_order"] == "fixed"
+    with pytest.raises(UsageError, match="is for asyncio services"):
+        run(Test(system="ping_pong", seed=1, task_order="fixed"))
+    with pytest.raises(UsageError, match="varied or fixed"):
+        ran("correct", task_order="off")
+
+
+def test_threads_give_the_same_run_each_time_and_end_with_it() -> None:
+    before = set(threading.enumerate())
+    assert ran("threads")
+    assert len({ran("threads", faults="kill,pause").record.event_log for _ in range(3)}) == 1
+    assert set(threading.enumerate()) <= before
+
+
+@pytest.mark.parametrize("world", ["simulated", LOCAL])
+@pytest.mark.parametrize("name", ["late", "udp"])
+def test_no_operation_comes_before_the_service_is_ready(name: str, world: str) -> None:
+    result = ran(name, world=world, operations=20, timeout=20 * 10**9)
+    assert result
+    assert {each.outcome for each in result.history.operations} == {"ok"}
+
+
+def test_a_server_on_its_loopback_address_is_never_ready() -> None:
+    with pytest.raises(ContractError, match="s1 is not ready after 60 simulated seconds: `ready` raised ConnectionRef"):
+        ran("unreachable")
+
+
+def test_a_server_that_ignores_the_end_of_file_hangs_and_the_line_is_named() -> None:
+    result = ran("spinning", servers=2, schedule=Fault(unit=0, family="kill", on="s2", at=10**8, lasts=10**8))
+    assert result.found_by == ("liveness",)
+    assert any("s1 blocked its event loop" in each and "small_services.py:" in each for each in result.record.warnings)
+
+
+def test_no_exact_replay_is_promised_with_native_randomness() -> None:
+    assert ran("native").record.again == "replays it, except for random numbers that native code draws (in ctypes)"
+    assert "exactly" in ran("correct").record.again
+
+
+def test_native_randomness_is_found_in_the_libraries_of_a_library() -> None:
+    pytest.importorskip("paramiko")
+    assert "cryptography" in unseeded(["paramiko"])
+    assert unseeded(["json", "click"]) == ()
+
+
+def test_a_replay_says_that_the_simulation_was_corrected(tmp_path: Path) -> None:
+    ran("correct", tmp_path / "old", task_order="fixed")
+    file = tmp_path / "old" / "test.json"
+    recorded = json.loads(file.read_text())
+    del recorded["provenance"]["kernel"], recorded["test"]["task_order"]
+    file.write_text(json.dumps(recorded))
+    output = CliRunner().invoke(replay.command, [str(file.parent), "--runs-dir", str(tmp_path)]).output
+    assert "The simulation of services was corrected after this run was recorded" in output
+
+
+@pytest.mark.parametrize(("wrong", "hint"), [({"ready": print}, "async def"), ({"packages": "a-b"}, "no top-level")])
+def test_wrong_arguments_are_explained(wrong: dict[str, Any], hint: str) -> None:
+    with pytest.raises(UsageError, match=hint):
+        service("wrong", small_services.atomic, small_services.Session, **wrong)
