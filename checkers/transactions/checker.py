@@ -3,12 +3,14 @@
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 
+from msgspec import structs
+
 from ...histories.collector import without_collector
 from ...histories.history import History
 from ..checker import Budget, Checker
 from ..linearizability.remaining_budget import Clock
 from ..verdict import Validity, Verdict
-from .columns import OK
+from .columns import OK, Transactions
 from .levels import LEVELS, STRICT, in_words, level_named
 from .steps import transactions_of
 from .verdict import IsolationVerdict, judge
@@ -37,8 +39,8 @@ class Isolation:
             given = transactions_of(history)
             found = judge(given, (*LEVELS, self.level), self.level, clock.spent)
             verdict = verdict_of(found, self.level)
-        if verdict.validity is Validity.UNKNOWN and given.omitted:
-            verdict = _by_linearizability(history, verdict, clock.left())
+        if verdict.validity is Validity.UNKNOWN and OK in given.outcome and not found.anomalies and not clock.spent():
+            verdict = _by_linearizability(history, given, verdict, clock.left())
         yield verdict
         if found.levels[self.level].anomaly:
             from .evidence import evidence_of
@@ -64,30 +66,37 @@ def verdict_of(found: IsolationVerdict, level: str) -> Verdict:
             reason += f"; {found.levels[found.weakest_violated].clause}, but is not required"
     elif validity is Validity.UNKNOWN:
         reason = own.clause + (f"; {in_words(found.strongest)} holds" if found.strongest else "")
-        reason += ": write each value only once to a key" if given.omitted else ""
     if not count:
         validity, reason = Validity.UNKNOWN, "no transaction was ok"
     return Verdict(level, validity, reason, details=_details(found))
 
 
-def _by_linearizability(history: History, unknown: Verdict, budget: Budget) -> Verdict:
+def _by_linearizability(history: History, given: Transactions, unknown: Verdict, budget: Budget) -> Verdict:
     """Decide by a search through states, which needs no unique values but knows only strict serializability."""
     from ..linearizability import linearizable
-    from ..models.multi_register import is_transaction, multi_register
+    from ..models.multi_register import multi_register
 
-    answers = (each.output for each in history.operations if each.outcome == "ok")
-    if history.initial is not None or not all(
-        map(is_transaction, (*answers, *(op.input for op in history.operations)))
-    ):
-        return unknown
+    operations = []
+    for t, operation in enumerate(history.at(given.rows)):
+        steps = tuple(step[:3] for step in given.steps_of(t))
+        if isinstance(operation.input, tuple) and len(steps) < len(operation.input):
+            return unknown
+        operations.append(structs.replace(operation, f="txn", input=steps, output=operation.output and steps))
     model = multi_register()
-    found = linearizable(model).check(model.adapt(model, history).history, budget)
-    if found.validity is Validity.VALID:
+    found = linearizable(model).check(model.adapt(model, history.with_operations(operations)).history, budget)
+    if found.validity is Validity.VALID and not given.revisions:
         levels = {name: {"verdict": found.validity, "reason": "", "anomaly": None} for name in LEVELS}
-        return Verdict(unknown.checker, found.validity, f"{in_words(STRICT)} holds", details={"levels": levels})
+        return Verdict(
+            unknown.checker,
+            found.validity,
+            f"{in_words(STRICT)} holds for {given.outcome.count(OK):,} transactions",
+            details={"levels": levels},
+        )
     if found.validity is Validity.INVALID and unknown.checker == STRICT:
         why = unknown.reason.partition(" because ")[2]
-        return replace(found, reason=f"{in_words(STRICT)} is violated; weaker levels are unknown because {why}")
+        return replace(
+            found, checker=STRICT, reason=f"{in_words(STRICT)} is violated; weaker levels are unknown because {why}"
+        )
     return unknown
 
 

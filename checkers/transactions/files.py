@@ -3,20 +3,21 @@
 import os
 import re
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from contextlib import suppress
 from functools import cached_property
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING
 
 from ...errors import HistoryError
 from ...histories import files, store
-from ...histories.columns import NEVER, OUTCOMES, Columns
+from ...histories.columns import OUTCOMES, Columns
 from ...histories.event import NemesisEvent
 from ...histories.history import History, InColumns
-from ...histories.operation import Operation, Outcome, Value
-from .columns import OK, READS, Transactions
+from ...histories.operation import Operation, Outcome
+from .columns import Transactions
 from .reader import read
 from .step_objects import with_steps
+from .steps import history_with
 
 if TYPE_CHECKING:
     from .outline import Outline
@@ -79,25 +80,7 @@ class TransactionFile(InColumns):
         try:
             return store.read(self.path, self.data, None, {})
         except HistoryError:  # without processes, which only transactions can do without
-            return History(tuple(self._operations()))
-
-    def _operations(self) -> Iterator[Operation]:
-        given = self.transactions
-        for t in range(len(given)):
-            steps = tuple(cast("tuple[Value, ...]", tuple(step)) for step in given.steps_of(t))
-            ended = given.return_[t] != NEVER
-            yield Operation(
-                index=t,
-                process=given.process[t],
-                f="txn",
-                input=tuple((step[0], step[1], None) if step[0] in READS else step for step in steps),
-                output=steps if given.outcome[t] == OK else None,
-                outcome=OUTCOMES[given.outcome[t]],
-                call=given.call[t],
-                return_=given.return_[t] if ended else None,
-                invoked=given.call[t],
-                completed=given.return_[t] if ended else None,
-            )
+            return history_with(self.transactions, self.transactions.steps_of)
 
     @cached_property
     def operations(self) -> tuple[Operation, ...]:

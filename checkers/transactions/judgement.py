@@ -7,13 +7,12 @@ levels.
 from array import array
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cached_property
-from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from .columns import OK, UNORDERED, Transactions
+from .columns import UNORDERED, Transactions
 from .dependencies import Dependencies, Edges
 from .graphs import Graph
 from .kernel import chronological, dependencies, missed, overtaking, schedule, short_cycle
@@ -234,7 +233,7 @@ class Judgement:
         given, found = self.given, self.found
         before: tuple[Edges, ...] = (found.writes, found.reads)
         if level == "read-uncommitted":
-            before = (_committed_writes(given),)
+            before = (found.writes,)
         elif "session" in level or (given.coarse and keeps_sessions(level)):
             before = (*before, self._sessions)
         if given.revisions:
@@ -334,19 +333,6 @@ _WITH_TIME: Final = {
     "serializable": STRICT,
 }
 """Levels, each with the one that differs by real time alone."""
-
-
-def _committed_writes(given: Transactions) -> Edges:
-    """Who wrote a version comes before who wrote the next one that was committed for sure."""
-    source, target = array("i"), array("i")
-    for k, (first, last) in enumerate(pairwise(given.versions)):
-        if given.ordered[k] != UNORDERED:
-            writers = [w for w in given.writers[first:last] if w >= 0 and given.outcome[w] == OK]
-            for before, after in pairwise(writers):
-                if before != after:
-                    source.append(before)
-                    target.append(after)
-    return Edges(source, target)
 
 
 def _found(graph: Graph) -> Violation:

@@ -12,6 +12,7 @@ from typing import Final
 from ...errors import UsageError
 
 STRICT: Final = "strict-serializable"
+UNCOMMITTED: Final = "read-uncommitted"
 
 IMPLIES: Final[Mapping[str, tuple[str, ...]]] = {
     "read-uncommitted": (),

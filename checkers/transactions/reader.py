@@ -196,7 +196,7 @@ class _Lines:
                 if line.error:
                     self.error[t] = self._number(line.error)
                 if kind == "ok":
-                    if line.output is None:
+                    if line.output is None or bytes(inputs[t] or b"").count(b"[") != len(line.output) + 1:
                         raise _NotPlainError
                     assembly.add(t, line.output)
                     if assembly.written_whole:

@@ -14,7 +14,7 @@ NAMES: Final = {
     "f": ("f", "t", "op", "type", "kind", "action", "operation"),
     "key": ("key", "k", "variable", "var", "register", "name"),
     "value": ("value", "v", "val", "element", "list"),
-    "version": ("version", "revision", "rev", "mod_revision", "ts", "timestamp"),
+    "version": ("version", "revision", "rev", "mod_revision", "commit_ts", "commit_timestamp"),
 }
 """How the fields of a step are called."""
 
@@ -30,8 +30,10 @@ def with_steps(data: bytes) -> bytes | None:
         return None
     lines: list[dict[str, Any]] = []
     for record in records:
-        field = next((name for name, value in record.items() if _are_steps(value)), None)
-        if field is None:
+        field, *others = [name for name, value in record.items() if _are_steps(value)] or [""]
+        if others or (len(records) == 1 and record.keys().isdisjoint(PROCESSES)):
+            return None  # lists of whole operations, by client or for the whole history
+        if not field:
             if record.get("type") in EVENTS and record.get("value") is None:
                 lines.append(record)  # an event that says no more
                 continue
@@ -43,7 +45,7 @@ def with_steps(data: bytes) -> bytes | None:
             continue
         process = next((name for name in PROCESSES if name in rest), "")
         asked = [[f, key, None, *more] if f in READS else [f, key, value, *more] for f, key, value, *more in steps]
-        lines.append({"client": rest.pop(process, 0), "f": "txn", **rest, "input": asked, "output": steps})
+        lines.append({"client": rest.pop(process, len(lines)), "f": "txn", **rest, "input": asked, "output": steps})
     return b"\n".join(map(msgspec.json.encode, lines)) if lines else None
 
 
@@ -61,7 +63,9 @@ def _are_steps(value: object) -> bool:
 
 
 def _step(given: Mapping[str, Any]) -> Sequence[Any]:
-    """The step that an object is; nothing if it is none."""
+    """The object as a step. Nothing if it has any other field, such as the times of an operation of its own."""
+    if len(given) != sum(not given.keys().isdisjoint(names) for names in NAMES.values()):
+        return ()
     found = [next((given[name] for name in names if name in given), None) for names in NAMES.values()]
     f = str(found[0]).lower()
     if f not in READS | WRITES | {APPEND} or found[1] is None:

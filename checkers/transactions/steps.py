@@ -1,20 +1,22 @@
 """Converts the steps of `txn` operations in a history to columns."""
 
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from typing import Any, Final, cast
 
 from msgspec.structs import replace
 
 from ...errors import HistoryError
-from ...histories.columns import NEVER, Columns
+from ...histories.columns import NEVER, OUTCOMES, Columns
 from ...histories.history import History
-from ...histories.operation import Value
-from ..models.values import canonical, same, show
+from ...histories.operation import Operation, Value
+from ..models.values import canonical, show
 from .assembly import Assembly
 from .columns import APPEND, FAIL, OK, READS, WRITES, Step, Transactions
 
 STEPS: Final = {f"{colon}{f}": f for f in (*READS, *WRITES, APPEND) for colon in ("", ":")}
 """The names of steps. Keywords of EDN may keep their colon in JSON."""
+NULL: Final = "<null>"
+"""Stands for null where keys start with another value, because None always means the initial value."""
 
 
 def are_steps(given: Value) -> bool:
@@ -47,7 +49,9 @@ def transactions_of(history: History) -> Transactions:
     txn = {number for number in set(columns.f) if columns.values[number] == "txn"}
     rows: Sequence[int] = range(len(columns))
     if not txn.issuperset(columns.f):
-        rows = [row for row, f in enumerate(columns.f) if f in txn] or rows
+        rows = [
+            row for row, f in enumerate(columns.f) if f in txn or are_steps(columns.values[columns.input[row]])
+        ] or rows
     read = _Reader(columns, rows, history.initial)
     assembly = Assembly(read.registers)
     calls, returns = _by_times(columns) if history.coarse else (columns.call, columns.return_)
@@ -59,6 +63,46 @@ def transactions_of(history: History) -> Transactions:
         for key, value, version in read.versions(t) if assembly.outcome[t] == OK else ():
             assembly.give(key, value, version)
     return replace(assembly.transactions(read.steps.__getitem__, rows), omitted=read.omitted, coarse=history.coarse)
+
+
+def committed_only(given: Transactions) -> Transactions:
+    """The transactions as if reads of lists had missed all appends that are not known to be committed."""
+    dirty = {
+        canonical(step[1:3])
+        for t in range(len(given))
+        if given.outcome[t] != OK
+        for step in given.steps_of(t)
+        if step[0] == APPEND
+    }
+
+    def cleaned(f: str, key: Value, value: Value, *rest: Value) -> Value:
+        if f in READS and isinstance(value, tuple):
+            value = tuple(each for each in value if canonical((key, each)) not in dirty)
+        return f, key, value, *rest
+
+    history = history_with(given, lambda t: tuple(cleaned(*step) for step in given.steps_of(t)))
+    return replace(transactions_of(history), rows=given.rows, omitted=given.omitted)
+
+
+def history_with(given: Transactions, steps_of: Callable[[int], Any]) -> History:
+    """The transactions as operations with these steps. Positions of events stand in for times."""
+
+    def operation(t: int) -> Operation:
+        steps, end = tuple(steps_of(t)), None if given.return_[t] == NEVER else given.return_[t]
+        return Operation(
+            index=t,
+            process=t if given.coarse else given.process[t],
+            f="txn",
+            input=tuple((step[0], step[1], None) if step[0] in READS else step for step in steps),
+            output=steps if given.outcome[t] == OK else None,
+            outcome=OUTCOMES[given.outcome[t]],
+            call=given.call[t],
+            return_=end,
+            invoked=given.call[t],
+            completed=end,
+        )
+
+    return History(tuple(map(operation, range(len(given)))))
 
 
 def _by_times(columns: Columns) -> tuple[list[int], list[int]]:
@@ -82,14 +126,14 @@ class _Reader:
     """Finds the steps of each transaction: as it answered, or as it was asked if it gave no answer."""
 
     def __init__(self, columns: Columns, rows: Sequence[int], initial: Value) -> None:
-        self.columns, self.initial = columns, initial
+        self.columns, self.initial = columns, None if initial == () else initial
+        self.omitted = ""
         self.steps = [*map(self._recorded, rows)]
         self.registers: set[Hashable] = set()
         self.repeated: dict[tuple[Hashable, Hashable], str] = {}
         """Values of registers that do not identify a writer, each with the reason. Their reads are left out."""
         self.opaque: dict[Hashable, str] = {}
         """Lists whose elements do not identify a writer, each with the reason. All their steps are left out."""
-        self.omitted = ""
         self._classify(rows)
 
     def _classify(self, rows: Sequence[int]) -> None:
@@ -104,10 +148,10 @@ class _Reader:
                     self.opaque.setdefault(on, f"key {show(key)} is both a list and a register (operation {row})")
                 if self.columns.outcome[row] == FAIL:
                     continue
-                if f != APPEND and (value in (None, ()) or same(value, self.initial)):
-                    self.repeated.setdefault((on, None), f"operation {row} resets key {show(key)} to {show(value)}")
+                if f != APPEND and value in (None, ()):
+                    self.repeated.setdefault((on, None), f"operation {row} resets key {show(key)} to its initial value")
                 elif (on, canonical(value)) in written:
-                    why = f"operation {row} writes {show(value)} to key {show(key)} a second time"
+                    why = f"operation {row} writes {show(value)} to key {show(key)} again, but values must be unique"
                     if f == APPEND:
                         self.opaque.setdefault(on, why)
                     self.repeated.setdefault((on, canonical(value)), why)
@@ -125,13 +169,21 @@ class _Reader:
                 f'operation {row}: a transaction is a list of steps such as ["r", "x", null] and ["append", "x", 1], '
                 f"not {show(steps)[:80]}"
             )
-        found: list[Any] = [(STEPS[f], key, *(rest or [None])) for f, key, *rest in cast("Any", steps)]
-        if columns.outcome[row] == OK and not known:
-            return [step for step in found if step[0] not in READS]
+        found = self._normal(steps)
+        if columns.outcome[row] != OK or (known and (not are_steps(given) or len(cast("Any", given)) <= len(found))):
+            return found
+        # The answer lacks steps. If it has all reads, the request has the rest.
+        asked, reads = self._normal(given), [step for step in found if known and step[0] in READS]
+        if [step[1] for step in reads] == [step[1] for step in asked if step[0] in READS]:
+            return [reads.pop(0) if step[0] in READS else step for step in asked]
+        self.omitted = self.omitted or f"operation {row} is ok, but lacks the results of its reads"
+        return [step for step in asked if step[0] not in READS]
+
+    def _normal(self, steps: Any) -> list[Step]:
+        found: list[Any] = [(STEPS[f], key, *(rest or [None])) for f, key, *rest in steps]
         if self.initial is not None:
-            return [
-                (step[0], step[1], None) if step[0] in READS and same(step[2], self.initial) else step for step in found
-            ]
+            renamed = {canonical(self.initial): None, None: NULL}
+            found = [(f, key, v if f == APPEND else renamed.get(canonical(v), v), *rest) for f, key, v, *rest in found]
         return found
 
     def canonical_steps(self, t: int) -> Iterator[Sequence[object]]:

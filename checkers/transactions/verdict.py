@@ -7,9 +7,10 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 
 from ..verdict import Validity
-from .columns import Transactions
+from .columns import OK, Transactions
 from .judgement import Judgement, Violation
-from .levels import EVERY, LEVELS, in_words, keeps_sessions, level_named, strongest, weakest
+from .levels import EVERY, LEVELS, UNCOMMITTED, in_words, keeps_sessions, level_named, strongest, weakest
+from .steps import committed_only
 
 if TYPE_CHECKING:
     from .anomalies import Anomaly
@@ -94,7 +95,17 @@ def judge(
 
     The `needed` level gets a longer search. Searches end as unknown once `spent()` is true.
     """
-    levels = sorted({*map(level_named, levels)}, key=EVERY.index)
+    found = _judge(given, sorted({*map(level_named, levels)}, key=EVERY.index), needed, spent)
+    dirty = found.levels.get(UNCOMMITTED)
+    if dirty is None or dirty.validity is Validity.VALID or given.outcome.count(OK) == len(given):
+        return found
+    # Read uncommitted allows a list to show an append that is rolled back later.
+    clean = _judge(committed_only(given), (UNCOMMITTED,), "", spent)
+    further = clean.further if needed == UNCOMMITTED else found.further
+    return IsolationVerdict(given, {**found.levels, **clean.levels}, further)
+
+
+def _judge(given: Transactions, levels: Sequence[str], needed: str, spent: Callable[[], bool]) -> IsolationVerdict:
     judgement = Judgement(given, spent)
     judgement.judge(levels, needed)
 

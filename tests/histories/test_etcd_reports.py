@@ -182,7 +182,7 @@ def test_what_one_client_did_is_not_judged_alone(tmp_path: Path, capsys: pytest.
             archive.write(file, file.relative_to(tmp_path))
     for path in (report, tmp_path, tmp_path / "report.zip"):
         assert run(["check", str(path)]) == 0, path
-        assert "report  2 operations" in capsys.readouterr().out
+        assert "holds for 2 transactions" in capsys.readouterr().out
 
 
 def test_what_certainly_was_not_done_and_what_was(tmp_path: Path) -> None:

@@ -94,6 +94,8 @@ private:
         return text.empty() ? Span{} : Span{begin, begin + static_cast<int64_t>(text.size())};
     }
 
+    bool same_text(Span span, Text text) const { return Text(data_.data() + span.begin, static_cast<size_t>(span.end - span.begin)) == text; }
+
     // Skips any value, and returns its text: none for nothing.
     Text form() {
         if (is_nothing()) return {};
@@ -306,7 +308,12 @@ private:
             }
         }
         completed[begun] = time_of(event);
-        if (event.outcome == ok) outputs[begun] = span_of(event.answered);
+        if (event.outcome == ok) {
+            outputs[begun] = span_of(event.answered);
+            // The answer must have every step of the request.
+            const auto brackets = std::count(data_.data() + inputs[begun].begin, data_.data() + inputs[begun].end, '[');
+            require(brackets == assembly.last[begun] - assembly.first[begun] + 1 || same_text(inputs[begun], event.answered));
+        }
         // Jepsen may say why in place of a value.
         const bool is_error = event.outcome != ok && event.error.empty() && !event.answered.empty() && event.answered[0] == ':';
         error[begun] = texts_.number(is_error ? event.answered : event.error);

@@ -62,9 +62,9 @@ def test_cases_of_dbcop() -> None:
 
 def test_cases_of_elle(tmp_path: Path) -> None:
     for case in cases("elle/tests.jsonl"):
-        if case["violated"] is not None:
+        if case["violated"] is not None and any(each["type"] != "invoke" for each in case["history"]):
             # The verdicts ignore time, and one case has two open calls of one process, which the loader refuses.
-            completions = [{"f": "txn", **each} for each in case["history"] if each["type"] != "invoke"]
+            completions = [each for each in case["history"] if each["type"] != "invoke"]
             (tmp_path / "history.json").write_text(json.dumps(completions))
             found = verdicts(load(tmp_path / "history.json"))
             for level in ("read-committed", "read-atomic", "causal", "snapshot-isolation", "serializable"):

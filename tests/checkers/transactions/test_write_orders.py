@@ -9,6 +9,8 @@ from every_order import Txn, history_of, is_serializable, tiny
 from msgspec.structs import replace
 
 from splitbrain import Budget, check
+from splitbrain.checkers.linearizability import linearizable
+from splitbrain.checkers.models.multi_register import multi_register
 from splitbrain.checkers.transactions import IsolationVerdict, isolation, judge, kernel, transactions_of
 from splitbrain.checkers.transactions.verification import is_confirmed
 from splitbrain.errors import HistoryError
@@ -140,3 +142,34 @@ def test_a_spent_budget_ends_the_search() -> None:
     verdict = isolation().check(STALE, Budget(seconds=0))
     assert verdict.validity == "unknown"
     assert "ran out of time" in verdict.reason
+
+
+@pytest.mark.parametrize("initial", [None, 0])
+def test_strict_verdicts_equal_those_of_the_multi_register_model(initial: int | None, share: float) -> None:
+    """Values are deletes, repetitions, lists and the initial value. The model gets that from a first transaction."""
+    random, model = Random(3), multi_register()
+    first = Txn(99, "ok", tuple(("w", key, initial) for key in "xyz"), -2, -1)
+    for _ in range(round(1500 * share)):
+        values: dict[Any, Any] = {n: random.choice((n, n, n, None, 0, 1, (1, n), "", True)) for n in range(20)}
+        values[None] = initial
+        txns = [replace(t, steps=tuple((f, k, values[v]) for f, k, v in t.steps)) for t in tiny(random, lists=False)]
+        if any(txn.outcome == "ok" for txn in txns):
+            expected = linearizable(model).check(history_of([first, *txns]), Budget())
+            assert check(History(history_of(txns).operations, initial=initial)).validity == expected.validity, txns
+
+
+@pytest.mark.parametrize("native", {kernel.NATIVE, False})
+def test_an_answer_may_have_only_the_reads(native: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(kernel, "NATIVE", native)
+    first, second = serial([("r", "x", None), ("append", "x", 1)], [("r", "x", (1,))]).operations
+    for output, validity in (((("r", "x", None),), "valid"), (None, "unknown")):
+        save(History([replace(first, output=output), second]), tmp_path / "history.jsonl")
+        assert check(tmp_path / "history.jsonl").validity == validity
+
+
+@pytest.mark.parametrize(("outcome", "validity"), [("fail", "valid"), ("info", "valid"), ("ok", "invalid")])
+def test_read_uncommitted_allows_an_append_that_is_rolled_back(outcome: Any, validity: str) -> None:
+    first, *rest = concurrent([("append", "x", 1)], [("r", "x", (1,))], [("append", "x", 2)], [("r", "x", (2,))])
+    history = history_of([replace(first, outcome=outcome), *rest])
+    assert isolation("read-uncommitted").check(history, Budget()).validity == validity
+    assert isolation("read-committed").check(history, Budget()).validity == "invalid"
