@@ -89,6 +89,12 @@ def bug_name(_: str, given: object) -> str | None:
     raise mistaken("a bug is given by its name, as `splitbrain list bugs` lists it", given)
 
 
+def upgrade(name: str, given: object) -> str:
+    if not isinstance(given, str):
+        raise mistaken(f"{name} is a text with two programs, as in '/opt/old/etcd:/opt/new/etcd'", given)
+    return _text(name, given)
+
+
 def fault_names(name: str, given: object) -> str:
     if isinstance(given, str | os.PathLike):
         return _text(name, os.fspath(given))

@@ -110,6 +110,7 @@ def facts(test: Test) -> tuple[tuple[str, str], ...]:
         ("command", shlex.join(test.probe.command)) if test.probe else ("faults", faults + beyond),
         ("world", f"{test.world}{network}, {_counted(test.servers, 'server')}"),
         *((("options", ", ".join(f"{name}={value}" for name, value in test.options)),) if test.options else ()),
+        *((("upgrade", test.upgrade),) if test.upgrade else ()),
         ("seed", str(test.seed)),
     )
 

@@ -10,7 +10,7 @@ import msgspec
 from ..errors import ContractError, UsageError
 from ..nemesis.fault import Fault
 from ..nemesis.handwritten import is_plan, load_schedule, require_sense
-from ..nemesis.schedule import plan
+from ..nemesis.schedule import plan, upgrades
 from ..nemesis.selection import parse
 from ..systems.database import programs_of
 from ..systems.streams import stream
@@ -21,7 +21,7 @@ from .directories.provenance import KERNEL, provenance
 from .test import TASK_ORDERS, Test
 from .workloads.workload import Workload
 from .world_support import refuse, within
-from .worlds.external.programs import find, versions
+from .worlds.external.programs import chosen_programs, find, versions
 from .worlds.names import RUNNING, WORLDS
 from .worlds.nodes.host import messages_of
 
@@ -139,7 +139,7 @@ def _plan(test: Test, system: System, workload: Workload, deployment: Deployment
         from .worlds.running import plan as running  # seldom needed
 
         return test.schedule or running.plan(test, system.cluster)
-    return test.schedule or plan(
+    faults = test.schedule or plan(
         test.faults,
         model=system.fault_model,
         groups=deployment.groups,
@@ -148,6 +148,10 @@ def _plan(test: Test, system: System, workload: Workload, deployment: Deployment
         random=stream(test.seed, "nemesis", "plan"),
         beyond_tolerance=test.beyond_tolerance,
     )
+    if not test.upgrade or any(fault.family == "upgrade" for fault in faults):
+        return faults
+    first = 1 + max((fault.unit for fault in faults), default=-1)
+    return faults + upgrades(tuple(deployment.servers), workload.lasts(test), first, system.fault_model.tempo)
 
 
 def recorded_now(test: Test, system: System) -> Recorded:
@@ -157,5 +161,8 @@ def recorded_now(test: Test, system: System) -> Recorded:
     if system.processes is not None:
         return Recorded(test=test, provenance=provenance(system.deploy.__module__, {}, KERNEL))
     programs = {} if system.database is None else programs_of(system.database)
-    said = versions(programs, find(programs, dict(test.binaries)))
+    chosen, newer = chosen_programs(programs, dict(test.binaries), test.upgrade)
+    said = versions(programs, find(programs, chosen))
+    for name, version in versions({name: programs[name] for name in newer}, newer).items():
+        said[f"{name} after the upgrade"] = version
     return Recorded(test=test, provenance=provenance(system.deploy.__module__, said))

@@ -154,6 +154,7 @@ class Runner:
         self._wait: int | None = None
         self._now = 0
         self._units: dict[int, Unit] = {}
+        self._timeouts: dict[int, int] = {}  # of the faults `clients.timeout` in force, by unit
         self._findings: list[Finding] = []
         self._lost: list[str] = []
         self._crashes: list[Crash] = []
@@ -186,7 +187,7 @@ class Runner:
         """When to call `next` again at the latest, if nothing is reported before (nanoseconds)."""
         if self.done:
             return self._now
-        times = [one.deadline for one in self._open.values()]
+        times = [self._deadline(one) for one in self._open.values()]
         if self._wait is not None:
             times.append(self._wait)
         if self._due and not self._waiting:
@@ -240,6 +241,8 @@ class Runner:
                     heapq.heappush(self._undo, (now + unit.fault.lasts, unit.fault.unit))
                 else:  # It has begun too late to be healed with the others.
                     self._outbox.append(Undo(unit.fault.unit))
+                if unit.fault.family == "clients.timeout":
+                    self._timeouts[unit.fault.unit] = unit.fault.delay
                 effect = begin(unit, now)
                 self._journal.write(
                     NemesisEvent(
@@ -252,6 +255,7 @@ class Runner:
                     )
                 )
             case Undone(unit, since):
+                self._timeouts.pop(unit, None)
                 family = self._units[unit].fault.family
                 self._journal.write(NemesisEvent(what="stop", time=since or now, unit=unit, fault=family))
             case FaultsOver() if self.phase == "faults":
@@ -259,6 +263,7 @@ class Runner:
             case Healed():
                 self._healing = False
                 self._healed_at = now
+                self._timeouts.clear()
                 self._undo.clear()
                 self._journal.write(NemesisEvent(what="heal", time=now))
             case Lost(server, reason):
@@ -302,9 +307,12 @@ class Runner:
         if self._due:
             self._late -= max(0, min(self._late, self._due[0][0] + self._late - now))
 
+    def _deadline(self, one: Open) -> int:
+        return min(one.deadline, one.op.time + min(self._timeouts.values())) if self._timeouts else one.deadline
+
     def _expire(self, now: int) -> None:
         for operation, one in list(self._open.items()):
-            if one.deadline <= now:
+            if self._deadline(one) <= now:
                 waited = (now - one.op.time) / SECOND
                 self._complete(operation, "info", None, f"no answer within {waited:g} s", now)
 

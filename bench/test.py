@@ -65,6 +65,7 @@ class Arguments(TypedDict, total=False):
     rate: int | None
     options: Mapping[str, object] | Iterable[tuple[str, str]]
     binaries: Mapping[str, str] | Iterable[tuple[str, str]]
+    upgrade: str
     remote: Remote | Sequence[str] | None
     requests: "Request | Iterable[Request]"
     probe: Probe | None
@@ -194,6 +195,15 @@ class Test(msgspec.Struct, frozen=True, kw_only=True):
             usual=(),
         ),
     ] = ()
+    upgrade: Annotated[
+        str,
+        Option(
+            arguments.upgrade,
+            "Start a database as the program OLD, and replace one server after the other by NEW during the run.",
+            "[NAME=]OLD:NEW",
+            usual="",
+        ),
+    ] = ""
     remote: Annotated[Remote | None, Option(arguments.remote)] = None
     requests: Annotated[Requests, Option(arguments.requests, usual=())] = ()
     probe: Annotated[Probe | None, Option(arguments.probe)] = None
@@ -260,13 +270,9 @@ _OPTIONAL: Final = tuple(field.name for field in msgspec.structs.fields(Test) if
 
 
 def as_data(test: Test) -> dict[str, Any]:
-    """The test as it is stored: without `requests` and `probe` unless it has them."""
+    """The test as it is stored: without `requests`, `probe` and `upgrade` unless it has them."""
     data: dict[str, Any] = msgspec.to_builtins(test)
-    if not test.requests:
-        del data["requests"]
-    if test.probe is None:
-        del data["probe"]
-    return data
+    return {name: value for name, value in data.items() if value or name not in ("requests", "probe", "upgrade")}
 
 
 _ALWAYS_IN_ID: Final = ("bug", "beyond_tolerance", "schedule")

@@ -15,7 +15,7 @@ from .worlds.names import RUNNING
 from .worlds.networks.names import CAPTURING, CARRIED, NETWORKS
 
 NEED_CUTS: Final = ("partition", "moving")
-FOR_DATABASES: Final = ("loopback", "namespaces", "nftables")
+FOR_DATABASES: Final = ("loopback", "proxies", "namespaces", "nftables")
 """The networks in which servers find each other that know nothing of a bench."""
 OF_HOSTS = ("loopback", "nftables")
 """The networks of the remote world: the hosts' own, and that with rules for partitions on every host."""
@@ -43,6 +43,7 @@ def within(system: System, test: Test) -> System:
         return system
     if test.network not in FOR_DATABASES:
         raise UsageError(f"{system.name} runs in --network {' or '.join(FOR_DATABASES)}, not {test.network}")
+    system = replace(system, fault_model=replace(system.fault_model, holds="links.hold" in CARRIED[test.network]))
     if "partition" in CARRIED[test.network]:
         return system
     asked = parse(test.faults, system.fault_model, beyond_tolerance=True) if _named(test) else ()
@@ -80,7 +81,13 @@ def refuse(test: Test, families: Iterable[str], capture: bool, foreign: bool = F
     processes = [family for family in PROCESSES if family in families]
     if processes and test.world != "local":
         raise UsageError(f"faults: {where} has no processes here: use --world local for {', '.join(processes)}")
-    disks = [family for family in DISKS if family in families]
+    if foreign and "links.hold" in families and "links.hold" not in wire:
+        raise UsageError(f"faults: {where} cannot hold data: use --world local with --network namespaces or proxies")
+    if test.upgrade and not (foreign and test.world == "local"):
+        raise UsageError("--upgrade is for databases that the bench starts on this machine: leave it out")
+    if "upgrade" in families and not test.upgrade:
+        raise UsageError("faults: upgrade needs two versions: give --upgrade OLD:NEW")
+    disks = [family for family in (*DISKS, "power") if family in families]
     if disks and not foreign:
         raise UsageError(f"faults: {', '.join(disks)} is for databases: use families of disk.* here")
     if capture and not (test.world == "local" and test.network in CAPTURING):

@@ -12,7 +12,7 @@ finds nothing. It exits with 1 if a campaign did not find its bug.
 import statistics
 import sys
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from itertools import cycle
 
@@ -26,7 +26,7 @@ from splitbrain.bench.campaign.pool import Pool, cores
 from splitbrain.bench.campaign.row import NOT_STARTED, Row
 from splitbrain.bench.preparation import plan_of
 from splitbrain.bench.test import Test
-from splitbrain.nemesis.fault import Fault, Trigger
+from splitbrain.nemesis.fault import Fault
 from splitbrain.nemesis.selection import NONE
 
 APART = 1_000_000
@@ -88,18 +88,8 @@ def without(test: Test, family: str, faults: Sequence[Fault]) -> Test:
 def whole(faults: Sequence[Fault]) -> tuple[Fault, ...]:
     """The faults without those that refer to one that is missing, whose moment would never come."""
     units = {fault.unit for fault in faults}
-    rest = tuple(fault for fault in faults if units.issuperset(referred(fault)))
+    rest = tuple(fault for fault in faults if units.issuperset(fault.refers_to))
     return rest if len(rest) == len(faults) else whole(rest)
-
-
-def referred(fault: Fault) -> Iterator[int]:
-    """The units that a fault follows or ends with, or by whose targets it chooses its own."""
-    triggers = [moment for moment in (fault.at, fault.until) if isinstance(moment, Trigger)]
-    yield from (trigger.follows for trigger in triggers if trigger.follows is not None)
-    for selector in (fault.on, *(trigger.node for trigger in triggers)):
-        kind, _, number = selector.partition(":")
-        if kind in ("unit", "others"):
-            yield int(number)
 
 
 def row(name: str, campaigns: Sequence[Campaign]) -> str:

@@ -42,3 +42,5 @@ class Cluster:
     hampered: Mapping[str, frozenset[str]] = field(default_factory=dict)
     administer: Callable[[str, Random], Value] | None = None
     starting: frozenset[str] = frozenset()
+    leaders: tuple[str, ...] = ()
+    """The servers that were seen to lead, the latest to begin last."""

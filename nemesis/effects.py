@@ -38,10 +38,16 @@ def detail(unit: Unit) -> str:
         return ", ".join(f"{name} {amount}" for name, amount in zip(unit.nodes, shown, strict=True))
     if unit.nodes:
         return " ".join(unit.nodes) + (f" for {fault.rate:.0%} of the time" if fault.family == "cpu.slow" else "")
+    if fault.family == "clients.timeout":
+        return f"after {milliseconds(fault.delay)}"
     if not unit.grudge:
         return NO_TARGET
+    if fault.family == "links.hold":
+        share = f", {fault.rate:.0%} of the connections" if fault.rate else ""
+        pace = f", released at {fault.bandwidth / 1000:,.1f} kB/s" if fault.bandwidth else ""
+        return cut(unit.grudge) + share + pace
     if fault.family == "partition":
-        return f"{cut(unit.grudge)} ({fault.shape})"
+        return f"{cut(unit.grudge)} ({fault.shape or 'one way'})"
     links = "all" if fault.on == "all" else len(unit.grudge)
     which = f" of {' '.join(filter(None, (fault.type, fault.shape)))}" if fault.type or fault.shape else ""
     if fault.bandwidth:

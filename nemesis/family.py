@@ -31,6 +31,10 @@ Family = Literal[
     "packets.corrupt",
     "packets.bandwidth",
     "packets.reset",
+    "links.hold",
+    "clients.timeout",
+    "power",
+    "upgrade",
 ]
 
 
@@ -173,6 +177,24 @@ FAMILIES: Final[Mapping[Family, About]] = {
         ("connection reset", "connections reset"),
         rate=(0.005, 0.3),
     ),
+    "links.hold": About(
+        "the data on a link waits without loss, and is then released at a pace or in a burst",
+        ("message held", "messages held"),
+    ),
+    "clients.timeout": About(
+        "clients give up on their operations early, and begin new ones",
+        ("operation given up", "operations given up"),
+    ),
+    "power": About(
+        "one, some or all servers lose power, and with it their unsynced writes (databases only)",
+        ("node lost power", "nodes lost power"),
+        kills=True,
+    ),
+    "upgrade": About(
+        "one server after the other is shut down and started in a new version (databases only, by --upgrade)",
+        ("node upgraded", "nodes upgraded"),
+        kills=True,
+    ),
 }
 """Every family. Seeds depend on their order: add new ones at the end of their kind."""
 
@@ -194,6 +216,9 @@ LOSSY: Final[tuple[Family, ...]] = ("messages.loss", "messages.duplicate")
 
 PACKETS: Final[Sequence[Family]] = tuple(family for family in FAMILIES if family.startswith("packets."))
 """The families that need a network of packets. They are never part of the swarm."""
+
+BY_NAME: Final[Sequence[Family]] = (*PROCESSES, *PACKETS, "links.hold", "clients.timeout", "power", "upgrade")
+"""The families that the swarm never draws by themselves."""
 
 KILLS: Final[Sequence[Family]] = tuple(family for family, about in FAMILIES.items() if about.kills)
 """The families that take a server's memory."""

@@ -43,6 +43,9 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
     `unit` numbers the faults of a run from 0. `on` is a selector: `one`, `minority`, `majority`, `primaries`, `all`,
     `trigger` (the node at which the trigger fired), `role:NAME` (those in that role), `group` (all of one group),
     `unit:3` (those that unit 3 hit), `others:3` (the servers that it did not hit) or node names joined by commas.
+    `leader` is the latest server to lead, `ex-leader` the one before it, `followers` are the others. `rest:3` are those
+    that unit 3 hit, without one that does not lead. `A > B` aims at the links from the nodes A to the nodes B only.
+
     `shape` is the name of a partition shape or, for faults of messages and packets, which of them: `requests` of
     clients, `replies` to them, those between `servers`, all if empty; `type` limits messages to a class. `at` is a time
     in nanoseconds or a trigger, `lasts` how long until it is undone, in nanoseconds, unless the trigger `until` comes
@@ -53,6 +56,9 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
     duplicate, how long packets are delayed, or how far clocks step at most, in nanoseconds. `jitter` is how much more
     or less packets may be delayed, in nanoseconds, `bandwidth` how many bytes pass in a second.
     For administrative operations `type` is the name of the operation; empty: one of them.
+
+    For `links.hold`, `rate` is the share of connections (0: all) and `bandwidth` the pace of the release (0: a burst).
+    For `clients.timeout`, `delay` is the timeout. For `power`, it is how long before the server its disk stops.
     """
 
     unit: int
@@ -73,6 +79,20 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
     def begins(self) -> int:
         """When it is injected, or its trigger begins to count (nanoseconds)."""
         return self.at if isinstance(self.at, int) else self.at.after
+
+    @property
+    def ends(self) -> tuple[str, ...]:
+        """The selectors in `on`: one, or those of the senders and of the receivers."""
+        return tuple(selector.strip() for selector in self.on.split(">", 1))
+
+    @property
+    def refers_to(self) -> set[int]:
+        """The units that this fault follows or ends with, or by whose targets it chooses its own."""
+        triggers = [moment for moment in (self.at, self.until) if isinstance(moment, Trigger)]
+        selectors = (selector.partition(":") for selector in (*self.ends, *(trigger.node for trigger in triggers)))
+        return {trigger.follows for trigger in triggers if trigger.follows is not None} | {
+            int(number) for kind, _, number in selectors if kind in ("unit", "others", "rest")
+        }
 
 
 class Unit(msgspec.Struct, frozen=True, kw_only=True, gc=False):

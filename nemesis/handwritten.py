@@ -11,10 +11,10 @@ from ..histories import files
 from .family import DISKS, FAMILIES, PACKETS, Family
 from .fault import Fault, Trigger
 from .partitions import SHAPES
-from .resolve import MESSAGES
+from .resolve import BY_SUCCESSION, MESSAGES
 from .selection import NONE, PATTERNS, SWARM
 
-SELECTORS = ("one", "minority", "majority", "primaries", "all", "group", "trigger")
+SELECTORS = ("one", "minority", "majority", "primaries", "all", "group", "trigger", *BY_SUCCESSION)
 RATED: Sequence[Family] = (
     *(family for family in FAMILIES if family.startswith("messages.")),
     *(family for family in PACKETS if family not in ("packets.delay", "packets.bandwidth")),
@@ -23,16 +23,24 @@ RATED: Sequence[Family] = (
 """Families with a probability for each message, packet or call."""
 SHARES: Sequence[Family] = ("clock.drift", "cpu.slow")
 """Families whose `rate` is below 1."""
-DELAYED: Sequence[Family] = ("messages.delay", "clock.jump", "packets.delay", "packets.reorder")
+DELAYED: Sequence[Family] = (
+    "messages.delay",
+    "clock.jump",
+    "packets.delay",
+    "packets.reorder",
+    "clients.timeout",
+    "power",
+)
 """Families that must have a `delay`."""
 AMOUNTS: Mapping[str, Sequence[Family]] = {
-    "rate": (*RATED, *SHARES),
+    "rate": (*RATED, *SHARES, "links.hold"),
     "delay": (*DELAYED, "messages.duplicate"),
     "jitter": ("packets.delay",),
-    "bandwidth": ("packets.bandwidth",),
+    "bandwidth": ("packets.bandwidth", "links.hold"),
 }
 """Which families may have which amounts."""
-REFERRING = ("role", "unit", "others")
+ON_LINKS = ("messages.", "packets.", "links.")
+REFERRING = ("role", "unit", "others", "rest")
 """Selectors that go on with a colon and the name of a role or the number of a unit."""
 
 
@@ -103,7 +111,7 @@ def _complaints(fault: Fault, nodes: Collection[str] | None, units: Collection[i
 def _amounts(fault: Fault) -> Iterator[str]:
     """What is wrong with how much a fault does."""
     family = fault.family
-    if family in RATED and not 0 < fault.rate <= 1:
+    if (family in RATED or (family == "links.hold" and fault.rate)) and not 0 < fault.rate <= 1:
         yield "`rate` must be above 0 and at most 1"
     if family in SHARES and not 0 < fault.rate < 1:
         yield "`rate` must be above 0 and below 1"
@@ -119,10 +127,11 @@ def _amounts(fault: Fault) -> Iterator[str]:
 
 
 def _aim(fault: Fault, nodes: Collection[str] | None, units: Collection[int]) -> Iterator[str]:
-    if fault.on == "trigger" and not isinstance(fault.at, Trigger):
+    if "trigger" in fault.ends and not isinstance(fault.at, Trigger):
         yield "`on` is trigger, but `at` is a time; give `at` a moment, or aim at something else"
-    elif fault.on not in SELECTORS:
-        yield from _names(fault.on, nodes, units, SELECTORS)
+    for selector in fault.ends:
+        if selector not in SELECTORS:
+            yield from _names(selector, nodes, units, SELECTORS)
 
 
 def _moment(trigger: Trigger, nodes: Collection[str] | None, units: Collection[int]) -> Iterator[str]:
@@ -152,10 +161,15 @@ def _names(on: str, nodes: Collection[str] | None, units: Collection[int], selec
 
 
 def _shape(fault: Fault) -> Iterator[str]:
-    if fault.family == "partition":
+    if len(fault.ends) > 1:
+        if not fault.family.startswith(("partition", *ON_LINKS)):
+            yield f"a {fault.family} does not act on links; give `on` one selector, without >"
+        if fault.shape:
+            yield "`on` names the links already; leave out `shape`"
+    elif fault.family == "partition":
         if fault.shape not in SHAPES:
             yield f"no partition shape {fault.shape!r}; use one of {', '.join(SHAPES)}"
-    elif fault.family.startswith(("messages.", "packets.")):
+    elif fault.family.startswith(ON_LINKS):
         if fault.shape not in MESSAGES:
             yield f"no messages {fault.shape!r}; use one of {', '.join(filter(None, MESSAGES))}, or leave it out"
     elif fault.shape:

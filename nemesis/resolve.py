@@ -14,6 +14,7 @@ from .partitions import SHAPES, Nodes
 from .selection import limit, tolerates
 
 PER_BILLION = 1_000_000_000
+BY_SUCCESSION = ("leader", "ex-leader", "followers")
 
 
 def resolve(
@@ -43,6 +44,8 @@ def resolve(
         return _hamper(fault, cluster, limits, random)
     if fault.family == "admin":
         return _administer(fault, cluster, model, random)
+    if fault.family == "clients.timeout":
+        return Unit(fault=fault)
     unit = _disturb(fault, cluster, limits, random)
     if model.reliable and fault.family in LOSSY:
         return replace(unit, grudge=(), downgraded="links lose and repeat nothing here")
@@ -118,9 +121,13 @@ def _disturb(fault: Fault, cluster: Cluster, model: FaultModel | None, random: R
     servers, clients = tuple(sorted(cluster.groups)), tuple(sorted(cluster.clients))
     aimed_at_clients = cluster.trigger in clients and fault.on == "trigger"
     candidates = [cluster.trigger] if aimed_at_clients and cluster.trigger else sorted(cluster.up) or list(servers)
-    chosen = _select(fault.on, candidates, cluster, random)
+    chosen = _select(fault.ends[0], candidates, cluster, random)
     nodes = Nodes(servers, clients, tuple(sorted(name for name in chosen if name in (*servers, *clients))))
-    if fault.family == "partition":
+    if len(fault.ends) > 1:
+        receivers = _select(fault.ends[1], servers, cluster, random)
+        pairs = ((src, dst) for src in nodes.chosen for dst in sorted(receivers) if dst in (*servers, *clients))
+        grudge = tuple((src, dst) for src, dst in pairs if src != dst and (src in servers or dst in servers))
+    elif fault.family == "partition":
         grudge = SHAPES[fault.shape].draw(nodes, random)
     else:
         grudge = _links_of(nodes, fault.shape)
@@ -183,9 +190,22 @@ def _select(on: str, candidates: Sequence[str], cluster: Cluster, random: Random
     elif kind in ("unit", "others"):
         hit = cluster.hit.get(int(name), ())
         found = [each for each in candidates if (each in hit) == (kind == "unit")]
+    elif kind == "rest":
+        found = [each for each in candidates if each in cluster.hit.get(int(name), ())]
+        return sorted(random.sample(found, len(found)), key=lambda each: cluster.roles.get(each) in PRIMARY_ROLES)[1:]
+    elif on in BY_SUCCESSION and on not in cluster.groups:
+        found = [each for each in candidates if each in _by_succession(on, cluster)]
     elif on == "group":
         one = random.choice(sorted({cluster.groups[each] for each in candidates if each in cluster.groups}) or [""])
         found = [each for each in candidates if cluster.groups.get(each) == one]
     else:
         return [each.strip() for each in on.split(",")]
     return random.sample(found, len(found)) or _select("one", candidates, cluster, random)
+
+
+def _by_succession(on: str, cluster: Cluster) -> Sequence[str]:
+    """The latest server to lead that still does, the one that led before it, or all others."""
+    leader = [name for name in cluster.leaders if cluster.roles.get(name) in PRIMARY_ROLES][-1:]
+    before = [name for name in cluster.leaders if name not in leader][-1:]
+    others = [name for name in cluster.groups if name not in leader + before]
+    return {"leader": leader, "ex-leader": before, "followers": others}[on]

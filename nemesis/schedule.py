@@ -16,11 +16,13 @@ from random import Random
 
 from msgspec.structs import replace
 
+from ..errors import UsageError
 from ..histories.units import MILLISECOND
 from ..systems.system import FaultModel, Tolerance
 from .draws import log_uniform, weighted
 from .family import CLASSIC, CLOCKS, FAMILIES, KILLS, PACKETS, STOPS, Family
 from .fault import Fault, Moment, Trigger
+from .late_answers import PACE, late_answers
 from .partitions import SHAPES
 from .patterns import DRAW, Stage
 from .selection import PATTERNS, SWARM, limit, parse
@@ -77,6 +79,11 @@ SHARES = {"admin": 1 / 2}
 """The families and patterns with another share than that."""
 ALONE = 1 / 2
 """The share of runs with the pattern `leaders` in which nothing else disturbs it."""
+LATE_ANSWERS = 2 / 5
+"""The share of a database's schedules that consist of the pattern `late-answers`."""
+UNSYNCED = (100 * MILLISECOND, 2000 * MILLISECOND)
+"""How long before a power failure the disk stops."""
+POWER_AIMS = {"all": 3, "majority": 2, "primaries": 2, "one": 1}
 
 
 @dataclass(frozen=True)
@@ -137,6 +144,8 @@ def plan(
     names = parse(faults, model, beyond_tolerance=beyond_tolerance)
     if not names:
         return ()
+    if faults != SWARM and "late-answers" in names and len(groups) < 2:
+        raise UsageError("faults: late-answers needs a leader and other servers: use --servers 3 or more")
     expected = int(duration / model.tempo)
     schedules = 1 if model.interval else max(1, round(expected / SECTION))
     if schedules == 1 and not model.interval:
@@ -152,6 +161,21 @@ def plan(
         if any(fault.family == "crash" for fault in drawn):
             names = tuple(name for name in names if name != "crash")
     return tuple(planned if model.tempo == 1 else (_stretched(fault, model.tempo) for fault in planned))
+
+
+def upgrades(servers: Sequence[str], duration: int, first: int, tempo: float) -> tuple[Fault, ...]:
+    """A rolling upgrade in the first two thirds of a run, numbered from `first`."""
+    slot = 2 * duration // (3 * len(servers))
+    return tuple(
+        Fault(
+            unit=first + turn,
+            family="upgrade",
+            on=name,
+            at=Trigger(moment="complete", after=turn * slot + slot // 2),
+            lasts=max(1, min(slot // 3, int(500 * MILLISECOND * tempo))),
+        )
+        for turn, name in enumerate(servers)
+    )
 
 
 def _between(start: int, end: int, fault: Fault) -> Fault:
@@ -171,10 +195,18 @@ def _schedule(run: Run, names: Sequence[str], swarm: bool, random: Random) -> li
     # Each name has a source of its own, so that what is drawn for one does not depend on which others there are.
     root = random.getrandbits(64)
     sources = {name: Random(f"{root} {name}") for name in further}
+    late = sources.pop("late-answers", None)
     if swarm and classic:
         sources = {name: source for name, source in sources.items() if source.random() < SHARES.get(name, FURTHER)}
         if "leaders" in sources and sources["leaders"].random() < ALONE:
             sources, drawn = {"leaders": sources["leaders"]}, []
+    # `late-answers` needs a leader that no other fault deposes. Simulated runs are many, so it joins the calm ones.
+    if late is not None and len(run.groups) > 1:
+        calm = "leaders" not in sources and all(fault.family.startswith("messages.") for fault in drawn)
+        if swarm and run.model.foreign and late.random() < LATE_ANSWERS:
+            sources, drawn = {"late-answers": late}, []
+        elif calm or not swarm:
+            sources["late-answers"] = late
     for name, source in sources.items():
         drawn += _further(run, name, run.first + len(drawn), source)
     return drawn
@@ -204,7 +236,7 @@ def _further(run: Run, name: str, first: int, random: Random) -> list[Fault]:
         if family == name:
             return _drawn(run, [family], first, random)[: _most(family, run)]
     start = int(random.uniform(0, run.duration / 4))
-    return DRAW[name](
+    return {**DRAW, "late-answers": late_answers}[name](
         Stage(
             groups=run.groups,
             model=run.model,
@@ -233,6 +265,10 @@ def _drawn(run: Run, families: Sequence[Family], first: int, random: Random) -> 
         at = _when(family, start, run.model, random)
         on = _whom(at, aims[family], random)
         shape = weighted(shapes, random) if family == "partition" else ""
+        if family == "links.hold":
+            on = random.choice((f"{on} > all", f"all > {on}"))
+        if family == "power":
+            lasts += int(profile.delays[family] / run.model.tempo)
         drawn.append(
             Fault(
                 unit=unit,
@@ -270,6 +306,12 @@ def _profile(families: Sequence[Family], run: Run, random: Random) -> Profile:
         spread=1 if interval else 0.5,
         turns=_turns(families, run),
     )
+    if "links.hold" in families:
+        return changed(profile, bandwidths={"links.hold": random.choice((0, within(*PACE)))})
+    if "power" in families:
+        return changed(profile, delays={"power": within(*UNSYNCED)})
+    if "clients.timeout" in families:
+        return changed(profile, delays={"clients.timeout": within(*DELAY)})
     return _with_packets(profile, random) if any(family in PACKETS for family in families) else profile
 
 
@@ -338,6 +380,8 @@ def _whom(at: int | Trigger, aims: Mapping[str, int], random: Random) -> str:
 
 def _aims(family: Family, run: Run) -> Mapping[str, int]:
     """Selectors by weight. All servers, or all of a group, are stopped at once only where some group survives that."""
+    if family == "power":
+        return POWER_AIMS
     if FAMILIES[family].rate or family in (*CLOCKS, *PACKETS):
         return MESSAGE_AIMS
     sizes = Counter(run.groups.values())

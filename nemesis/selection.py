@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 
 from ..errors import UsageError
 from ..systems.system import FaultModel, Share, Tolerance
-from .family import DISKS, FAMILIES, LOSSY, PACKETS, PROCESSES, STOPS, Family
+from .family import BY_NAME, DISKS, FAMILIES, LOSSY, STOPS, Family
 
 PATTERNS: Mapping[str, str] = {
     "moving": "partitions in two or three parts, one after the other without a pause; or one server changes sides",
@@ -12,6 +12,7 @@ PATTERNS: Mapping[str, str] = {
     "replies": "answers to clients are lost after execution, or come late and overtaken",
     "late": "messages are kept back until a server was away and is back, past a restart or a change of leader",
     "kinds": "messages of a few classes are kept back, late, doubled or lost, however rare they are",
+    "late-answers": "a leader is paused until another one leads, and then receives the answers that were on their way",
 }
 """Faults of several families put together."""
 
@@ -30,6 +31,7 @@ def allowed(model: FaultModel) -> tuple[str, ...]:
         "replies": messages,
         "late": messages,
         "kinds": messages,
+        "late-answers": model.leaders and "links.hold" in families and "pause" in families,
     }
     return (*families, *(name for name in PATTERNS if patterns[name]))
 
@@ -38,6 +40,12 @@ def tolerates(tolerance: Tolerance, family: Family, model: FaultModel) -> bool:
     """Whether faults of the family may happen to some node of a group at all."""
     if family == "admin":
         return bool(model.admin)
+    if family == "clients.timeout":
+        return True
+    if family == "links.hold":
+        return tolerance.cut and model.holds
+    if family in ("power", "upgrade") and not model.foreign:
+        return False
     if family in STOPS:
         return limit(family, tolerance) > 0
     if family == "cpu.slow":
@@ -68,6 +76,8 @@ def limit(family: Family, tolerance: Tolerance) -> int:
         "disk.loss": min(_number(tolerance.lose), kill),
         "disk.reorder": kill * (tolerance.reorder or tolerance.torn),
         "disk.torn": kill * tolerance.torn,
+        "power": _number(tolerance.power),
+        "upgrade": 1,
     }.get(family, 0)
 
 
@@ -79,7 +89,7 @@ def _number(share: Share) -> int:
 def parse(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) -> tuple[str, ...]:
     """The families and patterns meant by `swarm`, `none`, or names joined by commas.
 
-    The swarm is all that the model allows, but for PROCESSES and PACKETS. A name may end at a dot: `messages` means all
+    The swarm is all that the model allows, but for BY_NAME. A name may end at a dot: `messages` means all
     families whose names begin with `messages.`. Raises UsageError for a name that does not exist, and for a family
     beyond the fault model unless `beyond_tolerance` lifts it.
     """
@@ -90,9 +100,8 @@ def parse(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) -> 
     if faults == NONE:
         return ()
     if faults == SWARM:
-        drawn = tuple(
-            name for name in within if name in model.swarm or not (model.swarm or name in (*PROCESSES, *PACKETS))
-        )
+        left_out = (*BY_NAME, *(() if model.leaders and model.holds else ("late-answers",)))
+        drawn = tuple(name for name in within if name in model.swarm or not (model.swarm or name in left_out))
         if not drawn:
             raise UsageError("faults: the system's fault model allows no faults; use --faults none")
         return drawn
@@ -103,6 +112,15 @@ def parse(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) -> 
             f"faults: {', '.join(lossy)}: the system's connections lose and double nothing, as with TCP; "
             "use partition, messages.delay or messages.hold"
         )
+    if "upgrade" in asked:
+        raise UsageError("faults: upgrade needs two versions: leave it out here, and give --upgrade OLD:NEW")
+    if not model.holds and (holding := asked & {"links.hold", "late-answers"}):
+        raise UsageError(
+            f"faults: {', '.join(sorted(holding))}: this network cannot hold data: "
+            "use --world local with --network namespaces or proxies"
+        )
+    if "power" in allowed(model) and not beyond_tolerance and asked & {"disk.reorder", "disk.torn"}:
+        raise UsageError("faults: disk.reorder and disk.torn are for simulated disks: use power for a database")
     beyond = [name for name in names if name in asked and name not in within]
     if beyond:
         raise UsageError(

@@ -202,6 +202,10 @@ class Database:
         """What the server believes to be: `leader`, or anything else. Raises OSError if it cannot be reached."""
         return ""
 
+    def reads_by_quorum(self, site: Site) -> bool:
+        """Whether a majority confirms each read with these options. Then a faster read is a warning."""
+        return False
+
     def connect(self, site: Site) -> Connection:
         """A client's connection to the server. Raises OSError, Refused or Unknown if there is none."""
         raise NotImplementedError

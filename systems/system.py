@@ -64,6 +64,8 @@ class Tolerance:
 
     `drift`: how much faster or slower than time a clock may run (0.01: one percent). `jump`: how far a clock may step
     and be wrong for a while, in nanoseconds.
+
+    `power`: how many servers of a database may be without power at once. This may be more than `kill`.
     """
 
     kill: Share = 0
@@ -75,6 +77,7 @@ class Tolerance:
     torn: bool = False
     drift: float = 0.0
     jump: int = 0
+    power: Share = 0
 
     def among(self, servers: int) -> "Tolerance":
         """This tolerance for a group of so many servers, with numbers in place of functions such as `minority`."""
@@ -88,6 +91,7 @@ class Tolerance:
             pause=number(self.pause),
             crash=number(self.crash),
             lose=number(self.lose),
+            power=number(self.power),
         )
 
 
@@ -123,7 +127,7 @@ class FaultModel:
     the bench's if there are none. `interval` is how long faults last, and how long it is quiet after them, on average
     (nanoseconds), anything from nothing to twice that, whether or not clients are served; 0 lets each run draw it.
     `rest` is the part of the time that faults leave out, for systems that refuse everybody while one server is away:
-    others keep clients waiting, who then ask later.
+    others keep clients waiting, who then ask later. `holds` is cleared by the bench where links cannot hold data.
     """
 
     groups: Mapping[str, Tolerance]
@@ -142,6 +146,7 @@ class FaultModel:
     shapes: Mapping[str, int] = field(default_factory=dict)
     interval: int = 0
     rest: float = 0.0
+    holds: bool = True
 
     def __post_init__(self) -> None:
         """Raises UsageError for groups that tolerate nothing that is known, and for a `liveness` in seconds."""

@@ -246,22 +246,8 @@ def _sooner(test: Test, since: int, by: int) -> Test:
 def _whole(schedule: tuple[Fault, ...]) -> tuple[Fault, ...]:
     """The faults without those that refer to one that is missing."""
     units = {fault.unit for fault in schedule}
-    whole = tuple(fault for fault in schedule if units.issuperset(_referred(fault)))
+    whole = tuple(fault for fault in schedule if units.issuperset(fault.refers_to))
     return schedule if len(whole) == len(schedule) else _whole(whole)
-
-
-def _referred(fault: Fault) -> Iterator[int]:
-    """The units that a fault refers to."""
-    names = [fault.on]
-    for moment in (fault.at, fault.until):
-        if isinstance(moment, Trigger):
-            names.append(moment.node)
-            if moment.follows is not None:
-                yield moment.follows
-    for name in names:
-        kind, _, number = name.partition(":")
-        if kind in ("unit", "others"):
-            yield int(number)
 
 
 def _with_fault(test: Test, place: int, fault: Fault) -> Test:

@@ -34,6 +34,7 @@ class BaseWorld(Generic[C]):
             case Invoke(thread, op):
                 self._controls.invoke(self._clients[thread], op)
             case Discard(thread):
+                self._faults.given_up()
                 self._controls.discard(self._clients[thread])
             case Inject(fault):
                 self._controls.reports.append(Injected(self._faults.inject(fault)))

@@ -133,6 +133,8 @@ class Faults(Generic[T]):
         """The nodes that each unit was aimed at, for selectors such as `unit:3`."""
         self._lost: frozenset[str] = frozenset()
         """The servers that have lost a disk in this run."""
+        self._leaders: dict[str, bool] = {}
+        """The servers that were seen to lead, the latest to begin last, and whether they still did when last seen."""
         self._hosts = hosts
         self._groups = groups
         self._clients = tuple(name for name, host in hosts.items() if host.is_client)
@@ -211,6 +213,8 @@ class Faults(Generic[T]):
 
     def fire(self, moment: Moment, type_: str, host: T) -> None:
         """A moment has come at a node: begin or end the faults that waited for it."""
+        if moment == "role":
+            self._see(host.name, type_)
         for one in tuple(self.armed):
             trigger = one.trigger
             if trigger.moment != moment or trigger.type not in ("", type_) or self._controls.now < trigger.after:
@@ -218,6 +222,8 @@ class Faults(Generic[T]):
             if trigger.follows is not None and trigger.follows not in self.effects:
                 continue
             if trigger.node and not self._is_at(trigger.node, host):
+                continue
+            if one.fault.family == "upgrade" and not one.ends and not self._all_serve():
                 continue
             one.seen += 1
             if one.seen == trigger.n:
@@ -228,6 +234,11 @@ class Faults(Generic[T]):
         effect = self.effects[-1 - op.operation]
         effect.count = int(outcome == "ok")
         effect.detail += f": {' '.join(filter(None, (outcome, error)))}"
+
+    def given_up(self) -> None:
+        """A client has given up on an operation."""
+        for number, unit in self._active.items():
+            self.effects[number].count += unit.fault.family == "clients.timeout"
 
     # Triggers
 
@@ -341,8 +352,22 @@ class Faults(Generic[T]):
     def _servers(self) -> Sequence[T]:
         return [host for host in self._hosts.values() if host.up and not host.is_client]
 
+    def _see(self, name: str, role: str) -> None:
+        leads = role in PRIMARY_ROLES
+        if leads and not self._leaders.get(name):
+            self._leaders.pop(name, None)
+        if leads or name in self._leaders:
+            self._leaders[name] = leads
+
+    def _all_serve(self) -> bool:
+        cluster = self._cluster(None)
+        return cluster.up - cluster.paused - cluster.starting == set(self._groups)
+
     def _cluster(self, trigger: str | None) -> Cluster:
         up = self._servers()
+        roles = self.roles()
+        for name in self._groups:
+            self._see(name, roles.get(name, ""))
         units = self._active.values()
 
         def wrong(family: str) -> frozenset[str]:
@@ -353,7 +378,8 @@ class Faults(Generic[T]):
             clients=self._clients,
             up=frozenset(host.name for host in up),
             paused=frozenset(host.name for host in up if host.blocked),
-            roles={host.name: host.believes() for host in up},
+            roles=roles,
+            leaders=tuple(self._leaders),
             trigger=trigger,
             spare=self._question(self._model.spare, up),
             spare_disk=self._question(self._model.spare_disk, up),

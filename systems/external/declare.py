@@ -8,7 +8,7 @@ from types import MappingProxyType
 from ...histories.units import SECOND
 from ..database import Database, Site
 from ..node import ClientNode, Node
-from ..system import Deployment, FaultModel, System, Tolerance, one_or_minority
+from ..system import Deployment, FaultModel, System, Tolerance, everyone, one_or_minority
 
 DEFAULTS: Mapping[str, int] = MappingProxyType(
     {"time": 30 * SECOND, "operations": 1_000_000, "rate": 300, "timeout": 2 * SECOND, "clients": 6, "keys": 5}
@@ -18,7 +18,7 @@ PATIENCE = 5.0
 """Seconds that servers have to become equal once nothing is asked any more."""
 SOON = 0.5
 """Seconds for each step of finding out whether a server takes writes, before the next server is asked."""
-MINORITY = Tolerance(kill=one_or_minority, pause=one_or_minority, cut=True)
+MINORITY = Tolerance(kill=one_or_minority, pause=one_or_minority, cut=True, power=everyone)
 """What a database survives whose servers agree by majority, or that has one."""
 
 

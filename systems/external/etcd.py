@@ -58,6 +58,9 @@ class Etcd(Database):
             status = gateway.status()
         return "leader" if status.get("leader") == status["header"]["member_id"] else "follower"
 
+    def reads_by_quorum(self, site: Site) -> bool:
+        return site.options.get("reads") != "serializable"
+
     def connect(self, site: Site) -> Connection:
         return Gateway(site)
 

@@ -71,6 +71,9 @@ class Ovsdb(Database):
         with closing(Session(site)) as session:
             return "leader" if session.itself().get("leader") else "follower"
 
+    def reads_by_quorum(self, site: Site) -> bool:
+        return site.options.get("reads") != "local"
+
     def connect(self, site: Site) -> Connection:
         return Session(site)
 

@@ -44,6 +44,9 @@ class PySyncObj(Database):
     def role(self, site: Site) -> str:
         return str(_asked(site, "role"))
 
+    def reads_by_quorum(self, site: Site) -> bool:
+        return site.options.get("reads") != "local"
+
     def connect(self, site: Site) -> Connection:
         return Client(site)
 

@@ -77,6 +77,9 @@ class ZooKeeper(Database):
             for path in filter(None, (root, root + REGISTERS, root + ELEMENTS)):
                 session.create(path, b"")
 
+    def reads_by_quorum(self, site: Site) -> bool:
+        return site.options.get("reads") == "sync"
+
     def connect(self, site: Site) -> Connection:
         return Client(site)
 

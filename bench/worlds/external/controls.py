@@ -11,10 +11,12 @@ from ....histories.event import Invocation
 from ....histories.units import SECOND
 from ....nemesis.family import DISKS, Family
 from ....nemesis.fault import Effect, Fault
+from ....systems.database import READS
 from ...actions import Completed, Crashed, Report
 from ...crash import ending, tail_of
 from ..faults import AGAIN, Faults, Wire
 from ..networks.network import Network
+from ..networks.round_trips import RoundTrips
 from ..nodes.clock import MonotonicClock
 from ..processes.resource_faults import Hampered
 from ..processes.workspace import Workspace
@@ -29,22 +31,26 @@ Handle: TypeAlias = Server | Client
 class Direction:
     """One direction between two nodes."""
 
-    def __init__(self, src: str, dst: str, network: Network) -> None:
+    def __init__(self, src: str, dst: str, network: Network, trips: RoundTrips, clock: MonotonicClock) -> None:
         self._src, self._dst = src, dst
+        self._trips, self._clock = trips, clock
         self._network = network
 
     def cut(self, effect: Effect) -> None:
         """Drop everything from now on."""
         effect.packets = True
         self._network.cut(self._src, self._dst, effect.unit)
+        self._trips.begin(self._src, self._dst, effect.unit, self._clock.now)
 
     def disturb(self, fault: Fault, effect: Effect) -> None:
         """Do to packets what the fault says, from now on."""
         effect.packets = True
         self._network.disturb(self._src, self._dst, fault)
+        self._trips.begin(self._src, self._dst, fault.unit, self._clock.now, fault)
 
     def mend(self, unit: int) -> Sequence[Any]:
         """End what the unit does."""
+        self._trips.end(self._src, self._dst, unit, self._clock.now)
         self._network.mend(self._src, self._dst, unit)
         return ()
 
@@ -68,6 +74,9 @@ class DatabaseControls:
         self.recorder = Recorder(clock)
         self.keys: set[str] = set()
         """The keys of all operations so far."""
+        self.round_trips = RoundTrips(tuple(servers))
+        self.quorum_readers: dict[str, str] = {}
+        """The server of each client whose reads need a quorum."""
         self._servers = servers
         self._clock = clock
         self._workspace = workspace
@@ -78,11 +87,11 @@ class DatabaseControls:
         self._inbox: Queue[Completed | Server | BaseException] = Queue()
         self._timers: list[tuple[int, int, Callable[..., None], tuple[object, ...]]] = []
         self._order = count()
-        self._open: dict[int, tuple[Client, str]] = {}
+        self._open: dict[int, tuple[Client, Invocation]] = {}
         nodes: list[Handle] = [*servers.values(), *clients.values()]
         for node in nodes:
             others = (other.name for other in nodes if other is not node)
-            node.links = {other: Direction(node.name, other, network) for other in others}
+            node.links = {other: Direction(node.name, other, network, self.round_trips, clock) for other in others}
 
     @property
     def now(self) -> int:
@@ -132,8 +141,10 @@ class DatabaseControls:
             return
         self.reports.append(what)
         if what.operation in self._open:
-            client, f = self._open.pop(what.operation)
-            self._faults.fire("complete", f, client)
+            client, op = self._open.pop(what.operation)
+            if op.f in READS and what.outcome == "ok" and client.name in self.quorum_readers:
+                self.round_trips.read(op.operation, self.quorum_readers[client.name], op.time, self.now)
+            self._faults.fire("complete", op.f, client)
 
     def look(self) -> None:
         """Report servers that have ended by themselves. Where a fault excuses it, they are started again after a while,
@@ -157,7 +168,7 @@ class DatabaseControls:
     def invoke(self, host: Handle, op: Invocation) -> None:
         """Hand an operation to a client."""
         assert isinstance(host, Client)
-        self._open[op.operation] = host, op.f
+        self._open[op.operation] = host, op
         if op.key is not None:
             self.keys.add(str(op.key))
         host.invoke(op)
@@ -183,7 +194,10 @@ class DatabaseControls:
         """Kill a server."""
         assert isinstance(host, Server)
         self._hampered.suspend(host)
-        host.kill()
+        if family == "upgrade":
+            host.upgrade()
+        else:
+            host.kill()
         self.recorder.role(host.name, "")
 
     def pause(self, host: Handle) -> None:

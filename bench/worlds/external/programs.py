@@ -8,6 +8,7 @@ import shutil
 import subprocess
 import sysconfig
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from ....errors import UsageError
@@ -31,6 +32,30 @@ def find(programs: Mapping[str, Program], chosen: Mapping[str, str]) -> dict[str
     if unknown:
         raise UsageError(f"--binary: there is no program {unknown[0]!r} to choose: there is {', '.join(programs)}")
     return {name: _found(name, program, chosen.get(name)) for name, program in programs.items()}
+
+
+def chosen_programs(
+    programs: Mapping[str, Program], chosen: Mapping[str, str], upgrade: str
+) -> tuple[dict[str, str], dict[str, str]]:
+    """The choices for `find` at the start, and the path that `upgrade`, `[NAME=]OLD:NEW`, puts in place of one.
+
+    Raises UsageError unless OLD and NEW are both programs.
+    """
+    if not upgrade:
+        return dict(chosen), {}
+    name, _, both = upgrade.rpartition("=")
+    name = name or next(iter(programs), "")
+    if name not in programs:
+        raise UsageError(
+            f"--upgrade: there is no program {name!r} to replace: there is {', '.join(programs) or 'none'}"
+        )
+    if name in chosen:
+        raise UsageError(f"--upgrade chooses {name} already: leave out --binary {name}={chosen[name]}")
+    for colon in re.finditer(":", both):  # a choice may have a colon of its own
+        with suppress(UsageError, ImportError, ValueError):
+            old, new = (_found(name, programs[name], each) for each in (both[: colon.start()], both[colon.end() :]))
+            return {**chosen, name: old}, {name: new}
+    raise UsageError(f"--upgrade {upgrade}: give two programs that can be run, as in /opt/old/{name}:/opt/new/{name}")
 
 
 def versions(programs: Mapping[str, Program], paths: Mapping[str, str]) -> dict[str, str]:

@@ -1,7 +1,10 @@
 """A server of a database, as the bench sees it."""
 
+import os
+import signal
 import threading
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
@@ -15,6 +18,7 @@ from ..processes.descendants import Processes
 from ..processes.workspace import Process
 from ..shims.clock import ClockShim
 from ..shims.disk import DiskShim
+from ..shims.interceptor import Interceptor
 from ..shims.preload import together
 from .commands import commands_of
 from .inside import Inside, being
@@ -57,6 +61,10 @@ class Server:
         self.links: Mapping[str, Wire] = {}
         self.clock: ClockShim | None = None
         self.disk: DiskShim | None = None
+        self.interceptor: Interceptor | None = None
+        self.newer: Mapping[str, str] = {}
+        """The programs that an upgrade has yet to install."""
+        self._started: list[int] = []
         self._database = database
         self._prefix = prefix
         self._inside = inside
@@ -77,17 +85,31 @@ class Server:
         self.ready = False
         self.tries += 1
         self._starts += 1
-        commands = [[*self._prefix, *command] for command in commands_of(self._database, self.site)]
+        if self._started:  # the version before an upgrade has had its time to shut down
+            self.kill()
+        prefix = (*(self.interceptor.prefix if self.interceptor else ()), *self._prefix)
+        commands = [[*prefix, *command] for command in commands_of(self._database, self.site)]
         shims = [shim.environment() for shim in (self.clock, self.disk) if shim is not None]
         environment = together(self._database.environment(self.site), *shims)
-        numbers = self._processes.start(commands, environment, self.site.directory)
+        self._started = self._processes.start(commands, environment, self.site.directory)
         self.up = True
-        return numbers
+        return self._started
+
+    def upgrade(self) -> None:
+        """Ask its processes to shut down (SIGTERM). The next start is that of the newer programs."""
+        self.up = self.ready = False
+        self.role = ""
+        self.site, self.newer = replace(self.site, binaries={**self.site.binaries, **self.newer}), {}
+        running = {process.pid for process in self.processes()}
+        for pid in running.intersection(self._started) or running:
+            with suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGTERM)
 
     def kill(self) -> None:
         """End its processes, whatever they do."""
         self.up = self.blocked = self.ready = False
         self._processes.kill()
+        self._started = []
         self.role = ""
 
     def pause(self) -> None:
@@ -113,7 +135,7 @@ class Server:
         """Look no more, and end its processes."""
         self._closed.set()
         self.kill()
-        for shim in (self.clock, self.disk):
+        for shim in (self.clock, self.disk, self.interceptor):
             if shim is not None:
                 shim.close()
 

@@ -7,6 +7,7 @@ from collections.abc import Callable, Collection
 from dataclasses import replace
 from errno import ETIMEDOUT
 from functools import partial
+from itertools import cycle
 from pathlib import Path
 from types import TracebackType
 from urllib.parse import quote
@@ -24,12 +25,13 @@ from ...crash import ending, tail_of
 from ...interrupts import PRESSES
 from ...test import Test
 from ..base import BaseWorld
-from ..networks.network import Loopback, Network, network_of
+from ..networks.network import Loopback, Network, Proxies, network_of
 from ..nodes.clock import MonotonicClock
 from ..processes.launch import dying_with_us
 from ..processes.workspace import Workspace, clean, start_of
 from ..shims.clock import ClockShim
 from ..shims.disk import DiskShim
+from ..shims.interceptor import Interceptor
 from ..shims.preload import objection
 from .client import Client
 from .commands import commands_of
@@ -38,7 +40,7 @@ from .facts import settings_and_limits
 from .faults import DatabaseFaults
 from .inside import Inside, being, dialling
 from .listening import listening
-from .programs import find, misplaced
+from .programs import chosen_programs, find, misplaced
 from .server import LOOK, Server
 
 PATIENCE = 120.0
@@ -76,7 +78,8 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
         clean()
         self._database = database
         self._facts = settings_and_limits(system, test)
-        binaries = find(programs_of(database), dict(test.binaries))
+        chosen, newer = chosen_programs(programs_of(database), dict(test.binaries), test.upgrade)
+        binaries = find(programs_of(database), chosen)
         self._workspace = Workspace(data)
         self._logs = logs
         self._say = say
@@ -84,8 +87,8 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
         self._names = tuple(deployment.servers)
         clients = [f"c{thread}" for thread in range(test.clients)]
         self._network = self._connect(test, (*self._names, *clients), capture)
-        addresses = {name: self._address(number, name) for number, name in enumerate(self._names, 1)}
-        self._unknown_elsewhere = () if isinstance(self._network, Loopback) else tuple(addresses.values())
+        self._addresses = addresses = {name: self._address(number, name) for number, name in enumerate(self._names, 1)}
+        self._unknown_elsewhere = () if isinstance(self._network, Loopback | Proxies) else tuple(addresses.values())
         site = Site(
             name="",
             addresses=addresses,
@@ -110,7 +113,12 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
         self._faults.by_hand = bool(test.schedule)
         self._healing = False
         self._ended = 0
-        wanted = _wanted(test)
+        if database.reads_by_quorum(site):
+            self._controls.quorum_readers = dict(zip(clients, cycle(self._names)))
+        for server in self._servers.values():
+            server.newer = newer
+        self._intercept(syncs=bool(_wanted(test, ("power",))))
+        wanted = _wanted(test, (*CLOCKS, *DISKS))
         if wanted:
             self._deceive(wanted, test.seed)
 
@@ -158,7 +166,9 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
     def warnings(self) -> tuple[str, ...]:
         """What happened that nobody asked for."""
         problem = self._workspace.problem
-        return (*self._controls.notes, *((problem,) if problem else ()))
+        old = " ".join(name for name, server in self._servers.items() if server.newer)
+        unfinished = old and f"the run ended before the upgrade of {old}: give it more --time, or fewer faults"
+        return (*self._controls.round_trips.warnings, *self._controls.notes, *filter(None, (problem, unfinished)))
 
     def server_record(self) -> ServerRecord:
         logs = {name: server.log for name, server in self._servers.items()}
@@ -199,7 +209,7 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
 
     def _address(self, number: int, name: str) -> str:
         """Where a server is to be found, with all its ports. On loopback there is a whole network of addresses."""
-        if not isinstance(self._network, Loopback):
+        if not isinstance(self._network, Loopback | Proxies):
             return self._network.address(name)
         high, low = divmod(os.getpid() % 0x4000, 256)
         return f"127.{64 + high}.{low}.{number}"
@@ -213,7 +223,7 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
             end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             end.settimeout(timeout)
             with dialling():
-                end.connect((address, port))
+                end.connect(self._route(node, (address, port)))
         except OSError as error:
             end.close()
             raise type(error)(error.errno or ETIMEDOUT, error.strerror or str(error), f"{address}:{port}") from None
@@ -221,6 +231,16 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
             end.close()
             raise
         return end
+
+    def _route(self, node: str, place: tuple[str, int]) -> tuple[str, int]:
+        return self._network.relay(node, self._addresses, place) if isinstance(self._network, Proxies) else place
+
+    def _intercept(self, *, syncs: bool) -> None:
+        """Prepare servers for power failures, and lead their connections through the proxies if there are any."""
+        for name, server in self._servers.items():
+            route = partial(self._route, name) if isinstance(self._network, Proxies) else None
+            if syncs or route:
+                server.interceptor = Interceptor(self._workspace.path / f"{name}.calls", syncs=syncs, route=route)
 
     def _server(self, site: Site, name: str, logs: Path) -> Server:
         directory = self._workspace.path / name
@@ -255,9 +275,9 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
                 self.close()
                 raise UsageError(f"faults: {', '.join(sorted(families))}: {reason}")
             if any(family in CLOCKS for family in families):
-                server.clock = ClockShim(server.site.directory / "clock")
+                server.clock = ClockShim(self._workspace.path / f"{server.name}.clock")
             if any(family in DISKS for family in families):
-                server.disk = DiskShim(server.site.directory / "disk", server.site.directory, seed)
+                server.disk = DiskShim(self._workspace.path / f"{server.name}.disk", server.site.directory, seed)
 
     def _start(self) -> None:
         """Start the servers, and begin when all are ready."""
@@ -314,8 +334,7 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
         return f"{hint}. {text}" if hint else text
 
 
-def _wanted(test: Test) -> set[Family]:
-    """The families of faults asked for by name for which programs must be deceived."""
+def _wanted(test: Test, families: Collection[Family]) -> set[Family]:
+    """Those of the families that the test names."""
     names: set[str] = {fault.family for fault in test.schedule} or {name.strip() for name in test.faults.split(",")}
-    deceived = (*CLOCKS, *DISKS)
-    return {family for family in deceived for name in names if family == name or family.startswith(f"{name}.")}
+    return {family for family in families for name in names if family == name or family.startswith(f"{name}.")}

@@ -22,6 +22,7 @@ from ....nemesis.fault import Effect, Fault, Moment
 from ....systems.codec import Codec
 from ....systems.node import ClientNode, Message
 from ....systems.storage import Disk
+from ..networks.valve import PACED
 from ..networks.wires import LONGEST, Incoming, Outgoing, Place, new_socket
 from ..nodes.clock import MonotonicClock
 from ..nodes.host import SEND, SET, Handler, Host, Outputs
@@ -195,11 +196,15 @@ class LocalNode:
             self._incoming[src].mend(unit)
             return
         link = self.host.links[dst]
+        pace = link.rules[unit][0].bandwidth if unit in link.rules else 0
+        sent = 0
         for parcel in link.mend(unit):
             if link.cuts and link.reliable:
                 link.drop(parcel)
             else:
-                self._transmit(link, self._codec.encode(parcel[1], parcel[2]), 0)
+                data = self._codec.encode(parcel[1], parcel[2])
+                self._transmit(link, data, min(PACED, sent * SECOND // pace) if pace else 0)
+                sent += len(data)
 
     def take_counts(self) -> dict[int, int]:
         """How often each unit had an effect here since this was last asked."""

@@ -9,8 +9,10 @@ from ....nemesis.family import PACKETS, Family
 
 CARRIED: Final[dict[str, frozenset[Family]]] = {
     "loopback": frozenset(),
-    "proxies": frozenset({"partition", "packets.loss", "packets.delay", "packets.bandwidth", "packets.reset"}),
-    "namespaces": frozenset({"partition", *PACKETS}),
+    "proxies": frozenset(
+        {"partition", "links.hold", "packets.loss", "packets.delay", "packets.bandwidth", "packets.reset"}
+    ),
+    "namespaces": frozenset({"partition", "links.hold", *PACKETS}),
     "nftables": frozenset({"partition", "packets.loss", "packets.bandwidth"}),
 }
 """The families of faults that each network carries out itself, packet by packet."""

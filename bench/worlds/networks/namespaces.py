@@ -22,8 +22,13 @@ _OFFLOADS: Final = (0x17, 0x1F, 0x24, 0x2C)
 """Checksums, TCP segmentation, segmentation in and out: a frame must be complete when it leaves its node."""
 _NETWORK: Final = IPv4Address("198.18.0.0")
 """Set aside for tests of networks (RFC 2544): outside of the namespaces no machine should have such an address."""
-_SETTINGS: Final = {"net/ipv6/conf/all/disable_ipv6": "1", "net/ipv4/tcp_rto_max_ms": "1000"}
-"""No chatter of IPv6; and TCP tries again within a second (from Linux 6.15), so that a mended link is soon used."""
+_SETTINGS: Final = {
+    "net/ipv6/conf/all/disable_ipv6": "1",
+    "net/ipv4/tcp_rto_max_ms": "1000",
+    "net/ipv4/tcp_timestamps": "0",
+}
+"""No chatter of IPv6; and TCP tries again within a second (from Linux 6.15), so that a mended link is soon used.
+With time stamps TCP would discard held data as too old, because later acknowledgements have passed it."""
 
 
 class Spaces:

@@ -209,6 +209,16 @@ class Proxies:
         self._between = Between("proxies", (), f"{__package__}.proxies", own, tuple(nodes), seed)
         self._ports: dict[tuple[str, str], int] = self._between.ready
         self._targets: dict[str, Place] = {}
+        self._relays: dict[tuple[str, Place], Place] = {}
+
+    def relay(self, src: str, addresses: Mapping[str, str], place: Place) -> Place:
+        """Where `src` connects in order to reach a place. That is a proxy if the place is at another server."""
+        dst = next((name for name, address in addresses.items() if address == place[0]), src)
+        if dst == src or not src:
+            return place
+        if (src, place) not in self._relays:
+            self._relays[src, place] = self._between.ask("relay", src, dst, place)
+        return self._relays[src, place]
 
     def prefix(self, node: str) -> Sequence[str]:
         return ()

@@ -16,11 +16,12 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final
 
-from ....histories.units import SECOND
+from ....histories.units import MILLISECOND, SECOND
 from ....nemesis.fault import Fault
 from ....systems.streams import stream
 from .helper_process import obey, opened
 from .packets import Rule
+from .valve import Valve
 from .wires import LOOPBACK, Place, new_socket
 
 CHUNK: Final = 1 << 16
@@ -43,6 +44,10 @@ class Link:
         self._gone: Counter[int] = Counter()
         self._open = asyncio.Event()
         self._open.set()
+        self._valve = Valve()
+        self._waiting: list[asyncio.StreamWriter] = []
+        """The connection of each packet that waits at the valve, in the order of arrival."""
+        self._changed = asyncio.Event()
 
     def cut(self, unit: int) -> None:
         """Hold back what passes from now on, until the cut is mended: TCP would send again what a cut has lost."""
@@ -51,12 +56,20 @@ class Link:
 
     def disturb(self, fault: Fault, rule: Rule) -> None:
         """Have what passes be late, as the fault says."""
-        self._rules[fault.unit] = rule
+        if fault.family == "links.hold":
+            self._valve.hold(fault, rule.random)
+            for connection in self._waiting:
+                self._valve.count(connection, fault.unit)
+            self._wake()
+        else:
+            self._rules[fault.unit] = rule
 
     def mend(self, unit: int) -> None:
         """End what a unit does."""
         rule = self._rules.pop(unit, None)
         self._gone[unit] += self.cuts.pop(unit, 0) + (rule.count if rule else 0)
+        self._valve.mend(unit, time.monotonic_ns())
+        self._wake()
         if not self.cuts:
             self._open.set()
 
@@ -67,6 +80,7 @@ class Link:
             counts[unit] += rule.count
             rule.count = 0
         counts.update(self.cuts)
+        counts.update(self._valve.take_counts())
         self.cuts = dict.fromkeys(self.cuts, 0)
         return counts
 
@@ -100,6 +114,32 @@ class Link:
             break
         await self._open.wait()
 
+    def arrive(self, connection: asyncio.StreamWriter) -> None:
+        """Give a packet its place in the order of the link. `write` must follow."""
+        self._waiting.append(connection)
+        self._valve.count(connection)
+
+    async def write(self, connection: asyncio.StreamWriter, chunk: bytes) -> None:
+        """Write a packet when no hold keeps it. At a pace, the oldest packet of all connections passes first."""
+        valve = self._valve
+        while True:
+            now = time.monotonic_ns()
+            if valve.holds(connection):
+                await self._changed.wait()
+                continue
+            if valve.idle(now) or connection is next(each for each in self._waiting if not valve.holds(each)):
+                size = valve.admit(len(chunk), now)
+                if not connection.is_closing():
+                    connection.write(chunk[:size])
+                if not (chunk := chunk[size:]):
+                    break
+            await asyncio.sleep(max(valve.free - now, MILLISECOND) / SECOND)
+        self._waiting.remove(connection)
+
+    def _wake(self) -> None:
+        self._changed.set()
+        self._changed.clear()
+
 
 class Mesh:
     """Proxies between these nodes. Faults draw from `seed`. Raises OSError if there are no ports for them."""
@@ -108,6 +148,7 @@ class Mesh:
         self._seed = seed
         self._links = {(src, dst): Link() for src in names for dst in names if src != dst}
         self._sockets = {ends: listening() for ends in self._links}
+        self._relays: list[asyncio.Task[None]] = []
 
     def places(self) -> dict[tuple[str, str], int]:
         """The port of each direction."""
@@ -122,6 +163,13 @@ class Mesh:
         for ends, link in self._links.items():
             if ends[1] == dst:
                 link.target = place
+
+    def relay(self, src: str, dst: str, place: Place) -> Place:
+        """Open one more proxy, for a server with several ports. It listens at the server's own address."""
+        end = listening(place[0])
+        end.listen()
+        self._relays.append(asyncio.create_task(self._serve(src, dst, end, place)))
+        return place[0], end.getsockname()[1]
 
     def cut(self, src: str, dst: str, unit: int) -> None:
         """Let nothing pass from one node to the other from now on."""
@@ -146,30 +194,30 @@ class Mesh:
     async def serve(self) -> None:
         """Take connections from now on."""
         for (src, dst), end in self._sockets.items():
-            there, back = self._links[src, dst], self._links[dst, src]
+            await self._serve(src, dst, end)
 
-            async def accept(
-                reader: asyncio.StreamReader, writer: asyncio.StreamWriter, there: Link = there, back: Link = back
-            ) -> None:
-                await connect((reader, writer), there, back)
+    async def _serve(self, src: str, dst: str, end: socket.socket, place: Place | None = None) -> None:
+        async def accept(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            await connect((reader, writer), self._links[src, dst], self._links[dst, src], place)
 
-            await asyncio.start_server(accept, sock=end)
+        await asyncio.start_server(accept, sock=end)
 
 
-def listening() -> socket.socket:
+def listening(address: str = LOOPBACK) -> socket.socket:
     """A socket at a free port."""
     end = new_socket()
-    end.bind((LOOPBACK, 0))
+    end.bind((address, 0))
     return end
 
 
-async def connect(near: Ends, there: Link, back: Link) -> None:
+async def connect(near: Ends, there: Link, back: Link, place: Place | None = None) -> None:
     """Connect somebody with the node at the end of a link, and carry what both say until one of them ends it."""
     await there.opened()
     try:
-        if there.target is None:
+        target = place or there.target
+        if target is None:
             raise ConnectionRefusedError
-        far = await asyncio.open_connection(*there.target)
+        far = await asyncio.open_connection(*target)
     except OSError:
         near[1].close()
         return
@@ -189,7 +237,9 @@ async def carry(source: Ends, sink: Ends, link: Link) -> None:
                 for _, writer in (source, sink):
                     reset(writer)
                 break
+            link.arrive(sink[1])
             await queue.put((due, chunk))
+    link.arrive(sink[1])
     await queue.put((0, b""))
     await delivery
 
@@ -199,15 +249,16 @@ async def deliver(queue: asyncio.Queue[tuple[int, bytes]], writer: asyncio.Strea
     while True:
         due, chunk = await queue.get()
         if not chunk:
+            await link.write(writer, chunk)
             writer.close()
             return
         wait = due - time.monotonic_ns()
         if wait > 0:
             await asyncio.sleep(wait / SECOND)
         await link.opened()
+        await link.write(writer, chunk)
         with suppress(OSError):
             if not writer.is_closing():
-                writer.write(chunk)
                 await writer.drain()
 
 

@@ -19,6 +19,7 @@ from typing import Final, NamedTuple
 
 from ....nemesis.fault import Fault
 from ....systems.streams import stream
+from .backlog import Backlog
 from .channel import LARGEST
 from .helper_process import obey, opened
 from .namespaces import Spaces
@@ -37,6 +38,7 @@ class Route(NamedTuple):
 
     way: Way
     out: socket.socket
+    backlog: Backlog
 
 
 class Switch:
@@ -54,9 +56,9 @@ class Switch:
         self.ports = {port.fileno(): port for port in ports.values()}
         self._ways = {(src, dst): Way() for src in names for dst in names if src != dst}
         addresses = {name: address.packed for name, address in self._spaces.addresses.items()}
-        self._routes = {
-            addresses[src] + addresses[dst]: Route(way, ports[dst]) for (src, dst), way in self._ways.items()
-        }
+        self._links = {(src, dst): Route(way, ports[dst], Backlog()) for (src, dst), way in self._ways.items()}
+        self._routes = {addresses[src] + addresses[dst]: route for (src, dst), route in self._links.items()}
+        self._held: set[Route] = set()
         self._late: list[tuple[int, int, bytes, Route]] = []
         self._sequence = 0
 
@@ -74,17 +76,24 @@ class Switch:
 
     def disturb(self, src: str, dst: str, fault: Fault) -> None:
         """Do to every packet from one node to the other what the fault says, from now on."""
-        self._ways[src, dst].disturb(fault, stream(self._seed, "packets", str(fault.unit), src, dst))
+        route, random = self._links[src, dst], stream(self._seed, "packets", str(fault.unit), src, dst)
+        if fault.family == "links.hold":
+            route.backlog.hold(fault, random)
+            self._held.add(route)
+        else:
+            route.way.disturb(fault, random)
 
     def mend(self, src: str, dst: str, unit: int) -> None:
         """End what a unit does."""
         self._ways[src, dst].mend(unit)
+        self._links[src, dst].backlog.valve.mend(unit, time.monotonic_ns())
 
     def take_counts(self) -> dict[int, int]:
         """How many packets each unit has affected since this was last asked."""
         counts: Counter[int] = Counter()
-        for way in self._ways.values():
-            counts.update(way.take_counts())
+        for route in self._links.values():
+            counts.update(route.way.take_counts())
+            counts.update(route.backlog.valve.take_counts())
         return dict(counts)
 
     def forward(self, port: socket.socket) -> None:
@@ -98,25 +107,36 @@ class Switch:
             route = routes.get(frame[26:34])
             if route is None:
                 continue
-            if not route.way.faulty:
-                self._send(frame, route.out)
-                continue
-            now = time.monotonic_ns()
-            for due, what in route.way.fates(frame, now):
-                if due <= now:
-                    self._send(what, route.out)
-                else:
-                    self._sequence += 1
-                    heappush(self._late, (due, self._sequence, what, route))
+            if passing := route.backlog.take(frame) if route in self._held else frame:
+                self._pass(passing, route)
 
     def release(self) -> float | None:
         """Deliver what is due. Returns in how many seconds the next packet is; None if there is none."""
         now = time.monotonic_ns()
+        for route in tuple(self._held):
+            for frame in route.backlog.release(now):
+                self._pass(frame, route)
+            if route.backlog.idle(now):
+                self._held.remove(route)
         while self._late and self._late[0][0] <= now:
             _, _, frame, route = heappop(self._late)
             if not route.way.drops():
                 self._send(frame, route.out)
-        return (self._late[0][0] - now) / 1e9 if self._late else None
+        times = [due for route in self._held if (due := route.backlog.due) is not None]
+        times += [self._late[0][0]] if self._late else []
+        return max(0, min(times) - now) / 1e9 if times else None
+
+    def _pass(self, frame: bytes, route: Route) -> None:
+        if not route.way.faulty:
+            self._send(frame, route.out)
+            return
+        now = time.monotonic_ns()
+        for due, what in route.way.fates(frame, now):
+            if due <= now:
+                self._send(what, route.out)
+            else:
+                self._sequence += 1
+                heappush(self._late, (due, self._sequence, what, route))
 
     def _send(self, frame: bytes, out: socket.socket) -> None:
         with suppress(OSError):  # where a queue is full packets are lost, as on any network

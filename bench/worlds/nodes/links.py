@@ -94,7 +94,17 @@ class Link:
         self.cuts.pop(unit, None)
         self.rules.pop(unit, None)
         self.faulty = bool(self.cuts or self.rules)
-        return sorted(self.kept.pop(unit, ()), key=itemgetter(0))
+        parcels = sorted(self.kept.pop(unit, ()), key=itemgetter(0))
+        return [parcel for parcel in parcels if not self._held(parcel)]
+
+    def _held(self, parcel: "Parcel") -> bool:
+        """Keep the message back if the whole link is held."""
+        for unit, (fault, effect) in self.rules.items():
+            if fault.family == "links.hold":
+                effect.count += 1
+                self.kept.setdefault(unit, []).append(parcel)
+                return True
+        return False
 
     def in_order(self, due: int) -> int:
         """When a message arrives that would arrive at `due`, were it not for those before it on this ordered link."""
@@ -116,6 +126,8 @@ class Link:
         much later each further copy comes; or `drop`, or `hold` if it is kept back."""
         if self.cuts:
             return self.drop(parcel)
+        if self._held(parcel):
+            return "hold"
         extra = 0
         copies = []
         for unit, (fault, effect) in self.rules.items():

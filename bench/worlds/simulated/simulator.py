@@ -83,12 +83,15 @@ class Simulator(Loop):
         self._note("clock", host, step)
 
     def forward(self, link: Link, unit: int, parcels: Sequence[Parcel]) -> None:
-        """Send what the unit kept back on its way."""
+        """Send what the unit kept back on its way. A link that was held releases one message after the other."""
+        held, due = self._faults.effects[unit].family == "links.hold", self.now
         for number, (sequence, message, path, sent) in enumerate(parcels):
             if link.cuts and link.reliable:
                 link.drop((sequence, message, path, sent))
                 continue
-            due = self.now + pick(self._delays, link.keys[type(message)][0], unit, number, self._root)
+            due = (due if held else self.now) + pick(
+                self._delays, link.keys[type(message)][0], unit, number, self._root
+            )
             self._push(link, message, path, due, sent)
 
     def discard(self, host: Host) -> None:

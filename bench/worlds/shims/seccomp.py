@@ -1,0 +1,86 @@
+"""Starts a program whose syncs or connects wait for the bench's answer (seccomp_unotify(2), Linux 5.6).
+
+    python seccomp.py SOCKET KIND[,KIND] COMMAND...
+
+The listener of the filter is sent to SOCKET. This file runs as a script before each start of a server, so it imports
+only the standard library.
+"""
+
+import ctypes
+import os
+import signal
+import socket
+import struct
+import sys
+from collections.abc import Collection
+from typing import NamedTuple
+
+
+class Machine(NamedTuple):
+    """The numbers of system calls on one architecture.
+
+    `syncs` are fsync, fdatasync, sync, syncfs and msync. `flagged` are open, openat and pwritev2, which sync if an
+    argument has certain bits: the call, the position of the argument, and the bits.
+    """
+
+    audit: int
+    seccomp: int
+    connect: int
+    syncs: tuple[int, ...]
+    flagged: tuple[tuple[int, int, int], ...]
+
+
+_O_DSYNC, _RWF_SYNCS = 0o10000, 0x6
+MACHINES = {
+    "x86_64": Machine(
+        0xC000003E, 317, 42, (74, 75, 162, 306, 26), ((2, 1, _O_DSYNC), (257, 2, _O_DSYNC), (328, 5, _RWF_SYNCS))
+    ),
+    "aarch64": Machine(0xC00000B7, 277, 203, (82, 83, 81, 267, 227), ((56, 2, _O_DSYNC), (287, 5, _RWF_SYNCS))),
+}
+_LOAD, _IF_EQUAL, _IF_BITS = 0x20, 0x15, 0x45
+_ALLOW, _NOTIFY, _ENOSYS = ((0x06, 0, 0, action) for action in (0x7FFF0000, 0x7FC00000, 0x50026))
+_IO_URING_SETUP = 425
+_NO_NEW_PRIVS, _SET_MODE_FILTER, _NEW_LISTENER = 38, 1, 8
+
+
+def program(machine: Machine, kinds: Collection[str]) -> bytes:
+    """The filter in BPF. It hides io_uring, through which a program could sync and connect unseen."""
+    steps = [(_LOAD, 0, 0, 4), (_IF_EQUAL, 1, 0, machine.audit), _ALLOW, (_LOAD, 0, 0, 0)]
+    steps += [(_IF_EQUAL, 0, 1, _IO_URING_SETUP), _ENOSYS]
+    if "connects" in kinds:
+        steps += [(_IF_EQUAL, 0, 1, machine.connect), _NOTIFY]
+    if "syncs" in kinds:
+        for call in machine.syncs:
+            steps += [(_IF_EQUAL, 0, 1, call), _NOTIFY]
+        for call, argument, bits in machine.flagged:
+            steps += [
+                (_IF_EQUAL, 0, 4, call),
+                (_LOAD, 0, 0, 16 + 8 * argument),
+                (_IF_BITS, 0, 1, bits),
+                _NOTIFY,
+                _ALLOW,
+            ]
+    return b"".join(struct.pack("HBBI", *step) for step in (*steps, _ALLOW))
+
+
+def main(path: str, kinds: str, *command: str) -> None:
+    """Install the filter, hand its listener over, and become the command."""
+    machine = MACHINES[os.uname().machine]
+    code = program(machine, kinds.split(","))
+    buffer = ctypes.create_string_buffer(code)
+    described = struct.pack("HP", len(code) // 8, ctypes.addressof(buffer))
+    libc = ctypes.CDLL(None, use_errno=True)
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as bench:
+        bench.connect(path)
+        libc.prctl(_NO_NEW_PRIVS, *map(ctypes.c_ulong, (1, 0, 0, 0)))
+        listener = libc.syscall(machine.seccomp, _SET_MODE_FILTER, _NEW_LISTENER, described)
+        if listener < 0:
+            sys.exit(f"this kernel does not let the bench intercept {kinds}: {os.strerror(ctypes.get_errno())}")
+        socket.send_fds(bench, [b"listener"], [listener])
+    for ignored in (signal.SIGPIPE, signal.SIGXFSZ):  # by Python, and the command would inherit that
+        signal.signal(ignored, signal.SIG_DFL)
+    os.execvp(command[0], command)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
