@@ -70,7 +70,7 @@ def _episode(stage: Stage, timing: _Timing, first: int, at: int | Trigger, earli
 
     answers = pause + 2
     add("links.hold", "leader > all", at, 2 * step, until=Trigger(moment="start", follows=answers))
-    replaced = Trigger(moment="role", node="primaries", wait=scaled(2 * timing.timeout))
+    replaced = Trigger(moment="role", node="primaries", wait=scaled(4 * timing.timeout))
     add("pause", leader, after("stop", first, step // 2), timing.pause, until=replaced)
     add("clients.timeout", "all", after("start", pause), delay=scaled(timing.timeout), until=resumed(0))
     add("links.hold", f"{others} > {leader}", after("start", first, step), bandwidth=timing.pace, until=resumed(0.5))

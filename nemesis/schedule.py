@@ -24,7 +24,7 @@ from .family import CLASSIC, CLOCKS, FAMILIES, KILLS, PACKETS, STOPS, Family
 from .fault import Fault, Moment, Trigger
 from .late_answers import PACE, late_answers
 from .partitions import SHAPES
-from .patterns import DRAW, Stage
+from .patterns import DRAW, STOPPING, Stage
 from .selection import PATTERNS, SWARM, limit, parse
 
 SECTION = 10_000 * MILLISECOND
@@ -81,6 +81,8 @@ ALONE = 1 / 2
 """The share of runs with the pattern `leaders` in which nothing else disturbs it."""
 LATE_ANSWERS = 2 / 5
 """The share of a database's schedules that consist of the pattern `late-answers`."""
+DEPOSING = ("leaders", "moving", "late", *KILLS)
+"""The further families and patterns that take leaders away."""
 UNSYNCED = (100 * MILLISECOND, 2000 * MILLISECOND)
 """How long before a power failure the disk stops."""
 POWER_AIMS = {"all": 3, "majority": 2, "primaries": 2, "one": 1}
@@ -202,7 +204,7 @@ def _schedule(run: Run, names: Sequence[str], swarm: bool, random: Random) -> li
             sources, drawn = {"leaders": sources["leaders"]}, []
     # `late-answers` needs a leader that no other fault deposes. Simulated runs are many, so it joins the calm ones.
     if late is not None and len(run.groups) > 1:
-        calm = "leaders" not in sources and all(fault.family.startswith("messages.") for fault in drawn)
+        calm = sources.keys().isdisjoint(DEPOSING) and all(fault.family.startswith("messages.") for fault in drawn)
         if swarm and run.model.foreign and late.random() < LATE_ANSWERS:
             sources, drawn = {"late-answers": late}, []
         elif calm or not swarm:
@@ -322,7 +324,7 @@ def _turns(families: Sequence[Family], run: Run) -> tuple[Family, ...]:
         return ()
     sizes = Counter(run.groups.values())
     tolerances = {group: run.model.groups.get(group, Tolerance()) for group in sizes}
-    away = sum(min(size, max(limit(each, tolerances[group]) for each in STOPS)) for group, size in sizes.items())
+    away = sum(min(size, max(limit(each, tolerances[group]) for each in STOPPING)) for group, size in sizes.items())
     return tuple(family for family in families if family in STOPS) if away == 1 else ()
 
 

@@ -41,7 +41,7 @@ def tolerates(tolerance: Tolerance, family: Family, model: FaultModel) -> bool:
     if family == "admin":
         return bool(model.admin)
     if family == "clients.timeout":
-        return True
+        return tolerance.cut
     if family == "links.hold":
         return tolerance.cut and model.holds
     if family in ("power", "upgrade") and not model.foreign:

@@ -5,8 +5,9 @@ from functools import partial
 
 from ..key_value import Command, KeyValueServer, NotLeader, Reply, Request, Snapshot, command_of
 from ..node import Context
-from ..replicated import Scalar
+from ..replicated import Data, Scalar
 from ..system import Bug
+from .forwarding import Forwarder, MemberClient, ReadQueue
 from .log import Log
 from .messages import Appended, Entry, InstallSnapshot, Outdated, RequestVote, Vote
 from .replica import RaftReplica
@@ -197,6 +198,17 @@ class ReadsByLease(Server):
             self.readable(ctx, command)
             return True
         return super().agree(ctx, command)
+
+
+class ReusesContext(ReadQueue):
+    """Gives a repeated read the context of its first try, so that old answers confirm it and all reads before it."""
+
+    def lead(self, ctx: Context) -> None:
+        self.contexts: dict[Data, int] = {}
+        super().lead(ctx)
+
+    def context(self, request: Data) -> int:
+        return self.contexts.setdefault(request, self.asked)
 
 
 class ForgetsDuplicates(RaftStore):
@@ -393,6 +405,14 @@ PLANTED: dict[str, tuple[Callable[[Sequence[str]], Server], Bug]] = {
             ),
         ),
         (
+            partial(Forwarder, replica=ReusesContext),
+            Bug(
+                "reuses-read-context",
+                "A repeated read keeps its context, so late answers to its first try confirm newer reads at a leader "
+                "that was replaced (etcd issue 20418).",
+            ),
+        ),
+        (
             partial(ProposesDuplicates, store=ForgetsDuplicates),
             Bug(
                 "no-dedup",
@@ -410,3 +430,6 @@ PLANTED: dict[str, tuple[Callable[[Sequence[str]], Server], Bug]] = {
     )
 }
 """By name: what makes a server with the bug, and what it breaks."""
+
+CLIENTS = {"reuses-read-context": MemberClient}
+"""The bugs that are planted in a variant with clients of its own."""

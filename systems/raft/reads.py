@@ -54,9 +54,13 @@ class Reads(Membership):
         """
         return max(self.commit, self.first)
 
+    def confirmed(self) -> int:
+        """The latest message that a majority has answered."""
+        return self.known_to_majority(self.asked, [follower.answered for follower in self.followers.values()])
+
     def serve(self, ctx: Context) -> None:
         """Serve what a majority has confirmed and the machine has reached."""
-        confirmed = self.known_to_majority(self.asked, [follower.answered for follower in self.followers.values()])
+        confirmed = self.confirmed()
         while self.reads and self.reads[0].asked <= confirmed and self.reads[0].index <= self.applied:
             cast(ReadService, self.service).readable(ctx.outer, self.reads.popleft().request)
 

@@ -8,7 +8,7 @@ from ...histories.units import SECOND
 from ..key_value import KeyValueClient
 from ..system import Deployment, FaultModel, System, Tolerance, everyone, minority, one_of_many
 from .admin import FEWEST, OPERATIONS, Administrator, opinion
-from .bugs import PLANTED
+from .bugs import CLIENTS, PLANTED
 from .invariants import MONITORS
 from .server import Server
 
@@ -25,7 +25,7 @@ def deploy(servers: int, bug: str | None, administered: bool = False) -> Deploym
     return Deployment(
         servers=dict.fromkeys(names, partial(server, names)),
         groups=dict.fromkeys(names, "server"),
-        client=partial(KeyValueClient, names),
+        client=partial(CLIENTS.get(bug or "", KeyValueClient), names),
         admin=partial(Administrator, names) if administered else None,
     )
 

@@ -63,8 +63,8 @@ def test_an_empty_schedule_is_one(tmp_path: Path) -> None:
         ([{**CUT, "by": 500}], "fault 0: `by` must be a time after its beginning, or left out"),
         (
             [{**CUT, "on": "s1,s9"}],
-            "fault 0: no node 's9'; use one, minority, majority, primaries, all, group, trigger, role:…, unit:…, "
-            "others:…, or s1",
+            "fault 0: no node 's9'; use one, minority, majority, primaries, all, group, trigger, leader, ex-leader, "
+            "followers, role:…, unit:…, others:…, rest:…, or s1",
         ),
         ([{**CUT, "rate": 0.5}], "fault 0: a partition has no `rate`"),
         ([{**CUT, "delay": 5}], "fault 0: a partition has no `delay`"),

@@ -11,7 +11,7 @@ from splitbrain.errors import UsageError
 from splitbrain.nemesis.cluster import Cluster
 from splitbrain.nemesis.draws import log_uniform
 from splitbrain.nemesis.effects import begin, inert
-from splitbrain.nemesis.family import CLASSIC, FAMILIES, PACKETS, PROCESSES
+from splitbrain.nemesis.family import BY_NAME, CLASSIC, FAMILIES
 from splitbrain.nemesis.fault import Effect, Fault, Trigger
 from splitbrain.nemesis.handwritten import AMOUNTS
 from splitbrain.nemesis.partitions import SHAPES
@@ -163,6 +163,9 @@ def test_kills_and_pauses_meet_where_two_servers_may_be_away() -> None:
 def test_parameters_belong_to_their_families(seed: int) -> None:
     for fault in draw(seed, ",".join(allowed(EVERYTHING)), EVERYTHING):
         assert (fault.shape in SHAPES) == (fault.family == "partition")
+        if fault.family == "links.hold":  # of all connections, with or without a pace
+            assert (fault.rate, fault.delay, fault.jitter, len(fault.ends)) == (0, 0, 0, 2)
+            continue
         assert (0 < fault.rate <= 1) == (fault.family.startswith("messages.") or fault.family in AMOUNTS["rate"])
         assert (fault.delay > 0) == (fault.family in AMOUNTS["delay"])
         assert (fault.bandwidth > 0) == (fault.family in AMOUNTS["bandwidth"])
@@ -219,7 +222,7 @@ def test_beyond_tolerance_draws_every_family() -> None:
             beyond_tolerance=True,
         )
     }
-    assert drawn == set(FAMILIES) - {"admin", *PROCESSES, *PACKETS}, "nobody can say what to administer"
+    assert drawn == set(FAMILIES) - {"admin", *BY_NAME}, "nobody can say what to administer"
 
 
 def test_a_prefix_names_all_its_families() -> None:

@@ -117,7 +117,7 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
             self._controls.quorum_readers = dict(zip(clients, cycle(self._names)))
         for server in self._servers.values():
             server.newer = newer
-        self._intercept(syncs=bool(_wanted(test, ("power",))))
+        self._intercept(syncs=bool(_wanted(test, ["power"])))
         wanted = _wanted(test, (*CLOCKS, *DISKS))
         if wanted:
             self._deceive(wanted, test.seed)
