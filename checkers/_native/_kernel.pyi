@@ -45,14 +45,7 @@ def search_table(
     /,
 ) -> Answer: ...
 def search_cells(
-    code: Numbers,
-    call: Numbers,
-    return_: Numbers,
-    ends: Numbers,
-    instructions: Numbers,
-    row: Numbers,
-    elements: Numbers,
-    list_ends: Numbers,
+    programs: tuple[Numbers, ...],
     rules: int,
     way: int,
     patience: int,
@@ -135,3 +128,33 @@ def registers(
     stop: bytearray,
     /,
 ) -> tuple[int, int, *tuple[bytes, ...]]: ...
+
+# The answer, and the reason why a limit ended the work, or 0.
+def verify_cells(
+    programs: tuple[Numbers, ...], order: Numbers, seconds: float, bytes_: int, stop: bytearray, /
+) -> tuple[int, int]: ...
+def reference_search(
+    programs: tuple[Numbers, ...], configurations: int, seconds: float, bytes_: int, stop: bytearray, /
+) -> tuple[int, int]: ...
+
+# The columns of `Decisions` (keys.hpp), for the keys that were reached within the limits.
+def decide_registers(
+    kind: Numbers,
+    a: Numbers,
+    b: Numbers,
+    call: Numbers,
+    return_: Numbers,
+    rows: Numbers,
+    ends: Numbers,
+    values: Numbers,
+    configurations: Numbers,
+    rules: int,
+    patience: int,
+    seconds: float,
+    bytes_: int,
+    stop: bytearray,
+    /,
+) -> tuple[bytes, ...]: ...
+def decide_strings(
+    columns: tuple[Numbers, ...], values: tuple[object, ...], seconds: float, bytes_: int, stop: bytearray, /
+) -> tuple[bytes, ...]: ...

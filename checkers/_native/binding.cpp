@@ -1,139 +1,15 @@
 // The native kernel as a Python module, in the limited API. What each function takes is in kernel.py.
-#define PY_SSIZE_T_CLEAN
-#define Py_LIMITED_API 0x030B0000
-#include <Python.h>
-
-#include <chrono>
-#include <exception>
-#include <stdexcept>
-#include <string>
+#include "python.hpp"
 
 #include "cells.hpp"
+#include "keys.hpp"
 #include "rank.hpp"
+#include "reference.hpp"
 #include "registers.hpp"
-#include "search.hpp"
-#include "tighten.hpp"
-#include "verify.hpp"
-#include "zones.hpp"
 
 namespace {
 
 using namespace splitbrain;
-using Clock = std::chrono::steady_clock;
-
-// Thrown where Python has set an exception.
-struct PythonError {};
-
-// Lets other threads run while it lives.
-class WithoutGil {
-public:
-    WithoutGil() : state_(PyEval_SaveThread()) {}
-    ~WithoutGil() { PyEval_RestoreThread(state_); }
-
-    template <class Body>
-    auto with_gil(Body body) {
-        PyEval_RestoreThread(state_);
-        try {
-            auto result = body();
-            state_ = PyEval_SaveThread();
-            return result;
-        } catch (...) {
-            state_ = PyEval_SaveThread();
-            throw;
-        }
-    }
-
-private:
-    PyThreadState* state_;
-};
-
-class Buffer {
-public:
-    Buffer() = default;
-    Buffer(const Buffer&) = delete;
-    Buffer& operator=(const Buffer&) = delete;
-    ~Buffer() {
-        if (view_.obj) PyBuffer_Release(&view_);
-    }
-
-    // `size` elements of `width` bytes, or any number of them if it is -1.
-    template <class Element>
-    const Element* get(PyObject* object, Py_ssize_t size = -1) {
-        if (PyObject_GetBuffer(object, &view_, PyBUF_SIMPLE) < 0) throw PythonError{};
-        const bool aligned = !view_.len || reinterpret_cast<uintptr_t>(view_.buf) % alignof(Element) == 0;
-        if (!aligned || view_.len % sizeof(Element) || (size >= 0 && view_.len != size * static_cast<Py_ssize_t>(sizeof(Element)))) {
-            PyErr_SetString(PyExc_ValueError, "columns of different lengths or of a wrong type");
-            throw PythonError{};
-        }
-        return static_cast<const Element*>(view_.buf);
-    }
-
-    template <class Element>
-    Py_ssize_t size() const {
-        return view_.len / static_cast<Py_ssize_t>(sizeof(Element));
-    }
-
-private:
-    Py_buffer view_{};
-};
-
-// Looks after the budget, after Ctrl-C, and after the byte that another thread may set to stop the search.
-class Watch {
-public:
-    Watch(double seconds, const volatile uint8_t* stop, WithoutGil& gil)
-        : unlimited_(!(seconds >= 0 && seconds < a_long_time)), deadline_(Clock::now()), stop_(stop), gil_(gil),
-          looked_(Clock::now()) {
-        if (!unlimited_) deadline_ += std::chrono::duration_cast<Clock::duration>(std::chrono::duration<double>(seconds));
-    }
-
-    Reason look() {
-        const auto now = Clock::now();
-        if (*stop_) return Reason::stopped;
-        if (!unlimited_ && now >= deadline_) return Reason::time;
-        if (now - looked_ > std::chrono::milliseconds(20)) {
-            looked_ = now;
-            gil_.with_gil([] {
-                if (PyErr_CheckSignals() < 0) throw PythonError{};
-                return 0;
-            });
-        }
-        return Reason::none;
-    }
-
-private:
-    static constexpr double a_long_time = 1e9;  // seconds; more than that the clock could not hold
-
-    bool unlimited_;
-    Clock::time_point deadline_;
-    const volatile uint8_t* stop_;
-    WithoutGil& gil_;
-    Clock::time_point looked_;
-};
-
-struct Budget {
-    double seconds = 0;
-    unsigned long long bytes = 0;
-    PyObject* stop = nullptr;
-};
-
-// Runs the body without the GIL and within the budget. Why it came to no end, if it did not.
-template <class Body>
-Reason limited(const Budget& budget, Body body) {
-    Buffer stop;
-    const uint8_t* flag = stop.get<uint8_t>(budget.stop, 1);
-    WithoutGil gil;
-    Watch watch(budget.seconds, flag, gil);
-    Meter meter([&] { return watch.look(); }, budget.bytes);
-    try {
-        meter.look();
-        body(meter, gil);
-    } catch (const Spent& spent) {
-        return spent.reason;
-    } catch (const std::bad_alloc&) {
-        return Reason::memory;
-    }
-    return Reason::none;
-}
 
 int32_t size_of(Py_ssize_t size) {
     if (size > std::numeric_limits<int32_t>::max() / 4) throw std::length_error("too many operations");
@@ -167,121 +43,75 @@ public:
     }
 
     // The register, checked: what is read from it will stay in its bounds.
-    const Register& checked(Meter& meter) const {
-        bool valid = given_.initial >= 0 && given_.initial < given_.values;
-        for (int32_t i = 0; i < given_.times.size; ++i) {
+    Register checked(Meter& meter) const { return checked(0, size(), given_.values, meter); }
+
+    // The same for some of the rows, which have values of their own.
+    Register checked(int32_t begin, int32_t size, int32_t values, Meter& meter) const {
+        const Times times{size, given_.times.call + begin, given_.times.ret + begin};
+        const Register part{times, given_.kind + begin, given_.a + begin, given_.b + begin, values, given_.initial};
+        bool valid = part.initial >= 0 && part.initial < values;
+        for (int32_t i = 0; i < size; ++i) {
             meter.tick();
-            valid = valid && given_.is_valid(i);
+            valid = valid && part.is_valid(i);
         }
         if (!valid) throw std::invalid_argument("a kind or value is out of range");
-        require_positions(given_.times, meter);
-        return given_;
+        require_positions(times, meter);
+        return part;
     }
+
+    int32_t size() const { return given_.times.size; }
 
 private:
     Register given_{};
     Buffer kind_, a_, b_, call_, ret_;
 };
 
-template <class Element>
-PyObject* bytes_of(const std::vector<Element>& elements) {
-    return PyBytes_FromStringAndSize(reinterpret_cast<const char*>(elements.data()),
-                                     static_cast<Py_ssize_t>(elements.size() * sizeof(Element)));
-}
-
-// Columns on their way to Python.
-class Columns {
+// Programs as they come from Python, checked.
+class ProgramBuffers {
 public:
-    ~Columns() {
-        for (PyObject* column : columns_) Py_DecRef(column);
+    explicit ProgramBuffers(PyObject* tuple) {
+        PyObject* columns[8];
+        unpack(tuple, columns);
+        given.code = column_[0].get<int32_t>(columns[0]);
+        const Py_ssize_t size = column_[0].size<int32_t>();
+        times = {size_of(size), column_[1].get<int32_t>(columns[1], size), column_[2].get<int32_t>(columns[2], size)};
+        given.ends = column_[3].get<int32_t>(columns[3]);
+        given.codes = size_of(column_[3].size<int32_t>());
+        given.instructions = column_[4].get<Instruction>(columns[4]);
+        given.row = column_[5].get<int64_t>(columns[5]);
+        given.width = size_of(column_[5].size<int64_t>());
+        given.elements = column_[6].get<int32_t>(columns[6]);
+        given.list_ends = column_[7].get<int32_t>(columns[7]);
+        given.lists = size_of(column_[7].size<int32_t>());
+        if (!given.is_valid(times.size, column_[4].size<Instruction>(), column_[6].size<int32_t>()))
+            throw std::invalid_argument("a program is not as it should be");
     }
 
-    // Add one, and release the vector.
-    template <class Element>
-    void add(std::vector<Element>&& elements, Meter& meter, WithoutGil& gil) {
-        Element* to = add_empty<Element>(elements.size(), gil);
-        for (size_t i = 0; i < elements.size(); ++i) {
-            meter.tick();
-            to[i] = elements[i];
-        }
-        std::vector<Element>().swap(elements);
-    }
-
-    // Add those elements of a column that the numbers name.
-    template <class Element>
-    void add_picked(const Element* column, const std::vector<int32_t>& numbers, Meter& meter, WithoutGil& gil) {
-        Element* to = add_empty<Element>(numbers.size(), gil);
-        for (size_t i = 0; i < numbers.size(); ++i) {
-            meter.tick();
-            to[i] = column[numbers[i]];
-        }
-    }
-
-    // A tuple with the reason first.
-    PyObject* with(Reason reason) const {
-        PyObject* tuple = PyTuple_New(static_cast<Py_ssize_t>(columns_.size() + 1));
-        if (!tuple) return nullptr;
-        PyTuple_SetItem(tuple, 0, PyLong_FromLong(static_cast<long>(reason)));
-        for (size_t i = 0; i < columns_.size(); ++i) {
-            Py_IncRef(columns_[i]);
-            PyTuple_SetItem(tuple, static_cast<Py_ssize_t>(i + 1), columns_[i]);
-        }
-        return tuple;
-    }
+    GivenPrograms given{};
+    Times times{};
 
 private:
-    template <class Element>
-    Element* add_empty(size_t size, WithoutGil& gil) {
-        return gil.with_gil([&] {
-            PyObject* bytes = PyBytes_FromStringAndSize(nullptr, static_cast<Py_ssize_t>(size * sizeof(Element)));
-            if (!bytes) throw PythonError{};
-            columns_.push_back(bytes);
-            return reinterpret_cast<Element*>(PyBytes_AsString(bytes));
-        });
+    Buffer column_[8];
+};
+
+PyObject* result_of(const Decisions& found) {
+    return Py_BuildValue("NNNNN", bytes_of(found.outcomes), bytes_of(found.searched), bytes_of(found.configurations),
+                         bytes_of(found.ends), bytes_of(found.rows));
+}
+
+// Calls `body(key, begin, size)` for the rows of each key.
+template <class Body>
+void each_key(const int32_t* ends, Py_ssize_t keys, Py_ssize_t rows, Body body) {
+    for (int32_t key = 0, begin = 0; key < keys; begin = ends[key++]) {
+        if (ends[key] < begin || ends[key] > rows) throw std::invalid_argument("the rows of a key are out of range");
+        body(key, begin, ends[key] - begin);
     }
-
-    std::vector<PyObject*> columns_;
-};
-
-struct Options {
-    unsigned rules = 0;
-    int way = 0;
-    unsigned long long patience = 0, configurations = 0;
-};
-
-// `make` makes the model from the events.
-template <class MakeModel>
-void search_events(const Times& times, MakeModel make, const Options& options, Meter& meter, Answer& answer) {
-    const Events events = events_of(times, meter);
-    auto model = make(events);
-    using Model = decltype(model);
-    const Layout layout(model, times, events, options.rules, meter);
-    const auto search = [&](auto search) { answer = search.run(options.configurations); };
-    const auto way = static_cast<Way>(options.way);
-    if (layout.words() == 1)
-        search(Search<Model, 1>(model, events, layout, options.rules, way, options.patience, meter));
-    else
-        search(Search<Model, 0>(model, events, layout, options.rules, way, options.patience, meter));
 }
 
 PyObject* result_of(const Answer& answer) {
     return Py_BuildValue("iiiNiiNK", static_cast<int>(answer.outcome), static_cast<int>(answer.way),
                          static_cast<int>(answer.reason), bytes_of(answer.order), answer.operation, answer.since,
                          bytes_of(answer.states), static_cast<unsigned long long>(answer.configurations));
-}
-
-// Runs the body, with what it throws turned into Python exceptions.
-template <class Body>
-PyObject* guarded(Body body) {
-    try {
-        return body();
-    } catch (const PythonError&) {
-    } catch (const std::bad_alloc&) {
-        PyErr_NoMemory();
-    } catch (const std::exception& error) {
-        PyErr_SetString(PyExc_ValueError, error.what());
-    }
-    return nullptr;
 }
 
 PyObject* search_register(PyObject*, PyObject* arguments) {
@@ -346,29 +176,16 @@ PyObject* search_table(PyObject*, PyObject* arguments) {
 }
 
 PyObject* search_cells(PyObject*, PyObject* arguments) {
-    PyObject *columns[8];
+    PyObject* columns;
     Options options;
     Budget budget;
-    if (!PyArg_ParseTuple(arguments, "OOOOOOOOIiKKdKO", &columns[0], &columns[1], &columns[2], &columns[3], &columns[4],
-                          &columns[5], &columns[6], &columns[7], &options.rules, &options.way, &options.patience,
+    if (!PyArg_ParseTuple(arguments, "OIiKKdKO", &columns, &options.rules, &options.way, &options.patience,
                           &options.configurations, &budget.seconds, &budget.bytes, &budget.stop))
         return nullptr;
     return guarded([&] {
-        Buffer column[8];
-        GivenPrograms given{};
-        given.code = column[0].get<int32_t>(columns[0]);
-        const Py_ssize_t size = column[0].size<int32_t>();
-        const Times times{size_of(size), column[1].get<int32_t>(columns[1], size), column[2].get<int32_t>(columns[2], size)};
-        given.ends = column[3].get<int32_t>(columns[3]);
-        given.codes = size_of(column[3].size<int32_t>());
-        given.instructions = column[4].get<Instruction>(columns[4]);
-        given.row = column[5].get<int64_t>(columns[5]);
-        given.width = size_of(column[5].size<int64_t>());
-        given.elements = column[6].get<int32_t>(columns[6]);
-        given.list_ends = column[7].get<int32_t>(columns[7]);
-        given.lists = size_of(column[7].size<int32_t>());
-        if (!given.is_valid(times.size, column[4].size<Instruction>(), column[6].size<int32_t>()))
-            throw std::invalid_argument("a program is not as it should be");
+        const ProgramBuffers buffers(columns);
+        const GivenPrograms& given = buffers.given;
+        const Times& times = buffers.times;
         Answer answer;
         const Reason reason = limited(budget, [&](Meter& meter, WithoutGil&) {
             require_positions(times, meter);
@@ -392,7 +209,8 @@ PyObject* zones(PyObject*, PyObject* arguments) {
         ZonesOutcome outcome = ZonesOutcome::inapplicable;
         std::vector<int32_t> order;
         const Reason reason = limited(budget, [&](Meter& meter, WithoutGil&) {
-            Zones engine(buffers.checked(meter), meter);
+            const Register given = buffers.checked(meter);
+            Zones engine(given, meter);
             outcome = engine.run();
             if (outcome == ZonesOutcome::valid) order = std::move(engine.order);
         });
@@ -513,7 +331,100 @@ PyObject* registers(PyObject*, PyObject* arguments) {
     });
 }
 
+PyObject* verify_cells(PyObject*, PyObject* arguments) {
+    PyObject *columns, *order_column;
+    Budget budget;
+    if (!PyArg_ParseTuple(arguments, "OOdKO", &columns, &order_column, &budget.seconds, &budget.bytes, &budget.stop))
+        return nullptr;
+    return guarded([&] {
+        const ProgramBuffers buffers(columns);
+        Buffer order;
+        const int32_t* numbers = order.get<int32_t>(order_column);
+        bool is_one = false;
+        const Reason reason = limited(budget, [&](Meter& meter, WithoutGil&) {
+            reference::Object object(buffers.given);
+            const auto apply = [&](int32_t operation) { return object.apply(operation); };
+            is_one = is_linearization(buffers.times, numbers, order.size<int32_t>(), meter, apply);
+        });
+        return Py_BuildValue("ii", static_cast<int>(is_one), static_cast<int>(reason));
+    });
+}
+
+PyObject* reference_search(PyObject*, PyObject* arguments) {
+    PyObject* columns;
+    unsigned long long configurations;
+    Budget budget;
+    if (!PyArg_ParseTuple(arguments, "OKdKO", &columns, &configurations, &budget.seconds, &budget.bytes, &budget.stop))
+        return nullptr;
+    return guarded([&] {
+        const ProgramBuffers buffers(columns);
+        if (buffers.times.size > 64) throw std::length_error("too many operations");
+        bool exist = false;
+        const Reason reason = limited(budget, [&](Meter& meter, WithoutGil&) {
+            exist = reference::Orders(buffers.given, buffers.times, configurations, meter).exist();
+        });
+        return Py_BuildValue("ii", static_cast<int>(exist), static_cast<int>(reason));
+    });
+}
+
+PyObject* decide_registers(PyObject*, PyObject* arguments) {
+    RegisterArguments from{};
+    PyObject* columns[4];
+    Options options;
+    Budget budget;
+    if (!PyArg_ParseTuple(arguments, "OOOOOOOOOIKdKO", &from.kind, &from.a, &from.b, &from.call, &from.ret, &columns[0],
+                          &columns[1], &columns[2], &columns[3], &options.rules, &options.patience, &budget.seconds,
+                          &budget.bytes, &budget.stop))
+        return nullptr;
+    return guarded([&] {
+        const RegisterBuffers buffers(from);
+        Buffer column[4];
+        const int32_t *rows = column[0].get<int32_t>(columns[0], buffers.size()), *ends = column[1].get<int32_t>(columns[1]);
+        const Py_ssize_t keys = column[1].size<int32_t>();
+        const int32_t* values = column[2].get<int32_t>(columns[2], keys);
+        const uint64_t* configurations = column[3].get<uint64_t>(columns[3], keys);
+        Decisions found;
+        limited(budget, [&](Meter& meter, WithoutGil&) {
+            found.rows.reserve(buffers.size());
+            each_key(ends, keys, buffers.size(), [&](int32_t key, int32_t begin, int32_t size) {
+                options.configurations = configurations[key];
+                found.add(buffers.checked(begin, size, values[key], meter), rows + begin, options, meter);
+            });
+        });
+        return result_of(found);
+    });
+}
+
+PyObject* decide_strings(PyObject*, PyObject* arguments) {
+    PyObject *tuple, *values;
+    Budget budget;
+    if (!PyArg_ParseTuple(arguments, "OO!dKO", &tuple, &PyTuple_Type, &values, &budget.seconds, &budget.bytes, &budget.stop))
+        return nullptr;
+    return guarded([&] {
+        PyObject* columns[8];
+        unpack(tuple, columns);
+        Buffer column[8];
+        StringHistory given;
+        given.outcome = column[0].get<uint8_t>(columns[0]);
+        const Py_ssize_t size = column[0].size<uint8_t>();
+        const int32_t** const targets[] = {&given.f, &given.input, &given.output, &given.call, &given.ret, &given.rows};
+        for (int i = 1; i < 7; ++i) *targets[i - 1] = column[i].get<int32_t>(columns[i], size);
+        const int32_t* ends = column[7].get<int32_t>(columns[7]);
+        given.texts = texts_of(values);
+        Decisions found;
+        limited(budget, [&](Meter& meter, WithoutGil&) {
+            each_key(ends, column[7].size<int32_t>(), size,
+                     [&](int32_t, int32_t begin, int32_t many) { found.add(given, begin, many, meter); });
+        });
+        return result_of(found);
+    });
+}
+
 PyMethodDef methods[] = {
+    {"decide_registers", decide_registers, METH_VARARGS, "Decide the registers of many keys."},
+    {"decide_strings", decide_strings, METH_VARARGS, "Find linearizations for the strings of many keys."},
+    {"verify_cells", verify_cells, METH_VARARGS, "Whether an order of operations with programs is a linearization."},
+    {"reference_search", reference_search, METH_VARARGS, "Whether a few operations with programs have a linearization."},
     {"registers", registers, METH_VARARGS, "The registers in a history, one for each key."},
     {"search_register", search_register, METH_VARARGS, "Search for a linearization of operations on a register."},
     {"search_table", search_table, METH_VARARGS, "Search for a linearization, with a function that gives the steps."},

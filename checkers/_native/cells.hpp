@@ -9,53 +9,12 @@
 
 #include "lists.hpp"
 #include "models.hpp"
+#include "programs.hpp"
 
 namespace splitbrain {
 
-// What the instructions do is said in models/programs.py.
-enum Do : int64_t { is, isnt, where, least, most, put, add, swap, append, take, drop, change, count, fail };
-
-struct Instruction {
-    int64_t what, cell, value, other;
-
-    bool only_looks() const { return what <= most || what == fail; }
-};
-
-// A cell holds an integer, or a list, whose number is taken from this.
-constexpr int64_t empty_list = -(int64_t{1} << 62);
-
 // What a cell holds of which nothing is known: see Cells.
 constexpr int64_t unknown = std::numeric_limits<int64_t>::max();
-
-// Programs and the first row as they come from Python: there, lists are meant by their place among `list_ends`.
-struct GivenPrograms {
-    const int32_t* code;  // of each operation
-    const int32_t* ends;  // of each code's instructions
-    int32_t codes;
-    const Instruction* instructions;
-    const int64_t* row;
-    int32_t width;
-    const int32_t* elements;   // of all lists
-    const int32_t* list_ends;  // of each list's elements
-    int32_t lists;
-
-    // Whether all that is read through these numbers is there.
-    bool is_valid(int32_t operations, int64_t all_instructions, int64_t all_elements) const {
-        const auto is_known = [&](int64_t value) { return value > empty_list || empty_list - value < lists; };
-        // Whether each ends where the one before it does or later, and the last one with the last element.
-        const auto rises = [](const int32_t* ends, int32_t size, int64_t last) {
-            return std::is_sorted(ends, ends + size) && (!size || ends[0] >= 0) && (size ? ends[size - 1] : 0) == last;
-        };
-        if (!rises(ends, codes, all_instructions) || !rises(list_ends, lists, all_elements)) return false;
-        return std::all_of(code, code + operations, [&](int32_t each) { return each >= 0 && each < codes; }) &&
-               std::all_of(row, row + width, is_known) &&
-               std::all_of(instructions, instructions + all_instructions, [&](const Instruction& each) {
-                   return each.what >= is && each.what <= fail && each.cell >= 0 && each.cell < width &&
-                          each.other >= 0 && each.other < width && is_known(each.value) &&
-                          (each.what != append || each.value <= empty_list);
-               });
-    }
-};
 
 // What all operations do, and what is there at first.
 class Programs {
@@ -78,12 +37,17 @@ public:
             for (; at < given.ends[i]; ++at) {
                 Instruction each = given.instructions[at];
                 if (each.what != append) each.value = own(each.value);
-                is_pure = is_pure && each.only_looks();
+                // A count changes no amount. It only rules out some of the amounts that a row stands for.
+                is_pure = is_pure && (each.only_looks() || each.what == count);
+                counts = counts || each.what == count;
                 instructions_.push_back(each);
             }
             ends_.push_back(at);
             pure.push_back(is_pure);
         }
+        // Then the search does not tell apart the many orders of appends whose result no operation has read.
+        const auto shortens = [](const Instruction& each) { return each.what == take || each.what == drop; };
+        if (std::none_of(instructions_.begin(), instructions_.end(), shortens)) lists.close();
     }
 
     const Instruction* begin(int32_t code) const { return instructions_.data() + (code ? ends_[code - 1] : 0); }
@@ -99,6 +63,7 @@ public:
     Lists lists;
     std::vector<int64_t> row;   // at first
     std::vector<uint8_t> pure;  // whether a code's program changes nothing
+    bool counts = false;        // whether any program has a count
 
 private:
     std::vector<Instruction> instructions_;
@@ -112,10 +77,12 @@ private:
 template <bool partial>
 class Cells {
 public:
-    static constexpr bool is_register = false, reads_stay = !partial, has_parts = true;
+    static constexpr bool is_register = false, has_parts = true;
+    const bool reads_stay;
 
     Cells(Programs& programs, const int32_t* code, const std::vector<int64_t>& first, Meter& meter)
-        : programs_(programs), code_(code), width_(first.size()), meter_(meter), row_(first), slots_(1024, 0) {
+        : reads_stay(!partial && !programs.counts), programs_(programs), code_(code), width_(first.size()),
+          meter_(meter), row_(first), slots_(1024, 0) {
         number_of_row();
     }
 
@@ -130,6 +97,8 @@ public:
             if (each->what == where && row[each->cell] != each->value) return state;
             if (!holds(*each, row[each->cell])) return -1;
         }
+        for (; !partial && each != end && each->what == count && row[each->other] > 0; ++each)
+            if (row[each->cell] != each->value) return -1;
         if (each == end) return state;
         row_.assign(row, row + width_);
         for (; each != end; ++each) {

@@ -3,6 +3,8 @@
 
 #include <cstdint>
 #include <limits>
+#include <string_view>
+#include <vector>
 
 namespace splitbrain {
 
@@ -49,6 +51,15 @@ struct Register {
         if (reads && (a[operation] < 0 || a[operation] >= values)) return false;
         return !writes || (b[operation] >= 0 && b[operation] < values);
     }
+};
+
+// Operations on a string that is empty at first. The `found` of an operation that answered no string has no data.
+struct StringColumns {
+    enum Does : uint8_t { get, put, append };
+
+    Times times;
+    std::vector<uint8_t> does;
+    std::vector<std::string_view> written, found;
 };
 
 }  // namespace splitbrain

@@ -21,6 +21,7 @@ public:
         meter_.tick();
         size_t at = place_of(list, element);
         if (slots_[at]) return slots_[at];
+        if (other_) return other_;
         if (nodes_.size() * 2 > slots_.size()) {
             grow();
             at = place_of(list, element);
@@ -30,6 +31,9 @@ public:
         nodes_.push_back({list, element, list ? nodes_[list].first : element, list ? not_yet : 0});
         return slots_[at];
     }
+
+    // From now on all new lists share one number. If lists only grow, none of them will equal a list that exists now.
+    void close() { other_ = with(0, -1); }
 
     // The list without its first element. Worked out once, from the lists above it.
     int32_t rest(int32_t list) {
@@ -76,6 +80,7 @@ private:
     }
 
     Meter& meter_;
+    int32_t other_ = 0;
     std::vector<Node> nodes_;
     std::vector<int32_t> slots_;  // the numbers of lists, by what they end with
     std::vector<int32_t> above_;

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <functional>
-#include <cstdio>
 #include <optional>
 #include <vector>
 
@@ -43,6 +42,7 @@ public:
     }
 
     Search(const Search&) = delete;
+    ~Search() { meter_.watch(nullptr); }
 
     Answer run(uint64_t configurations) {
         limit_ = configurations;
@@ -176,5 +176,26 @@ private:
     std::optional<Repair> repair_;
     Answer answer_;
 };
+
+struct Options {
+    unsigned rules = 0;
+    int way = 0;
+    unsigned long long patience = 0, configurations = 0;
+};
+
+// `make` makes the model from the events.
+template <class MakeModel>
+void search_events(const Times& times, MakeModel make, const Options& options, Meter& meter, Answer& answer) {
+    const Events events = events_of(times, meter);
+    auto model = make(events);
+    using Model = decltype(model);
+    const Layout layout(model, times, events, options.rules, meter);
+    const auto search = [&](auto search) { answer = search.run(options.configurations); };
+    const auto way = static_cast<Way>(options.way);
+    if (layout.words() == 1)
+        search(Search<Model, 1>(model, events, layout, options.rules, way, options.patience, meter));
+    else
+        search(Search<Model, 0>(model, events, layout, options.rules, way, options.patience, meter));
+}
 
 }  // namespace splitbrain

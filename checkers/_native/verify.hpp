@@ -1,6 +1,7 @@
-// Whether an order of operations on a register is a linearization: shares nothing with the engines.
+// Whether an order of operations is a linearization: shares nothing with the engines.
 #pragma once
 
+#include <string>
 #include <vector>
 
 #include "columns.hpp"
@@ -9,25 +10,42 @@
 namespace splitbrain {
 
 // It is if every completed operation occurs once and others at most once, no operation comes after one that was called
-// when it had returned, and the register allows each.
-inline bool is_linearization(const Register& columns, const int32_t* order, size_t size, Meter& meter) {
-    std::vector<bool> seen = filled<bool>(columns.times.size, false, meter);
-    int32_t latest_call = -1, value = columns.initial;
+// when it had returned, and each is possible. `apply` carries one operation out, and returns whether it was possible.
+template <class Apply>
+bool is_linearization(const Times& times, const int32_t* order, size_t size, Meter& meter, Apply apply) {
+    std::vector<bool> seen = filled<bool>(times.size, false, meter);
+    int32_t latest_call = -1;
     for (size_t place = 0; place < size; ++place) {
         meter.tick();
         const int32_t operation = order[place];
-        if (operation < 0 || operation >= columns.times.size || seen[operation]) return false;
+        if (operation < 0 || operation >= times.size || seen[operation]) return false;
         seen[operation] = true;
-        if (columns.times.ret[operation] < latest_call) return false;
-        if (columns.times.call[operation] > latest_call) latest_call = columns.times.call[operation];
-        value = columns.step(value, operation);
-        if (value < 0) return false;
+        if (times.ret[operation] < latest_call) return false;
+        if (times.call[operation] > latest_call) latest_call = times.call[operation];
+        if (!apply(operation)) return false;
     }
-    for (int32_t i = 0; i < columns.times.size; ++i) {
+    for (int32_t i = 0; i < times.size; ++i) {
         meter.tick();
-        if (!seen[i] && !columns.times.pending(i)) return false;
+        if (!seen[i] && !times.pending(i)) return false;
     }
     return true;
+}
+
+inline bool is_linearization(const Register& columns, const int32_t* order, size_t size, Meter& meter) {
+    int32_t value = columns.initial;
+    return is_linearization(columns.times, order, size, meter, [&](int32_t operation) {
+        value = columns.step(value, operation);
+        return value >= 0;
+    });
+}
+
+inline bool is_linearization(const StringColumns& columns, const std::vector<int32_t>& order, Meter& meter) {
+    std::string string;
+    return is_linearization(columns.times, order.data(), order.size(), meter, [&](int32_t operation) {
+        if (columns.does[operation] == StringColumns::put) string.clear();
+        if (columns.does[operation] != StringColumns::get) string += columns.written[operation];
+        return !columns.found[operation].data() || columns.found[operation] == string;
+    });
 }
 
 }  // namespace splitbrain

@@ -78,7 +78,7 @@ public:
     // operations that do not help it.
     size_t choices(int32_t position, int32_t target, std::vector<Choice>& found) {
         candidates_.clear();
-        const bool pure_never = Model::reads_stay && (rules & greedy);  // they are absorbed where they are possible
+        const bool pure_never = model.reads_stay && (rules & greedy);  // they are absorbed where they are possible
         for (int i = 0; i < words(); ++i) {
             for (uint64_t left = open_[i] & ~mask[i] & ~(pure_never ? open_pure_[i] : 0); left; left &= left - 1)
                 consider(position, target, occupant_[64 * i + __builtin_ctzll(left)]);

@@ -1,7 +1,8 @@
 """The linearizability checker: judges each object by itself, and brings engines and evidence together."""
 
 import os
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from array import array
+from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from dataclasses import replace
 from math import inf
 
@@ -14,6 +15,7 @@ except ImportError:
 
 from ...errors import HistoryError, UsageError
 from ...histories.collector import without_collector
+from ...histories.column_functions import distinct, rows_with
 from ...histories.history import History
 from ...histories.operation import Operation, Value
 from ..checker import Budget, Checker, Stream
@@ -129,6 +131,9 @@ def _first_look(
     for key, operations in present.items():
         if key in known.invalid:
             results[key] = known.invalid[key][0]
+            continue
+        if key in known.refuted:
+            results[key] = choose.with_conflict(model, operations, known.refuted[key])
             continue
         if known.keys and clock.spent():
             results[key] = _UNTRIED
@@ -333,14 +338,18 @@ def _objects(model: Model, history: History, known: Known) -> dict[Value, list[O
     objects: dict[Value, list[Operation]] = {}
     if known.keys and len(known.valid) == len(known.keys):
         return objects
-    for operation in history.operations:
+    for operation in _without(history, known.valid) if known.valid else history.operations:
         if operation.f not in model.functions:
             those = ", ".join(sorted(model.functions))
             raise HistoryError(f"operation {operation.index} is a {operation.f}: the model {model.name} has {those}")
-        key = model.partition(operation)
-        if key not in known.valid:
-            objects.setdefault(key, []).append(operation)
+        objects.setdefault(model.partition(operation), []).append(operation)
     return objects
+
+
+def _without(history: History, keys: Container[Value]) -> Sequence[Operation]:
+    columns = history.columns
+    others = {number for number in distinct(columns.key) if columns.values[number] not in keys}
+    return history.at(rows_with(columns.key, others))
 
 
 class _Linearizable(Struct, frozen=True):
@@ -413,7 +422,8 @@ def _count(number: int, what: str) -> str:
 
 
 def _details(model: Model, judgements: Sequence[Judgement]) -> dict[str, object]:
-    witness = blake2b(repr([each.order for each in judgements]).encode(), digest_size=8).hexdigest()
+    orders = [array("i", each.result.order) for each in judgements]
+    witness = blake2b(b"".join(orders), digest_size=8).hexdigest()
     engines: dict[str, dict[str, object]] = {}
     for name in dict.fromkeys(each.engine for each in judgements):
         own = [each.result for each in judgements if each.engine == name]
@@ -423,7 +433,7 @@ def _details(model: Model, judgements: Sequence[Judgement]) -> dict[str, object]
         "operations": sum(each.operations for each in judgements),
         "keys": {each.value: sum(one.validity is each for one in judgements) for each in Validity},
         "engines": engines,
-        "witness": {"operations": sum(len(each.order) for each in judgements), "hash": witness},
+        "witness": {"operations": sum(map(len, orders)), "hash": witness},
         "by_key": [
             {
                 "key": each.key,

@@ -1,19 +1,24 @@
-"""Judges registers in columns. `Operation` objects are created only for the few operations of the evidence."""
+"""A first look at each object in the columns of a history, before any `Operation` objects are created."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 
 from msgspec import Struct
 
+from ...errors import HistoryError
 from ...histories.collector import without_collector
+from ...histories.columns import Columns
 from ...histories.history import History
 from ...histories.operation import Value
 from ..models.model import Model
+from ..models.programs import Programmed
+from ..models.values import same
 from ..verdict import Evidence, Validity
-from .engines import choose
+from .engines import choose, kernel, objects
+from .engines.columns import TooManyStatesError
 from .engines.engine import EngineResult
 from .engines.meter import SpentError
-from .engines.registers import Register, is_register, registers
+from .engines.registers import Register, Registers, is_register, registers
 from .judgement import Judgement
 from .remaining_budget import Clock
 
@@ -21,16 +26,26 @@ FIRST_LOOK = 20_000
 MORE = 4
 """Configurations searched for each object, and more for each of its operations, before any is searched further."""
 
+LONG = 500
+"""The number of operations from which other models than registers are judged in columns first."""
+
+MORE_IN_COLUMNS = 50
+"""Configurations for each operation in that search. They take about as long as to prepare an operation in Python."""
+
+_SEARCHED = (None, "strings", "sets", "counters")
+"""The specialists whose models a short search decides, as a rule. The orders of a queue are too many."""
+
 
 class Known(Struct):
-    """What columns tell of registers: all `keys`; those that are linearizable, and the columns of those that are not.
+    """The result of the first look: all `keys`, those that are `valid`, and the `invalid` registers with their columns.
 
-    It takes operations to judge the others, and to say what is wrong.
+    `refuted` are the invalid objects of other models. The remaining keys are undecided.
     """
 
     keys: list[Value] = []
     valid: dict[Value, Judgement] = {}
     invalid: dict[Value, tuple[EngineResult, Register]] = {}
+    refuted: dict[Value, EngineResult] = {}
 
     def is_all(self) -> bool:
         """Whether nothing is left to be decided."""
@@ -45,17 +60,79 @@ class Known(Struct):
 
 
 def from_columns(model: Model, history: History, clock: Clock) -> Known:
-    """What the columns of the history tell; nothing if the model is no register."""
+    """Judge as many objects as a short look at the columns decides."""
     known = Known()
-    if not is_register(model) or not history.is_whole:
-        return known
-    with without_collector(), suppress(SpentError):  # Those that it does not come to are undecided.
-        found = registers(model, history.columns, clock.limits(FIRST_LOOK))
-        known.keys.extend(each.key for each in found)
-        for each in found:
-            result = choose.decide_columns(each, clock.limits(FIRST_LOOK + MORE * each.operations))
-            if result.validity is Validity.VALID:
-                known.valid[each.key] = Judgement(each.key, each.operations, result)
-            elif result.validity is Validity.INVALID:
-                known.invalid[each.key] = result, each
+    with without_collector(), suppress(SpentError):  # The objects that are not reached stay undecided.
+        if is_register(model) and history.is_whole:
+            _judge_registers(model, history.columns, clock, known)
+        elif _suits(model, history):
+            # The check of whole operations follows, which reports errors and has room for more states.
+            with suppress(HistoryError, TooManyStatesError):
+                _judge_objects(model, history.columns, clock, known)
     return known
+
+
+def _judge_registers(model: Model, history: Columns, clock: Clock, known: Known) -> None:
+    found = registers(model, history, clock.limits(FIRST_LOOK))
+    results: Iterable[EngineResult]
+    if isinstance(found, Registers):
+        keys, sizes, limits = found.keys, found.operations, clock.limits(2**62)
+        most = [min(FIRST_LOOK + MORE * size, limits.configurations or 0) for size in sizes]
+        decisions = kernel.decide_registers(found.columns, found.rows, found.ends, found.values, most, limits)
+        results = (choose.result_of(each, "zones") for each in decisions)
+    else:
+        keys, sizes = [each.key for each in found], [each.operations for each in found]
+        results = (choose.decide_columns(each, clock.limits(FIRST_LOOK + MORE * each.operations)) for each in found)
+    known.keys.extend(keys)
+    for place, (key, size, result) in enumerate(zip(keys, sizes, results, strict=False)):
+        if result.validity is Validity.VALID:
+            known.valid[key] = Judgement(key, size, result)
+        elif result.validity is Validity.INVALID:
+            known.invalid[key] = result, found[place]
+
+
+def _suits(model: Model, history: History) -> bool:
+    """Whether the columns hold all that the model looks at, and the history is long enough to gain from them."""
+    specialist = choose.specialist_of(model)
+    return (
+        kernel.NATIVE
+        and len(history) >= LONG
+        and model.partition is Model.partition
+        and (specialist == "sets" or (type(model.step) is Programmed and specialist in _SEARCHED))
+        and history.is_whole
+        and {f for f, _ in history.counts} <= model.functions
+    )
+
+
+def _judge_objects(model: Model, history: Columns, clock: Clock, known: Known) -> None:
+    found = objects.objects(history)
+    known.keys.extend(found.keys)
+    specialist = choose.specialist_of(model)
+    searched: Iterable[int] = range(len(found.keys))
+    if specialist == "strings" and model.initial == "" and model.agrees is same:
+        searched = _judge_strings(history, found, clock, known)
+    for place in searched:
+        key, size, rows = found.keys[place], found.operations[place], found.rows_of(place)
+        limits = clock.limits(FIRST_LOOK + MORE_IN_COLUMNS * size)
+        columns = None if clock.spent() else objects.columns_of(model, history, rows, limits)
+        if columns is None:
+            return
+        result = choose.result_of(objects.decide(columns, rows, limits))
+        if result.validity is Validity.VALID:
+            known.valid[key] = Judgement(key, size, result)
+        elif result.validity is Validity.INVALID:
+            known.refuted[key] = result
+        else:
+            return  # The other objects are likely to be as hard.
+
+
+def _judge_strings(history: Columns, found: objects.Objects, clock: Clock, known: Known) -> list[int]:
+    """Judge the strings whose texts are written once, and return the places of the others."""
+    others = []
+    for place, decision in enumerate(kernel.decide_strings(history, found.rows, found.ends, clock.limits(0))):
+        if decision.valid:
+            key = found.keys[place]
+            known.valid[key] = Judgement(key, found.operations[place], choose.result_of(decision, "strings"))
+        elif decision.needs_search:
+            others.append(place)
+    return others

@@ -31,4 +31,4 @@ class Judgement(Struct, frozen=True):
     @property
     def order(self) -> tuple[int, ...]:
         """The operation indexes of a linearization, if there is one."""
-        return self.result.order
+        return tuple(self.result.order)

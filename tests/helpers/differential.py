@@ -6,8 +6,9 @@ prints, for each kind of history, how many there were, how many invalid, how lar
 disagreement. It exits with 1 if there is one: a verdict that differs, a witness or a piece of evidence that is none, or
 none at all. Of each ten histories
 
-* five are tiny ones of a register as columns, for each engine of the kernel, in native code and in Python;
-* one is a longer one of these, held against porcupine-py;
+* four are tiny ones of a register as columns, for each engine of the kernel, in native code and in Python;
+* one is a key of a history that native code judges in columns, against the engines in Python;
+* one is a longer one of a register, held against porcupine-py;
 * one is a small one of the models with an engine of their own, one of those that native code runs as programs, against
   their own steps, and one of models that are nothing but a step;
 * one is a small one for the whole checker, with its evidence.
@@ -21,6 +22,7 @@ from collections.abc import Iterator
 
 import click
 import drained_queues
+import first_look
 import programmed
 import small
 import small_objects
@@ -147,8 +149,9 @@ def main(count: int) -> int:
     sizes = {name: Counter[int]() for name in small.MODELS}
     tenth = count // 10
     wrong = [
-        _tell("registers, as columns", columns(5 * tenth)),
+        _tell("registers, as columns", columns(4 * tenth)),
         _tell("  more operations", longer_columns(tenth)),
+        *(_tell(f"in columns: {name}", first_look.compared(name, tenth // len(first_look.NAMES))) for name in first_look.NAMES if kernel.NATIVE),
         *(_tell(name, own_engine(name, tenth // len(OWN_ENGINE))) for name in OWN_ENGINE),
         *(_tell(f"program: {name}", as_programs(name, tenth // len(programmed.KINDS))) for name in programmed.KINDS),
         *(

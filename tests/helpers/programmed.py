@@ -164,4 +164,11 @@ def disagreement(model: Model, operations: list[Operation]) -> tuple[bool, str]:
         order = [present[number].index for number in answer.order]
         if answer.valid is not expected.valid or (answer.valid and not is_linearization(model, operations, order)):
             return bool(expected.valid), f"{way.name}: {answer}, but the table: {expected}"
+    if kernel.reference_search(columns) is not expected.valid:
+        return bool(expected.valid), f"the reference search differs from the table: {expected}"
+    found = [*expected.order]
+    for numbers in (found, found[1:], found[::-1], found + found[-1:], [*range(len(present))]):
+        order = [present[number].index for number in numbers]
+        if kernel.is_linearization(columns, numbers) != is_linearization(model, operations, order):
+            return bool(expected.valid), f"the verifiers differ on {order}"
     return bool(expected.valid), ""

@@ -41,15 +41,15 @@ class CellColumns(Struct, frozen=True):
     list_ends: "array[int]"
 
 
-def cell_columns(model: Model, operations: Sequence[Operation]) -> CellColumns | None:
+def cell_columns(model: Model, operations: Sequence[Operation], repeats: int = 1) -> CellColumns | None:
     """Columns for a model whose step is said as programs; None for others, and where a program cannot say it.
 
-    Raises HistoryError for an operation that the model does not understand.
+    Each program may be run `repeats` times. Raises HistoryError for an operation that the model does not understand.
     """
     step = model.step
     if not isinstance(step, Programmed) or step.agrees is not model.agrees:
         return None
-    numbers, first = _Numbers(), step.cells(model.initial)
+    numbers, first = _Numbers(LARGEST // repeats), step.cells(model.initial)
     codes: dict[tuple[int, ...], int] = {}
     try:
         code = array("i", [codes.setdefault(numbers.program(step.program(each)), len(codes)) for each in operations])
@@ -66,7 +66,8 @@ def cell_columns(model: Model, operations: Sequence[Operation]) -> CellColumns |
 class _Numbers:
     """What stands for cells, values and lists in programs. Raises NoProgramError where integers are too large."""
 
-    def __init__(self) -> None:
+    def __init__(self, most_added: int) -> None:
+        self._most_added = most_added
         self.cells: dict[object, int] = {}
         self.elements = array("i")
         self.list_ends = array("i", [0])
@@ -77,16 +78,18 @@ class _Numbers:
     def program(self, instructions: Sequence[Instruction]) -> tuple[int, ...]:
         """Four numbers for each instruction."""
         numbers: list[int] = []
+        cells = self.cells
         for do, cell, value, other in instructions:
-            if do is Do.TAKE:
+            if do is _TAKE:
                 number = self._element(value)
             else:
                 number = 0 if value is None and do in _WITHOUT_VALUE else self.value(value)
-            if do is Do.ADD or do is Do.CHANGE:
+            if do in _ADDING:
                 self._added += abs(number)
-                if self._added >= LARGEST:
+                if self._added >= self._most_added:
                     raise NoProgramError
-            numbers += do, self._cell(cell), number, self._cell(other)
+            first = 0 if cell is None else cells.setdefault(cell, len(cells))
+            numbers += do, first, number, 0 if other is None else cells.setdefault(other, len(cells))
         return tuple(numbers)
 
     def value(self, value: object) -> int:
@@ -98,9 +101,6 @@ class _Numbers:
         if isinstance(value, Elements):
             return EMPTY - self._list(value.all)
         return 2 * LARGEST + self._other(value)
-
-    def _cell(self, name: object) -> int:
-        return 0 if name is None else self.cells.setdefault(name, len(self.cells))
 
     def _other(self, value: object) -> int:
         return self._values.setdefault(canonical(value), len(self._values))
@@ -117,4 +117,6 @@ class _Numbers:
         return self._lists[key]
 
 
+_TAKE: Final = Do.TAKE
+_ADDING: Final = frozenset({Do.ADD, Do.CHANGE})
 _WITHOUT_VALUE: Final = frozenset({Do.SWAP, Do.DROP, Do.FAIL})

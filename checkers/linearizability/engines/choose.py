@@ -1,17 +1,20 @@
 """Chooses the engine that decides the operations of an object."""
 
 from array import array
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace as replace_data
-from functools import cache
 from importlib import import_module
+from types import FunctionType
 from typing import Final
 
 from msgspec.structs import replace
 
 from ....histories.operation import Operation
+from ... import models
 from ...checker import Budget
 from ...models.model import Model
+from ...models.programs import Programmed
 from ...verdict import Validity
 from ..prepare import simplify
 from . import any_model, kernel
@@ -35,34 +38,32 @@ ENGINES: Final = (
 """The names of all engines, the cheapest first."""
 
 
-@cache
-def _specialists() -> Mapping[object, str]:
-    """The modules of `specialists`, loaded when they are used, by the step of the model: one of that name may have
-    another step."""
-    from ...models import counter, grow_only_set, kv, mutex, queue
-    from ...models.bag import unordered_queue
-
-    return {
-        kv().step: "strings",
-        grow_only_set().step: "sets",
-        counter().step: "counters",
-        queue().step: "queues",
-        unordered_queue().step: "bags",
-        mutex().step: "locks",
-    }
+_SPECIALISTS: Final = {
+    "key_values": "strings",
+    "grow_only_sets": "sets",
+    "counters": "counters",
+    "queues": "queues",
+    "bag": "bags",
+    "mutexes": "locks",
+}
+"""The modules of `specialists`, by the module of `models` whose function `step` they decide."""
 
 
-def _specialist(model: Model) -> str | None:
-    """The specialist for the model, None if there is none."""
-    if model.access is not None:  # which registers have
+def specialist_of(model: Model) -> str | None:
+    """The specialist for the model, None if there is none. The step decides, because any model may have any name."""
+    step: object = model.step
+    if type(step).__module__ == f"{models.__name__}.drains":
+        step = getattr(step, "plain", step)
+    step = step.step if isinstance(step, Programmed) else step
+    if model.access is not None or not isinstance(step, FunctionType) or step.__qualname__ != "step":
         return None
-    from ...models.drains import InTurn
-
-    return _specialists().get(model.step.plain if isinstance(model.step, InTurn) else model.step)
+    package, _, module = str(step.__module__).rpartition(".")
+    return _SPECIALISTS.get(module) if package == models.__name__ else None
 
 
 _WHY: Final = {
     "zones": "each value is written once",
+    "strings": "strings applies to the operations of this object",
     "ranks": "values are enqueued more than once",
     "sums": "the counter goes in unequal steps",
     "search": "values are written more than once, or the model has no simpler engine",
@@ -86,14 +87,13 @@ def decide(
     Setting the only byte of `stop` from another thread ends a search. Raises InapplicableError if the engine named
     does not apply.
     """
-    name = _specialist(model)
+    name = specialist_of(model)
     if engine is not None and engine != name:
         return replace(_forced(engine, model, operations, budget, stop), choice="it was asked for")
     not_this = ""
     if name is not None:
-        specialist: Specialist = import_module(f".specialists.{name}", __package__).decide
         try:
-            return _by(name, specialist, model, operations)
+            return _by(name, model, operations)
         except InapplicableError as why:
             if engine is not None:
                 raise
@@ -103,6 +103,15 @@ def decide(
     else:
         result = any_model.decide(model, operations, budget, stop)
     return replace(_marked(result), choice=not_this or result.choice or _WHY[result.engine])
+
+
+def with_conflict(model: Model, operations: Sequence[Operation], refuted: EngineResult) -> EngineResult:
+    """For an object that a search has refuted, the result of the specialist if it applies: that names the anomaly."""
+    name = specialist_of(model)
+    with suppress(InapplicableError):
+        if name is not None and (result := _by(name, model, operations)).conflict is not None:
+            return result
+    return refuted
 
 
 def _decide_by_its_own(
@@ -148,7 +157,18 @@ def decide_columns(register: Register, limits: Limits) -> EngineResult:
     return EngineResult(validity, order, "", answer.configurations, engine, _WHY[engine], native=native)
 
 
-def _by(name: str, specialist: Specialist, model: Model, operations: Sequence[Operation]) -> EngineResult:
+def result_of(decision: kernel.Decision, linear: str = "") -> EngineResult:
+    """A decision of native code as a result. `linear` names the engine that decides without a search."""
+    engine = "search" if decision.needs_search else linear
+    validity = _VALIDITY[decision.valid]
+    return EngineResult(validity, decision.rows, "", decision.configurations, engine, _WHY[engine], native=True)
+
+
+_VALIDITY: Final = {True: Validity.VALID, False: Validity.INVALID, None: Validity.UNKNOWN}
+
+
+def _by(name: str, model: Model, operations: Sequence[Operation]) -> EngineResult:
+    specialist: Specialist = import_module(f".specialists.{name}", __package__).decide
     solution = specialist(model, operations)
     work, choice = len(operations), f"{name} applies to the operations of this object"
     if isinstance(solution, Conflict):
@@ -168,7 +188,7 @@ def _forced(
     if engine == "porcupine":
         return replace(search(model, simplify(model, operations), budget), engine=engine)
     limits = _limits(budget, stop)
-    if engine == _SEARCHES.get(_specialist(model) or ""):
+    if engine == _SEARCHES.get(specialist_of(model) or ""):
         try:
             return _searched(engine, model, operations, limits)
         except SpentError as spent:

@@ -32,7 +32,7 @@ class EngineResult(Struct, frozen=True):
     """
 
     validity: Validity
-    order: tuple[int, ...] = ()
+    order: Sequence[int] = ()
     reason: str = ""
     work: int = 0
     engine: str = ""

@@ -6,11 +6,15 @@ SPLITBRAIN_KERNEL=python turns native code off.
 
 import os
 from array import array
-from collections.abc import Sequence
+from collections.abc import Callable, Iterator, Sequence
+from functools import cache
 from typing import Final, TypeAlias
 
+from msgspec import Struct
 from msgspec.structs import replace
 
+from ....histories.column_functions import picked
+from ....histories.columns import Columns
 from ....histories.operation import Operation
 from ...models.model import Model
 from .answer import ALL_RULES, PATIENCE, Rule, SearchResult, Way
@@ -30,6 +34,18 @@ _UNLIMITED: Final = 2**63
 
 AnyColumns: TypeAlias = RegisterColumns | TableColumns | CellColumns
 """What can be searched."""
+
+
+class Decision(Struct, frozen=True, gc=False):
+    """The result for one of many keys. `rows` is a verified linearization, as rows of the history.
+
+    `needs_search` says that no engine of linear time applies.
+    """
+
+    valid: bool | None
+    needs_search: bool
+    configurations: int
+    rows: "array[int]"
 
 
 def ranked(columns: RegisterColumns, limits: Limits = NO_LIMITS) -> tuple[RegisterColumns, "array[int]"]:
@@ -98,9 +114,7 @@ def search(
     if isinstance(columns, RegisterColumns):
         result = _kernel.search_register(*_row(columns), *options)
     elif isinstance(columns, CellColumns):
-        times, lists = columns.times, (columns.elements, columns.list_ends)
-        given = columns.code, times.call, times.return_, columns.ends, columns.instructions, columns.row, *lists
-        result = _kernel.search_cells(*given, *options)
+        result = _kernel.search_cells(_programs(columns), *options)
     else:
         times = columns.times
         result = _kernel.search_table(
@@ -134,17 +148,28 @@ def tightened(columns: RegisterColumns, limits: Limits = NO_LIMITS) -> tuple[Reg
     return replace(columns, times=Times(array("i", call), array("i", return_)), kind=kind, a=a, b=b), kept
 
 
-def is_linearization(columns: RegisterColumns, order: Sequence[int], limits: Limits = NO_LIMITS) -> bool:
+def is_linearization(columns: AnyColumns, order: Sequence[int], limits: Limits = NO_LIMITS) -> bool:
     """Whether the order, of operation numbers, is a linearization; linear time, and nothing shared with the engines.
 
     Raises SpentError.
     """
-    if NATIVE:
-        numbers = order if isinstance(order, array) else array("i", order)
+    numbers = order if isinstance(order, array) else array("i", order)
+    if isinstance(columns, TableColumns):
+        step, code = cache(columns.step), columns.code
+        return _follows(columns, lambda state, operation: step(state, code[operation]), order, Meter(limits))
+    if isinstance(columns, CellColumns):
+        is_one, reason = _kernel.verify_cells(_programs(columns), numbers, *_limits(limits))
+    elif NATIVE:
         is_one, reason = _kernel.verify(*_row(columns), numbers, *_limits(limits))
-        _raise(reason)
-        return bool(is_one)
-    meter = Meter(limits)
+    else:
+        return _follows(columns, columns.step, order, Meter(limits))
+    _raise(reason)
+    return bool(is_one)
+
+
+def _follows(
+    columns: RegisterColumns | TableColumns, step: Callable[[int, int], int], order: Sequence[int], meter: Meter
+) -> bool:
     call, return_ = columns.times.call, columns.times.return_
     done = bytearray(len(call))
     latest_call, state = -1, columns.initial
@@ -154,7 +179,7 @@ def is_linearization(columns: RegisterColumns, order: Sequence[int], limits: Lim
             return False
         done[operation] = 1
         latest_call = max(latest_call, call[operation])
-        state = columns.step(state, operation)
+        state = step(state, operation)
         if state < 0:
             return False
     return all(end == NEVER for operation, end in enumerate(return_) if not done[operation])
@@ -168,6 +193,52 @@ def registers(columns: "_History", values: "_Values", limits: Limits) -> "list[a
     reason, well_formed, *found = _kernel.registers(*columns, *values, *_limits(limits))
     _raise(reason)
     return [_numbers(kind, raw) for kind, raw in zip("iiiiiBiiii", found, strict=True)] if well_formed else None
+
+
+def reference_search(columns: CellColumns, limits: Limits = NO_LIMITS) -> bool | None:
+    """Whether at most 64 operations are linearizable, by the plain search of reference.hpp; None at a limit."""
+    configurations = _UNLIMITED if limits.configurations is None else limits.configurations
+    valid, reason = _kernel.reference_search(_programs(columns), configurations, *_limits(limits))
+    return None if reason else bool(valid)
+
+
+def decide_registers(
+    columns: RegisterColumns,
+    rows: "array[int]",
+    ends: "array[int]",
+    values: "array[int]",
+    configurations: Sequence[int],
+    limits: Limits,
+) -> Iterator[Decision]:
+    """Decide registers that follow each other in the columns, until a limit is reached. Native code only.
+
+    For each register, `ends` has the end of its rows, `values` its number of values, and `configurations` its limit.
+    """
+    each = ends, values, array("Q", configurations)
+    return _decisions(*_kernel.decide_registers(*_row(columns)[:5], rows, *each, ALL_RULES, PATIENCE, *_limits(limits)))
+
+
+def decide_strings(history: Columns, rows: "array[int]", ends: "array[int]", limits: Limits) -> Iterator[Decision]:
+    """Find linearizations of strings whose texts are written once, until a limit is reached. Native code only.
+
+    `rows` are those of one key after another, without failures. No decision is invalid (strings.hpp).
+    """
+    columns = history.outcome, history.f, history.input, history.output, history.call, history.return_
+    given = *(picked(column, rows) for column in columns), rows, ends
+    return _decisions(*_kernel.decide_strings(given, tuple(history.values), *_limits(limits)))
+
+
+def _decisions(*raw: bytes) -> Iterator[Decision]:
+    *of_keys, rows = (_numbers("i", each) for each in raw)
+    begin = 0
+    for outcome, searched, configurations, end in zip(*of_keys, strict=False):
+        yield Decision((True, False, None)[outcome], bool(searched), configurations, rows[begin:end])
+        begin = end
+
+
+def _programs(columns: CellColumns) -> "tuple[array[int], ...]":
+    times, lists = columns.times, (columns.elements, columns.list_ends)
+    return columns.code, times.call, times.return_, columns.ends, columns.instructions, columns.row, *lists
 
 
 _History: TypeAlias = "tuple[array[int], array[int], array[int], array[int], array[int], array[int], array[int]]"

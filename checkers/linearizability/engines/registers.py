@@ -36,13 +36,39 @@ class Register(Struct, frozen=True):
     columns: RegisterColumns
 
 
+class Registers(Struct, frozen=True):
+    """The registers of all keys, one after another in the same columns, as native code makes and decides them.
+
+    `operations`, `ends` (of rows) and `values` have a number for each key.
+    """
+
+    keys: Sequence[Value]
+    operations: Sequence[int]
+    ends: "array[int]"
+    values: "array[int]"
+    rows: "array[int]"
+    columns: RegisterColumns
+
+    def __len__(self) -> int:
+        return len(self.keys)
+
+    def __iter__(self) -> Iterator[Register]:
+        return map(self.__getitem__, range(len(self)))
+
+    def __getitem__(self, place: int) -> Register:
+        own, of = slice(self.ends[place - 1] if place else 0, self.ends[place]), self.columns
+        times = Times(of.times.call[own], of.times.return_[own])
+        columns = RegisterColumns(times, of.kind[own], of.a[own], of.b[own], self.values[place], 0)
+        return Register(self.keys[place], self.operations[place], self.rows[own], columns)
+
+
 def is_register(model: Model) -> bool:
     """Whether the model is a register with one value for each key, under whatever name."""
     plain = register()
     return (model.access, model.is_read, model.partition) == (plain.access, plain.is_read, plain.partition)
 
 
-def registers(model: Model, history: Columns, limits: Limits = NO_LIMITS) -> Sequence[Register]:
+def registers(model: Model, history: Columns, limits: Limits = NO_LIMITS) -> Registers | Sequence[Register]:
     """The registers in the history, by the order of first use of their keys; the columns as of `register_columns`.
 
     None if the model is no register, an operation is not as it must be, or there is no operation. Raises SpentError.
@@ -83,7 +109,7 @@ class _Values:
         self.count = len(numbers) or many
 
 
-def _native(history: Columns, values: _Values, limits: Limits) -> Sequence[Register]:
+def _native(history: Columns, values: _Values, limits: Limits) -> Registers | tuple[()]:
     found = kernel.registers(
         (history.f, history.key, history.input, history.output, history.call, history.return_, history.outcome),
         (values.kind, values.same, values.first, values.second, values.truth, values.count),
@@ -92,14 +118,8 @@ def _native(history: Columns, values: _Values, limits: Limits) -> Sequence[Regis
     if found is None:
         return ()
     ends, counts, examples, sizes, rows, kind, a, b, call, return_ = found
-    registers: list[Register] = []
-    begin = 0
-    for end, count, example, size in zip(ends, counts, examples, sizes, strict=True):
-        own = slice(begin, end)
-        columns = RegisterColumns(Times(call[own], return_[own]), kind[own], a[own], b[own], count, 0)
-        registers.append(Register(history.values[history.key[example]], size, rows[own], columns))
-        begin = end
-    return registers
+    keys = [history.values[history.key[example]] for example in examples]
+    return Registers(keys, sizes, ends, counts, rows, RegisterColumns(Times(call, return_), kind, a, b, 0, 0))
 
 
 def _python(history: Columns, values: _Values, limits: Limits) -> Sequence[Register]:

@@ -8,7 +8,8 @@ from ....histories.operation import Operation
 from ...checker import Budget
 from ...models.model import Model
 from ...verdict import Evidence, Validity
-from ..engines import choose
+from ..engines import choose, kernel
+from ..engines.cells import cell_columns
 from ..engines.porcupine_engine import search
 from ..remaining_budget import UNLIMITED, Clock
 from .soundness import omissions_are_sound
@@ -22,6 +23,12 @@ SURE: Final = 60
 LOOK: Final = replace(REFERENCE, configurations=20_000)
 """For that search: where operations of unknown outcome abound, it takes time in proportion to the square of these."""
 
+FEW: Final = 12
+"""Up to this many operations the reference search runs in Python, on the model's own steps instead of its programs."""
+
+NATIVE_LOOK: Final = 50_000
+"""The limit of configurations for the reference search in native code."""
+
 
 def is_evidence(model: Model, operations: Sequence[Operation], evidence: Evidence, clock: Clock = UNLIMITED) -> bool:
     """Whether it is not linearizable, and taken from `operations`, all those of its object, by sound steps only.
@@ -34,7 +41,15 @@ def is_evidence(model: Model, operations: Sequence[Operation], evidence: Evidenc
     if choose.decide(model, constraints, clock.within(REFERENCE)).validity is not Validity.INVALID:
         return False
     # Only what is likely to be evidence is worth the time of the reference search.
-    return len(constraints) > SURE or search(model, constraints, clock.within(LOOK)).validity is not Validity.VALID
+    return len(constraints) > SURE or not _has_order(model, constraints, clock)
+
+
+def _has_order(model: Model, operations: Sequence[Operation], clock: Clock) -> bool:
+    """Whether a reference search, which shares no code with the engines, finds a linearization within its limit."""
+    columns = cell_columns(model, operations) if kernel.NATIVE and len(operations) > FEW else None
+    if columns is None:
+        return search(model, operations, clock.within(LOOK)).validity is Validity.VALID
+    return kernel.reference_search(columns, clock.limits(NATIVE_LOOK)) is True
 
 
 def when(evidence: Evidence) -> int:

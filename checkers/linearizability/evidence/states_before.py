@@ -32,13 +32,14 @@ def states_before(model: Model, evidence: Evidence, clock: Clock) -> tuple[State
     work: list[tuple[int, State]] = [(0, model.initial)]
     while work:
         done, state = work.pop()
-        if (done, canonical(state)) in seen:
+        form = canonical(state)
+        if (done, form) in seen:
             continue
-        seen.add((done, canonical(state)))
-        if len(seen) * len(others) > WORK or clock.spent():
+        seen.add((done, form))
+        if len(found) > MOST or len(seen) * len(others) > WORK or clock.spent():
             return ()
         if not required & ~done:
-            found[canonical(state)] = state
+            found[form] = state
         for place, operation in enumerate(others):
             if not done >> place & 1 and not before[place] & ~done:
                 work += [(done | 1 << place, following) for following in model.after(state, operation)]

@@ -1,0 +1,228 @@
+// Connects the kernel to Python: buffers, the global lock, limits and exceptions.
+#pragma once
+
+#define PY_SSIZE_T_CLEAN
+#define Py_LIMITED_API 0x030B0000
+#include <Python.h>
+
+#include <chrono>
+#include <exception>
+#include <stdexcept>
+#include <string_view>
+
+#include "meter.hpp"
+
+namespace splitbrain {
+
+using Clock = std::chrono::steady_clock;
+
+// Thrown where Python has set an exception.
+struct PythonError {};
+
+// Lets other threads run while it lives.
+class WithoutGil {
+public:
+    WithoutGil() : state_(PyEval_SaveThread()) {}
+    ~WithoutGil() { PyEval_RestoreThread(state_); }
+
+    template <class Body>
+    auto with_gil(Body body) {
+        PyEval_RestoreThread(state_);
+        try {
+            auto result = body();
+            state_ = PyEval_SaveThread();
+            return result;
+        } catch (...) {
+            state_ = PyEval_SaveThread();
+            throw;
+        }
+    }
+
+private:
+    PyThreadState* state_;
+};
+
+class Buffer {
+public:
+    Buffer() = default;
+    Buffer(const Buffer&) = delete;
+    Buffer& operator=(const Buffer&) = delete;
+    ~Buffer() {
+        if (view_.obj) PyBuffer_Release(&view_);
+    }
+
+    // `size` elements of `width` bytes, or any number of them if it is -1.
+    template <class Element>
+    const Element* get(PyObject* object, Py_ssize_t size = -1) {
+        if (PyObject_GetBuffer(object, &view_, PyBUF_SIMPLE) < 0) throw PythonError{};
+        const bool aligned = !view_.len || reinterpret_cast<uintptr_t>(view_.buf) % alignof(Element) == 0;
+        if (!aligned || view_.len % sizeof(Element) || (size >= 0 && view_.len != size * static_cast<Py_ssize_t>(sizeof(Element)))) {
+            PyErr_SetString(PyExc_ValueError, "columns of different lengths or of a wrong type");
+            throw PythonError{};
+        }
+        return static_cast<const Element*>(view_.buf);
+    }
+
+    template <class Element>
+    Py_ssize_t size() const {
+        return view_.len / static_cast<Py_ssize_t>(sizeof(Element));
+    }
+
+private:
+    Py_buffer view_{};
+};
+
+// Looks after the budget, after Ctrl-C, and after the byte that another thread may set to stop the search.
+class Watch {
+public:
+    Watch(double seconds, const volatile uint8_t* stop, WithoutGil& gil)
+        : unlimited_(!(seconds >= 0 && seconds < a_long_time)), deadline_(Clock::now()), stop_(stop), gil_(gil),
+          looked_(Clock::now()) {
+        if (!unlimited_) deadline_ += std::chrono::duration_cast<Clock::duration>(std::chrono::duration<double>(seconds));
+    }
+
+    Reason look() {
+        const auto now = Clock::now();
+        if (*stop_) return Reason::stopped;
+        if (!unlimited_ && now >= deadline_) return Reason::time;
+        if (now - looked_ > std::chrono::milliseconds(20)) {
+            looked_ = now;
+            gil_.with_gil([] {
+                if (PyErr_CheckSignals() < 0) throw PythonError{};
+                return 0;
+            });
+        }
+        return Reason::none;
+    }
+
+private:
+    static constexpr double a_long_time = 1e9;  // seconds; more than that the clock could not hold
+
+    bool unlimited_;
+    Clock::time_point deadline_;
+    const volatile uint8_t* stop_;
+    WithoutGil& gil_;
+    Clock::time_point looked_;
+};
+
+struct Budget {
+    double seconds = 0;
+    unsigned long long bytes = 0;
+    PyObject* stop = nullptr;
+};
+
+// Runs the body without the GIL and within the budget. Why it came to no end, if it did not.
+template <class Body>
+Reason limited(const Budget& budget, Body body) {
+    Buffer stop;
+    const uint8_t* flag = stop.get<uint8_t>(budget.stop, 1);
+    WithoutGil gil;
+    Watch watch(budget.seconds, flag, gil);
+    Meter meter([&] { return watch.look(); }, budget.bytes);
+    try {
+        meter.look();
+        body(meter, gil);
+    } catch (const Spent& spent) {
+        return spent.reason;
+    } catch (const std::bad_alloc&) {
+        return Reason::memory;
+    }
+    return Reason::none;
+}
+
+template <class Element>
+PyObject* bytes_of(const std::vector<Element>& elements) {
+    return PyBytes_FromStringAndSize(reinterpret_cast<const char*>(elements.data()),
+                                     static_cast<Py_ssize_t>(elements.size() * sizeof(Element)));
+}
+
+template <size_t Size>
+void unpack(PyObject* tuple, PyObject* (&items)[Size]) {
+    for (size_t i = 0; i < Size; ++i)
+        if (!(items[i] = PyTuple_GetItem(tuple, static_cast<Py_ssize_t>(i)))) throw PythonError{};
+}
+
+// The values of a tuple in UTF-8, as long as the tuple lives. A value that is no such text has no data.
+inline std::vector<std::string_view> texts_of(PyObject* values) {
+    std::vector<std::string_view> texts(static_cast<size_t>(PyTuple_Size(values)));
+    for (size_t i = 0; i < texts.size(); ++i) {
+        PyObject* value = PyTuple_GetItem(values, static_cast<Py_ssize_t>(i));
+        Py_ssize_t size = 0;
+        const char* text = PyUnicode_CheckExact(value) ? PyUnicode_AsUTF8AndSize(value, &size) : nullptr;
+        if (text)
+            texts[i] = {text, static_cast<size_t>(size)};
+        else
+            PyErr_Clear();
+    }
+    return texts;
+}
+
+// Columns on their way to Python.
+class Columns {
+public:
+    ~Columns() {
+        for (PyObject* column : columns_) Py_DecRef(column);
+    }
+
+    // Add one, and release the vector.
+    template <class Element>
+    void add(std::vector<Element>&& elements, Meter& meter, WithoutGil& gil) {
+        Element* to = add_empty<Element>(elements.size(), gil);
+        for (size_t i = 0; i < elements.size(); ++i) {
+            meter.tick();
+            to[i] = elements[i];
+        }
+        std::vector<Element>().swap(elements);
+    }
+
+    // Add those elements of a column that the numbers name.
+    template <class Element>
+    void add_picked(const Element* column, const std::vector<int32_t>& numbers, Meter& meter, WithoutGil& gil) {
+        Element* to = add_empty<Element>(numbers.size(), gil);
+        for (size_t i = 0; i < numbers.size(); ++i) {
+            meter.tick();
+            to[i] = column[numbers[i]];
+        }
+    }
+
+    // A tuple with the reason first.
+    PyObject* with(Reason reason) const {
+        PyObject* tuple = PyTuple_New(static_cast<Py_ssize_t>(columns_.size() + 1));
+        if (!tuple) return nullptr;
+        PyTuple_SetItem(tuple, 0, PyLong_FromLong(static_cast<long>(reason)));
+        for (size_t i = 0; i < columns_.size(); ++i) {
+            Py_IncRef(columns_[i]);
+            PyTuple_SetItem(tuple, static_cast<Py_ssize_t>(i + 1), columns_[i]);
+        }
+        return tuple;
+    }
+
+private:
+    template <class Element>
+    Element* add_empty(size_t size, WithoutGil& gil) {
+        return gil.with_gil([&] {
+            PyObject* bytes = PyBytes_FromStringAndSize(nullptr, static_cast<Py_ssize_t>(size * sizeof(Element)));
+            if (!bytes) throw PythonError{};
+            columns_.push_back(bytes);
+            return reinterpret_cast<Element*>(PyBytes_AsString(bytes));
+        });
+    }
+
+    std::vector<PyObject*> columns_;
+};
+
+// Runs the body, with what it throws turned into Python exceptions.
+template <class Body>
+PyObject* guarded(Body body) {
+    try {
+        return body();
+    } catch (const PythonError&) {
+    } catch (const std::bad_alloc&) {
+        PyErr_NoMemory();
+    } catch (const std::exception& error) {
+        PyErr_SetString(PyExc_ValueError, error.what());
+    }
+    return nullptr;
+}
+
+}  // namespace splitbrain
