@@ -116,18 +116,19 @@ class Columns(Struct, frozen=True, dict=True):
 
 
 class _Table:
-    """Numbers for values: one for each integer and each string, one for each appearance of any other."""
+    """Numbers for values: one for each integer, string and list of those; one for each appearance of any other."""
 
     def __init__(self) -> None:
         self.values: list[Value] = [None]
         self._numbers: dict[Value, int] = {None: 0}
 
     def number(self, value: Value) -> int:
-        known = self._numbers.get(value) if type(value) in _SIMPLE else None
+        is_simple = type(value) in _SIMPLE or (type(value) is tuple and _SIMPLE.issuperset(map(type, value)))
+        known = self._numbers.get(value) if is_simple else None
         if known is not None:
             return known
         found = len(self.values)
-        if type(value) in _SIMPLE:
+        if is_simple:
             self._numbers[value] = found
         self.values.append(value)
         return found

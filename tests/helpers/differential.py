@@ -151,7 +151,11 @@ def main(count: int) -> int:
     wrong = [
         _tell("registers, as columns", columns(4 * tenth)),
         _tell("  more operations", longer_columns(tenth)),
-        *(_tell(f"in columns: {name}", first_look.compared(name, tenth // len(first_look.NAMES))) for name in first_look.NAMES if kernel.NATIVE),
+        *(
+            _tell(f"in columns: {name}", first_look.compared(name, tenth // len(first_look.NAMES)))
+            for name in first_look.NAMES
+            if kernel.NATIVE
+        ),
         *(_tell(name, own_engine(name, tenth // len(OWN_ENGINE))) for name in OWN_ENGINE),
         *(_tell(f"program: {name}", as_programs(name, tenth // len(programmed.KINDS))) for name in programmed.KINDS),
         *(

@@ -1,4 +1,4 @@
-"""The native first look at the columns of a history, against the engines in Python, on random histories of three keys."""
+"""The native first look at the columns of a history, against the engines in Python, on random histories."""
 
 import random
 from collections.abc import Iterator
@@ -39,7 +39,9 @@ def compared(name: str, count: int) -> Iterator[tuple[bool, str]]:
             valid = search(model, present, small.UNLIMITED).validity is Validity.VALID
             if key in known.valid:
                 found = known.valid[key]
-                right = valid and is_linearization(model, operations, found.order) and found.operations == len(operations)
+                right = (
+                    valid and is_linearization(model, operations, found.order) and found.operations == len(operations)
+                )
             elif key in known.invalid or key in known.refuted:
                 right = not valid
             else:
@@ -61,7 +63,10 @@ def _respelled(operations: list[Operation], seed: int) -> list[Operation]:
     form = choose.choice(("é{}", "{}é", "({})"))
     table = {code: form.format("1" * (code % 16)) for code in range(128)}
     return [
-        replace(each, **{name: text.translate(table) for name in ("input", "output") if type(text := getattr(each, name)) is str})
+        replace(
+            each,
+            **{name: text.translate(table) for name in ("input", "output") if type(text := getattr(each, name)) is str},
+        )
         for each in operations
     ]
 

@@ -57,13 +57,17 @@ def test_a_partition_of_the_model_counts() -> None:
 def test_texts_that_native_code_cannot_read_are_left_to_python() -> None:
     puts = [("put", f"({n})", None) for n in range(600)]
     for read, validity in ("\ud800", Validity.VALID), ("\ud801", Validity.INVALID):
-        assert judge(kv(), in_turn(*puts, ("put", "\ud800", None), ("get", None, read)), Budget())[0].validity is validity
+        assert (
+            judge(kv(), in_turn(*puts, ("put", "\ud800", None), ("get", None, read)), Budget())[0].validity is validity
+        )
     with pytest.raises(HistoryError, match="operation 600: the input of put is a string"):
         judge(kv(), in_turn(*puts, ("put", 5, None)), Budget())
 
 
 def test_orders_of_appends_that_nobody_read_are_not_told_apart() -> None:
-    appends = [Operation(index=n, process=n, f="append", input=f"({n})", outcome="ok", call=n, return_=20) for n in range(10)]
+    appends = [
+        Operation(index=n, process=n, f="append", input=f"({n})", outcome="ok", call=n, return_=20) for n in range(10)
+    ]
     read = Operation(index=10, process=0, f="get", output="", outcome="ok", call=21, return_=22)
     answer = kernel.search(kernel.columns_of(kv(), [*appends, read]))
     assert answer.valid is False

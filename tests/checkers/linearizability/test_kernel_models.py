@@ -1,6 +1,7 @@
 """Models that are nothing but a `step`, nondeterministic ones among them, through the kernel's table."""
 
 from collections.abc import Callable
+from dataclasses import replace
 
 import pytest
 from step_models import MODELS, histories, is_linearizable, model_of
@@ -14,7 +15,7 @@ from splitbrain.checkers.linearizability.engines.porcupine_engine import search
 from splitbrain.checkers.linearizability.engines.python import general
 from splitbrain.checkers.linearizability.prepare import relevant
 from splitbrain.checkers.linearizability.verify import is_linearization
-from splitbrain.checkers.models import kv
+from splitbrain.checkers.models import key_values, kv
 from splitbrain.checkers.models.model import Model, State, Step
 from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.operation import Operation
@@ -102,6 +103,7 @@ def test_states_that_are_large_use_up_the_memory() -> None:
     operations.append(
         Operation(index=20, process=20, f="get", output="?", outcome="ok", call=50, return_=200, invoked=0)
     )
-    answer = any_model.search_table(kv(), operations, Limits(bytes=50_000_000))
+    in_python = replace(kv(), step=key_values.step)  # Its programs do not keep strings that nobody read.
+    answer = any_model.search_table(in_python, operations, Limits(bytes=50_000_000))
     assert answer.valid is None
     assert answer.reason is Reason.MEMORY

@@ -221,6 +221,7 @@ def test_an_engine_that_gives_a_wrong_order_is_not_believed(monkeypatch: pytest.
     def wrong(columns: RegisterColumns, _limits: Limits) -> SearchResult:
         return SearchResult(True, order=tuple(reversed(range(len(columns.kind)))))
 
+    monkeypatch.setattr(kernel, "NATIVE", False)  # Native code calls its engines and its verifier by itself.
     monkeypatch.setattr(kernel, "zones", wrong)
     verdict = check("register", history(("write", 1, None, 0, 1), ("read", None, 1, 2, 3)))
     assert verdict.validity is Validity.UNKNOWN
