@@ -97,6 +97,8 @@ class Keeper:
 
     def rest(self, record: RunRecord, judged: Judged, played: Played, steps: Sequence[Step] = ()) -> None:
         """Write everything else, what matters most first. Ctrl-C ends that. `steps` are those of an observed run."""
+        if self._place is None:
+            return
         world, effects = played.world, {effect.unit: effect for effect in played.effects}
         units = {unit.fault.unit: unit for unit in played.summary.units}
         rows = [
@@ -120,7 +122,7 @@ class Keeper:
         except KeyboardInterrupt:
             self.interrupted = True
             self.unwritten += ("interrupted before all files were written",)
-        if self._place is not None and record.event_log and not self.unwritten:
+        if record.event_log and not self.unwritten:
             self._place.journal.close()
             with PRESSES.held():
                 self._place.merge()
