@@ -1,4 +1,4 @@
-"""Makes a system of a service."""
+"""Declares an asyncio service as a system under test."""
 
 from collections.abc import Callable, Coroutine, Mapping
 from dataclasses import replace

@@ -1,6 +1,6 @@
-"""asyncio's own event loop, as nodes have it: what it waits for is simulated (scheduler.py, network/).
+"""Adapts asyncio's own event loop to a node. The loop waits on simulated sockets (network/) and time (scheduler.py).
 
-Only what would differ from run to run is replaced, such as the names and hashes of tasks and futures.
+Only details that would differ between runs are replaced, such as the names and hashes of tasks and futures.
 """
 
 import asyncio

@@ -53,7 +53,7 @@ class Service(Node):
     def load(self, place: Place) -> Any:
         """Import this node's copy of a function or class."""
         loaded = place.load()
-        for module in self.machine.modules.loaded().values():
+        for module in self.machine.interpreter.modules().values():
             number_objects(module)  # also of modules that another loader has imported, such as pytest's
         return loaded
 
@@ -118,7 +118,7 @@ class ServerNode(Service):
         except (Exception, asyncio.CancelledError, BaseExceptionGroup) as error:
             self._end(f"has ended with {type(error).__name__}: {error}", error)
         else:
-            self._end("has returned, and the service with it: end it with `await server.serve_forever()`")
+            self._end("has returned, but a server must keep running: end it with `await server.serve_forever()`")
 
     def _has_no_threads(self) -> bool:
         """Whether Python would exit. It does not wait for daemon threads, and it ends those of pools."""

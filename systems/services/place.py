@@ -1,4 +1,4 @@
-"""Where a function or class of the user's is, so that every node can have its own copy of it."""
+"""The module and name of a user's function or class, by which each node imports its own copy."""
 
 import sys
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""What simulated services run on besides the simulator: Python's modules that answer for them, and dead machines."""
+"""Sets the real process up for a run of simulated services, and cleans up after killed nodes."""
 
 import gc
 import sys
@@ -10,9 +10,9 @@ from ..node import Context, Message, Node
 from ..system import Remarks
 from .cluster import Cluster
 from .loop import first_task
+from .machine.interpreter import bench
 from .machine.machine import Kernel, outside
 from .machine.memory import data_of
-from .machine.modules import bench
 from .machine.native_code import unseeded
 from .nodes import Service
 from .segments import refusal
@@ -47,7 +47,7 @@ class ServicePlatform:
 
     def __exit__(self, *_: object) -> None:
         self._entered -= 1
-        bench.take_over()
+        bench.activate()
         if not self._entered:
             _PROCESS.take_back()
 
@@ -65,7 +65,7 @@ class ServicePlatform:
     def memory(self, node: Node) -> Mapping[str, object]:
         """The data that its program has."""
         assert isinstance(node, Service)
-        return data_of(node.machine.modules.loaded(), first_task(node.machine))
+        return data_of(node.machine.interpreter.modules(), first_task(node.machine))
 
     def unheard(self, message: Message) -> Message | None:
         """What is answered to a message that comes for a node that is down."""
@@ -75,18 +75,20 @@ class ServicePlatform:
         """End the programs of these nodes and of the dead ones."""
         services = [node for node in (*self._dead, *nodes) if isinstance(node, Service)]
         blocked = [(node.machine.name, line) for node in services if (line := node.scheduler.blocked_at())]
+        imports = {name for node in services for name in node.machine.imports}
         for node in services:
             node.machine.die()
-            node.machine.modules.take_over()
             node.scheduler.end()
-        bench.take_over()
+            vars(node).clear()
+        bench.activate()
         self._dead.clear()
+        gc.collect(0)  # the memory of the nodes is still young, and much cheaper to free now than later
         self._cluster.directories.remove()
         return Remarks(
             tuple(
                 f"{name} blocked its event loop and never went on, at {line}" for name, line in dict.fromkeys(blocked)
             ),
-            unseeded(name for node in services for name in node.machine.imports),
+            unseeded(imports),
         )
 
 
@@ -96,11 +98,12 @@ class _Process:
     def __init__(self) -> None:
         self._stand_ins = StandIns()
         self._streams: tuple[Any, ...] = ()
-        self._collects = self._frozen = True
+        self._collects, self._frozen = True, False
         self._warnings = warnings.catch_warnings()
 
     def lend(self) -> None:
         """Nodes are about to run."""
+        bench.find_modules()
         self._stand_ins.install()
         hashes.install()
         self._streams = sys.stdin, sys.stdout, sys.stderr, sys.argv
@@ -115,7 +118,7 @@ class _Process:
         # Whatever Python's collector would find, and when, must not decide what a node does.
         self._collects = gc.isenabled()
         gc.disable()
-        self._frozen = bool(gc.get_freeze_count())
+        self._frozen = self._frozen or bool(gc.get_freeze_count())
         if not self._frozen:
             gc.freeze()  # a program that calls the collector is to find its own garbage
 

@@ -1,7 +1,7 @@
-"""A server of a service as a process: `python -m splitbrain.systems.services.process SERVER`, a `Server` in JSON.
+"""Runs a server as a real process: `python -m splitbrain.systems.services.process SERVER`, with a `Server` in JSON.
 
-All servers are on this machine and listen at the same port, each at an address of its own. So whoever listens at all
-addresses gets the server's own here, and names of servers stand for their addresses, as in the simulated world.
+All servers share this machine and one port, and each has its own address. So a socket that binds all addresses gets
+only that one, and the names of servers resolve as in the simulator.
 """
 
 import asyncio

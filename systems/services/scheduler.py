@@ -35,8 +35,6 @@ EMPTY_READS: Final = 100_000
 POWER_CUTS: Final = 1000
 """After the run, waits raise PowerCut this often. Threads that still go on are left suspended."""
 
-EVENTS: Final[Any] = asyncio.events
-
 
 class Scheduler:
     """The process of one boot of a node. `program` is the function of its main thread."""
@@ -47,8 +45,6 @@ class Scheduler:
         self.started: list[StartedThread] = []
         """The other threads that have not ended."""
         self.running: Thread = self.main
-        self._policy: Any = None
-        """The event loop policy of the process."""
         self._timer: int | None = None
         """When the node's timer goes off, None if it is not set."""
         self._chance: Random | None = None
@@ -64,7 +60,6 @@ class Scheduler:
         """One handler of the node: call `function` to take an event in, then run all threads that can run."""
         machine, main = self._machine, self.main
         machine.enter(kernel)
-        outer, EVENTS._event_loop_policy = EVENTS._event_loop_policy, self._policy
         try:
             self._busy = self._empty_reads = 0
             function(*args)
@@ -79,7 +74,6 @@ class Scheduler:
                     self._timer = due
                     kernel.set_timer(WAKE, max(0, due - machine.clock))
         finally:
-            self._policy, EVENTS._event_loop_policy = EVENTS._event_loop_policy, outer
             machine.leave()
 
     def expire(self) -> None:
@@ -99,7 +93,7 @@ class Scheduler:
     def end(self) -> None:
         """End all threads of a dead process by raising PowerCut where they wait."""
         here.machine = self._machine
-        outer, EVENTS._event_loop_policy = EVENTS._event_loop_policy, self._policy
+        self._machine.interpreter.activate()
         try:
             self._power_cuts, self._chance = POWER_CUTS, None
             abandon(self._machine)
@@ -108,7 +102,7 @@ class Scheduler:
                     self._power_cuts = POWER_CUTS
                     self._resume(thread)
         finally:
-            here.machine, EVENTS._event_loop_policy = None, outer
+            here.machine = None
 
     # Called by the program
 

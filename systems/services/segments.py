@@ -1,4 +1,4 @@
-"""What goes over simulated connections, and datagrams, as messages between nodes."""
+"""The TCP segments and UDP datagrams that simulated nodes exchange."""
 
 from ..node import Message
 

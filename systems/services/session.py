@@ -1,4 +1,4 @@
-"""Asks a service by the class that its user has written, and says what came of it.
+"""Calls the session class that the user has written, and turns its exceptions into outcomes.
 
 class Session:
     unknown = (OSError, EOFError)     # after these nobody knows whether the operation has happened
@@ -78,7 +78,7 @@ async def asked(session: Session, op: Invocation) -> Value:
     try:
         return to_value(output)
     except HistoryError as error:
-        raise ContractError(f"{type(session).__name__}.invoke gave for {op.f} what is no output: {error}") from None
+        raise ContractError(f"{type(session).__name__}.invoke returned an invalid output for {op.f}: {error}") from None
 
 
 async def ended(session: Session) -> None:

@@ -4,7 +4,6 @@ The main thread is a greenlet, because switching to one is fast. Further threads
 `threading.local`, `current_thread` and reentrant locks work as usual.
 """
 
-import asyncio
 import ctypes
 import sys
 import threading
@@ -28,6 +27,9 @@ def never() -> bool:
 class Thread:
     """A thread can run when `condition()` is true, or when the node's monotonic clock has reached `due`."""
 
+    suspend: Callable[[], None]
+    """Returns to the caller of `resume`."""
+
     def __init__(self) -> None:
         self.due: int | None = 0
         self.condition: Callable[[], object] = never
@@ -37,24 +39,17 @@ class Thread:
         """Run the thread until it suspends itself or ends."""
         raise NotImplementedError
 
-    def suspend(self) -> None:
-        """Return to the caller of `resume`."""
-        raise NotImplementedError
-
     def _end(self) -> None:
         self.due, self.condition, self.ended = None, never, True
 
 
 class MainThread(Thread):
-    """The first thread. It shares a real thread with all other nodes, so it brings asyncio's state along."""
+    """The first thread of a process. It shares a real thread with the bench and all other nodes."""
 
     def __init__(self, program: Callable[[], None]) -> None:
         super().__init__()
         self._greenlet = greenlet(lambda: self._run(program))
-        self._simulator = getcurrent()
-        self.loop: Any = None
-        """The event loop that was running when the thread suspended itself."""
-        self._hooks: tuple[Any, ...] = (None, None)
+        self._simulator: Any = None
 
     @property
     def frame(self) -> FrameType | None:
@@ -66,18 +61,8 @@ class MainThread(Thread):
         simulator = getcurrent()
         if simulator is not self._simulator:
             self._simulator = self._greenlet.parent = simulator
-        hooks = sys.get_asyncgen_hooks()
-        sys.set_asyncgen_hooks(*self._hooks)
-        asyncio._set_running_loop(self.loop)
-        try:
-            self._greenlet.switch()
-        finally:
-            self.loop, self._hooks = asyncio._get_running_loop(), sys.get_asyncgen_hooks()
-            asyncio._set_running_loop(None)
-            sys.set_asyncgen_hooks(*hooks)
-
-    def suspend(self) -> None:
-        self._simulator.switch()
+            self.suspend = simulator.switch
+        self._greenlet.switch()
 
     def _run(self, program: Callable[[], None]) -> None:
         try:
@@ -92,6 +77,7 @@ class StartedThread(Thread):
     def __init__(self, thread: Any) -> None:
         super().__init__()
         self.thread = thread
+        self.suspend = self._suspend
         self._machine = here.machine
         self._resumed, self._suspended = threading.Lock(), threading.Lock()
         ACQUIRE(self._resumed)
@@ -118,7 +104,7 @@ class StartedThread(Thread):
             with outside():
                 threading.Thread.join(self.thread)
 
-    def suspend(self) -> None:
+    def _suspend(self) -> None:
         self._suspended.release()
         ACQUIRE(self._resumed)
 

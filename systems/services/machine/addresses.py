@@ -2,15 +2,18 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from ipaddress import AddressValueError, IPv4Address
+from functools import cache
+from ipaddress import IPv4Address, ip_address
 from typing import Final
 
 ANY: Final = frozenset({"", "0.0.0.0", "::"})
 """What means all addresses of a machine to whoever listens there."""
 OWN: Final = frozenset({"localhost", "127.0.0.1", "::1", *ANY})
 """What means the machine itself to whoever connects to it."""
-SERVERS: Final = IPv4Address("10.0.0.1")
-CLIENTS: Final = IPv4Address("10.1.0.1")
+SERVERS: Final = int(IPv4Address("10.0.0.1"))
+CLIENTS: Final = int(IPv4Address("10.1.0.1"))
+
+parsed: Final = cache(ip_address)
 
 
 @dataclass(frozen=True)
@@ -22,8 +25,8 @@ class Addresses:
     def of(self, node: str) -> str:
         """The address of a node."""
         if node in self.servers:
-            return str(SERVERS + self.servers.index(node))
-        return str(CLIENTS + int(node[1:]))
+            return _address(SERVERS, self.servers.index(node))
+        return _address(CLIENTS, int(node[1:]))
 
     def find(self, host: str, me: str) -> str | None:
         """The node of that name or address, None if there is none. `me` is who asks."""
@@ -32,10 +35,15 @@ class Addresses:
         if host in self.servers:
             return host
         try:
-            address = int(IPv4Address(host))
-        except AddressValueError:
+            address = int(parsed(host))
+        except ValueError:
             return None
-        if 0 <= address - int(CLIENTS) < 1 << 16:
-            return f"c{address - int(CLIENTS)}"
-        place = address - int(SERVERS)
+        if 0 <= address - CLIENTS < 1 << 16:
+            return f"c{address - CLIENTS}"
+        place = address - SERVERS
         return self.servers[place] if 0 <= place < len(self.servers) else None
+
+
+@cache
+def _address(first: int, number: int) -> str:
+    return str(IPv4Address(first + number))

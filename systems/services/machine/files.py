@@ -1,10 +1,8 @@
-"""The disk of a simulated service: a real directory, and an account of what in it would survive a power cut.
+"""The disk of a simulated service: a real directory, and a record of the data that would survive a power cut.
 
-Programs write to real files, by whatever means. After each handler, and before each sync, what has changed in the files
-that Python code has opened is noted in the node's storage, which knows what a sync has made durable and what a kill
-keeps. Names are noted when they change. A sync of a file makes durable what is in it, and a sync of a directory what is
-called how there, as POSIX has it. A node that starts again finds the files that this account gives. Files that were
-never opened from Python, such as those of a database that is a library in C, are as they were.
+Programs write to real files. After each handler and before each sync, the changes are noted in the node's storage.
+As in POSIX, syncing a file makes its content durable, and syncing a directory its entries. At a restart the directory
+is rebuilt from the notes that the kill has left. Files that neither Python nor SQLite has opened stay unchanged.
 """
 
 import os
@@ -193,6 +191,8 @@ class Files:
 
     def written(self, sure: int | None = None) -> None:
         """Note what was written, and look closely at the file with the number `sure`."""
+        if not self._written:
+            return
         for file in [*self._written.values()]:
             still = file.is_open
             change = file.change(self._date(), file.number == sure or not still)

@@ -1,4 +1,4 @@
-"""The machine that a service believes to run on, and which of them this thread is at the moment."""
+"""The state of one boot of a simulated node, and the record of which node is running."""
 
 import logging
 import os
@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 from ...node import Context
 from ...temporary import temporary_directory
 from .addresses import Addresses
-from .modules import OwnModules
+from .interpreter import Interpreter
 
 if TYPE_CHECKING:
     from .files import Files
@@ -43,9 +43,6 @@ class Kernel(Context, Protocol):
     def sync_only(self, keys: Collection[str]) -> None:
         """Have what was written to its storage under these keys be durable before anything else leaves."""
         ...
-
-
-ENVIRONMENT: Final[Any] = os.environ
 
 
 class Loggers:
@@ -87,9 +84,7 @@ class Machine:
         self.generator = self.random
         """The generator of the module `random`. `random.seed` replaces it, and so leaves `os.urandom` alone."""
         self.failure: Exception | None = None
-        self.modules = OwnModules()
-        self.environment: dict[Any, Any] = ENVIRONMENT._data.copy()
-        """The variables of its process, as `os.environ` keeps them."""
+        self.interpreter = Interpreter()
         self.folder: str | None = None
         """Where its relative paths begin, if it has gone there."""
         self.loggers = Loggers()
@@ -127,13 +122,12 @@ class Machine:
         self.date = BEGAN + context.now
         self.clock = BOOTED + context.uptime
         here.machine = self
-        here.environment, ENVIRONMENT._data = ENVIRONMENT._data, self.environment
-        self.modules.take_over()
+        self.interpreter.activate()
         if self.folder is not None:
             here.folder = getcwd()
             with suppress(OSError):
                 chdir(self.folder)
-        if self.files is not None:
+        if self.files is not None and self.files.is_new:
             self.files.use(context.storage)
 
     def go_to(self, change: Callable[[], None]) -> None:
@@ -146,8 +140,7 @@ class Machine:
     def leave(self) -> None:
         """The handler has ended. Raises what its code has done that a simulation cannot."""
         self.context = here.machine = None
-        ENVIRONMENT._data = here.environment
-        if here.folder is not None:
+        if self.folder is not None and here.folder is not None:
             chdir(here.folder)
             here.folder = None
         if self.failure is not None:
@@ -219,9 +212,8 @@ class Machine:
 
 class _Here(threading.local):
     machine: Machine | None = None
-    environment: Any = None
-    """The variables of the bench, and where its relative paths begin if the node has gone elsewhere."""
     folder: str | None = None
+    """The working directory of the bench, while a node is in another one."""
 
 
 here: Final = _Here()

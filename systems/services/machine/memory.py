@@ -1,7 +1,6 @@
-"""What a service has in its memory, as far as it is the program's own data: reports tell what each step changed there.
+"""Copies a service's own data, so that reports can show the changes of each step.
 
-It is looked for in the globals of the program's modules, and in what its `main` has at hand. Objects of libraries, of
-Python and of the event loop are left out.
+It looks at the globals of the program's modules and at the variables of `main`, and skips objects of libraries.
 """
 
 from collections import deque

@@ -1,25 +1,18 @@
-"""The modules of a program: every boot of every node has its own, as processes have.
-
-Python's own modules and installed libraries are shared by all.
-"""
+"""Tells the program's modules, of which each node has a copy, from Python and the libraries, which all share."""
 
 import os
-import sys
 import sysconfig
 from collections.abc import Callable
 from functools import cache
-from itertools import filterfalse
 from types import ModuleType
 from typing import Any, Final
 
 OURS: Final = __name__.partition(".")[0]
 LIBRARIES: Final = tuple({sysconfig.get_path(name) for name in ("stdlib", "platstdlib", "purelib", "platlib")})
 
-Modules = dict[str, ModuleType]
-
 _services: Final[set[str]] = set()
 """Top-level packages that are services, wherever they are installed."""
-_shared: Final[set[str]] = set()
+SHARED: Final[set[str]] = set()
 """The names of the modules that were found to be shared."""
 
 
@@ -29,8 +22,7 @@ def name_service(module: str) -> None:
     if package not in _services:
         _services.add(package)
         is_library.cache_clear()
-        _shared.clear()
-        _present.count = 0
+        SHARED.clear()
 
 
 def is_shared(module: ModuleType) -> bool:
@@ -64,57 +56,3 @@ def code_of(get_code: Callable[[Any, str], Any], loader: Any, name: str) -> Any:
 
 
 _codes: Final[dict[tuple[str, int], Any]] = {}
-
-
-class OwnModules:
-    """The modules that one boot of a node has to itself; none at first, so that all are imported anew."""
-
-    def __init__(self) -> None:
-        self.modules: Modules = {}
-
-    def new(self) -> Modules:
-        """Those that are loaded now, while they are Python's."""
-        unknown = {name: sys.modules[name] for name in [*filterfalse(_shared.__contains__, sys.modules)]}
-        _shared.update(name for name, module in unknown.items() if is_shared(module))
-        return {name: module for name, module in unknown.items() if name not in _shared}
-
-    def loaded(self) -> Modules:
-        """All that were imported so far."""
-        if _present.owner is self and len(sys.modules) != _present.count:
-            _present.note()
-        return self.modules
-
-    def take_over(self) -> None:
-        """Have Python import these from now on, and no other node's."""
-        _present.give_way(self)
-
-
-class _Present:
-    """Whose modules Python has at the moment, and how many there are in all."""
-
-    def __init__(self) -> None:
-        self.owner = OwnModules()
-        self.count = 0
-
-    def note(self) -> None:
-        """Note what the owner has imported by now."""
-        self.owner.modules = self.owner.new()
-        self.count = len(sys.modules)
-
-    def give_way(self, to: OwnModules) -> None:
-        owner, loaded = self.owner, sys.modules
-        if to is owner:
-            return
-        if len(loaded) != self.count:
-            self.note()
-        if to.modules.keys() != owner.modules.keys():
-            for name in owner.modules:
-                loaded.pop(name, None)
-        loaded.update(to.modules)
-        self.owner = to
-        self.count = len(loaded)
-
-
-_present: Final = _Present()
-bench: Final = _present.owner
-"""Those of the process itself."""

@@ -1,4 +1,4 @@
-"""A file that somebody may still write to, and what is known of its content."""
+"""Detects changes in a file that is open for writing."""
 
 import weakref
 from collections.abc import Callable
@@ -90,6 +90,12 @@ class OpenFile:
 
     def _is_here(self, end: int) -> bool:
         """Whether it is still this file that is open under the number."""
+        try:
+            writer = self._writers.get(end)
+            if writer is not None and not getattr(writer(), "closed", True):
+                return True
+        except ValueError:  # its buffer was detached
+            pass
         try:
             return fstat(end).st_ino == self._inode
         except OSError:

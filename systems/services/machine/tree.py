@@ -1,4 +1,4 @@
-"""What files are called: directories by number, and the entries in them, as notes that a disk keeps or loses."""
+"""The directory tree of a node, built from changes of names that a power cut may keep or lose."""
 
 from collections import Counter
 from collections.abc import Iterator

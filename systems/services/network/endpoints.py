@@ -1,6 +1,6 @@
-"""What the kernel has behind sockets: streams, listening ports and datagrams, each with what it is ready for.
+"""The kernel's side of sockets and pipes: buffers, connection states and readiness.
 
-An endpoint does what can be done at once, and raises BlockingIOError where a program would wait.
+An endpoint never waits. It raises BlockingIOError instead.
 """
 
 from collections import deque
@@ -172,6 +172,9 @@ class Stream(Endpoint):
             data = self._gathered(data, size)
         if not come and not (self._ended or self.error):
             self.ready &= ~READ
+            for watch in self.watches:
+                if watch.key.events == READ:
+                    watch.selector.turned.pop(watch, None)  # saves the selector a look
         self._read += len(data)
         if self._read >= REPORTED and not self._ended and self.tell is not None:
             self.tell(WindowUpdate(self.name, self._read))

@@ -1,4 +1,4 @@
-"""What Python's functions and classes for the network do where a node's code calls them."""
+"""Stand-ins for Python's network functions and selectors."""
 
 import os
 import select

@@ -19,7 +19,7 @@ def node_at(machine: Machine, host: Any) -> str:
         raise socket.gaierror(socket.EAI_NONAME, "Name or service not known")
     if found is None:
         there = ", ".join(machine.addresses.servers)
-        raise refuse(f"the host {name!r}", f"the simulated network has {there}, and nobody else")
+        raise refuse(f"the host {name!r}", f"the simulated network has {there} and no other hosts")
     return found
 
 

@@ -1,17 +1,16 @@
-"""The network of one boot of a node, as its kernel has it: ports, connections, and the files that sockets are.
+"""The network stack of one boot of a node: ports, connections and file numbers.
 
-What is between two sockets of the same node arrives at once. All else goes by messages (segments.py).
+Data between two sockets of one node arrives at once. Data for other nodes travels in messages (segments.py).
 """
 
 import os
 from errno import EADDRINUSE, EADDRNOTAVAIL, EALREADY, EBADF, ECONNREFUSED, EINPROGRESS, EINVAL, EISCONN, ENOENT
 from functools import partial
-from ipaddress import ip_address
 from socket import AF_INET6, AF_UNIX, SO_REUSEADDR, SO_REUSEPORT, SOCK_DGRAM, SOCK_STREAM, SOL_SOCKET
 from typing import Any, Final, TypeGuard
 
 from ...node import Message
-from ..machine.addresses import ANY, OWN
+from ..machine.addresses import ANY, OWN, parsed
 from ..machine.machine import Machine
 from ..segments import Datagram, Segment, Syn, SynAck, Unreachable, refusal
 from ..stand_ins.disk import may_change
@@ -155,7 +154,7 @@ class Network:
         if host in OWN:
             return LOOPBACK, int(port)
         try:
-            number = ip_address(str(host).partition("%")[0])
+            number = parsed(str(host).partition("%")[0])
         except ValueError:
             return self.address_of(node_at(self.machine, host)), int(port)
         if number.is_loopback:

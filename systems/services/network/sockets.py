@@ -1,4 +1,4 @@
-"""Sockets as programs of a simulated node have them: what they ask of the kernel (endpoints.py), and its waits."""
+"""The `socket.socket` of a simulated node. It calls its endpoint, and waits if the socket is a blocking one."""
 
 import socket
 from collections.abc import Callable

@@ -1,6 +1,6 @@
 """TLS between simulated nodes: nothing is encrypted, and no certificate is checked.
 
-So the event log shows what is said, and is the same each time, which ciphers see to that it never is.
+Real encryption would make the event log unreadable, and different in every run.
 """
 
 import ssl

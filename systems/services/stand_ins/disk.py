@@ -1,4 +1,4 @@
-"""What Python's functions for files do for a simulated node: they write below its own directory, and nowhere else."""
+"""Stand-ins for file functions. They record changes in the node's directory, and refuse changes elsewhere."""
 
 import builtins
 import io
@@ -126,8 +126,8 @@ DURABLY: Final = getattr(os, "RWF_DSYNC", 0) | getattr(os, "RWF_SYNC", 0)
 def _sync(machine: Machine, file: Any) -> None:
     """As `os.fsync`."""
     number = file if isinstance(file, int) else file.fileno()
-    os.fstat(number)  # which is an error if it is closed
-    machine.sync(None if machine.files is None else machine.files.number_of(number))
+    if machine.files is not None:  # a client has only temporary files
+        machine.sync(machine.files.number_of(number))
 
 
 # Names

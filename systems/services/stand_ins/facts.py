@@ -1,4 +1,4 @@
-"""What a program is told of the machine on which it runs: all of it is this one, with the name of the node."""
+"""Stand-ins that describe the machine: they report the real one, with the node's name and four processors."""
 
 import ctypes.util
 import os

@@ -1,4 +1,4 @@
-"""Files as memory: what a program writes there is durable once it has called `flush`."""
+"""A stand-in for `mmap.mmap`, whose `flush` makes the file durable."""
 
 import mmap
 from typing import Any, Final

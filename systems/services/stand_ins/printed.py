@@ -1,4 +1,4 @@
-"""Standard streams of a service: what it writes are lines of its node's log, and there is nothing to read."""
+"""The standard streams of a service. Output goes to the node's log, and input is empty."""
 
 import io
 import logging

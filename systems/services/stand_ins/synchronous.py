@@ -1,4 +1,4 @@
-"""Files that were opened with O_DSYNC or O_SYNC: whatever is written to them is durable once the write has returned."""
+"""Files opened with O_DSYNC or O_SYNC, for which each write is durable when it returns."""
 
 import io
 import os

@@ -15,7 +15,7 @@ struct Names {
         NAME(handlers), NAME(held), NAME(instance), NAME(is_client), NAME(key), NAME(last_sync), NAME(mark),
         NAME(name), NAME(now), NAME(observe), NAME(ordered), NAME(outputs), NAME(parts), NAME(popleft),
         NAME(reports), NAME(src), NAME(state), NAME(sync), NAME(sync_done), NAME(syncs), NAME(takes), NAME(timer),
-        NAME(timers), NAME(update), NAME(waiting), NAME(wrong);
+        NAME(timers), NAME(update), NAME(waiting), NAME(wrong), NAME(latest);
 #undef NAME
     PyObject* const whole = PyUnicode_InternFromString("");  // the path of a node itself among its parts
 };
@@ -151,10 +151,10 @@ public:
                     const Ref due = integer(number(now_) + delay);
                     PyObject* const given = item(output, 2);
                     const Ref message = codec_ == Py_None ? Ref::to(given) : call(self_, names->_copied, host, given);
-                    if (has(link, names->faulty) || has(link, names->ordered))
+                    if (has(link, names->faulty))
                         call(self_, names->_send_along, link, message, path, identity, n, due);
                     else
-                        heap_.push(tuple(due, next(), integer(message_event), link, message, path, now_));
+                        heap_.push(tuple(arrival(link, due), next(), integer(message_event), link, message, path, now_));
                     break;
                 }
                 case set_output: {
@@ -176,6 +176,15 @@ public:
     }
 
 private:
+    // As Link.in_order, for links that keep their order.
+    static Ref arrival(PyObject* link, PyObject* due) {
+        if (!has(link, names->ordered)) return Ref::to(due);
+        const Ref latest = get(link, names->latest);
+        Ref time = moment(due) > moment(latest) ? Ref::to(due) : Ref(PyNumber_Add(latest, integer(1)));
+        set(link, names->latest, time);
+        return time;
+    }
+
     void deliver(PyObject* hosts, PyObject* link, PyObject* message, PyObject* path, PyObject* sent) {
         const Ref src = get(link, names->src), dst = get(link, names->dst);
         PyObject* const host = found(hosts, dst);
