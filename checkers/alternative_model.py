@@ -66,6 +66,8 @@ def _others(model: Model, evidence: Sequence[Evidence]) -> Sequence[str]:
     kind = model.name.partition(":")[0]
     if kind in NEIGHBOURS:
         return [name for name in NEIGHBOURS[kind] if name != model.name]
+    if kind == "bank":
+        return [] if "overdraft" in model.name else [f"{model.name}{',' if ':' in model.name else ':'}overdraft"]
     if kind not in MODELS or MODELS[kind].told is None:
         return ()
     values: dict[object, Value] = {canonical(value): value for value in _found(kind, model, evidence[0])}
@@ -79,8 +81,6 @@ def _found(kind: str, model: Model, evidence: Evidence) -> Iterator[Value]:
         yield from _sums(evidence.operations)
     elif kind == "versioned":
         yield from (each.output[0] for each in answered if isinstance(each.output, tuple) and each.output[1:] == (0,))
-    elif kind == "bank":
-        return
     elif model.access is None:
         yield from (each.output for each in answered if each.f in ("get", "read"))
     else:

@@ -35,6 +35,10 @@ class _Log:
             wrong += commits_that_go_back(operations)
         polls = sum(each.f == "poll" and each.outcome == "ok" for each in history.operations)
         unknown = "" if polls else "no poll was ok, so nothing is known of the logs"
+        for each in filter(polled, history.operations):
+            if isinstance(each.output, tuple) and len(entries(each)) < len(each.output):
+                unknown = f"operation {each.index}: a poll must answer pairs of offset and message, for one key"
+                break
         return verdict(self.name, wrong, f"{polls} polls agree with the messages that were sent", unknown=unknown)
 
 

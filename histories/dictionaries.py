@@ -10,17 +10,17 @@ from enum import Enum
 from typing import Any, TypeGuard
 
 from ..errors import HistoryError
-from .formats.fields.said import Spelled, parse
 from .history import History
+from .reading import Spelled, parse
 from .store import read
 
 NAME = "the records"
 
 
-def from_records(records: Iterable[object], fields: Spelled = "") -> History:
-    """The history in these records, which mean what they would mean in a file; `fields` is that of `load`."""
+def from_records(records: Iterable[object], fields: Spelled = "", answers: Spelled = "") -> History:
+    """The history in these records, which mean what they would mean in a file; the options are those of `load`."""
     lines = [json.dumps(_as_dictionary(each), default=_as_json) for each in records]
-    return read(NAME, "\n".join(lines).encode(), None, parse(fields)) if lines else History()
+    return read(NAME, "\n".join(lines).encode(), None, parse(fields, answers)) if lines else History()
 
 
 def are_records(given: object) -> TypeGuard[Sequence[object]]:

@@ -3,10 +3,10 @@
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, partial
 from heapq import heappop, heappush
 from operator import itemgetter
-from typing import TYPE_CHECKING, Any, cast, overload
+from typing import TYPE_CHECKING, Any, ClassVar, cast, overload
 
 from msgspec.structs import replace
 
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     import pandas as pd
     from matplotlib.axes import Axes
 
-    from .formats.fields.said import Spelled
+    from .reading import Reading, Spelled
 
 
 @dataclass(frozen=True, repr=False)
@@ -41,6 +41,10 @@ class History:
     warnings: tuple[str, ...] = ()
     coarse: bool = False
     initial: Value = None
+    reading: "ClassVar[Reading | None]" = None
+    """How the file of another recorder was read."""
+    reread: "ClassVar[partial[History] | None]" = None
+    """Reads that file again with further options."""
 
     if TYPE_CHECKING:  # what may be given, of which the fields are made
 
@@ -229,22 +233,28 @@ class History:
         warnings = (*self.warnings, *warnings)
         return History.from_columns(columns, self.nemesis, warnings, coarse=self.coarse, initial=self.initial)
 
+    def with_reading(self, reading: "Reading") -> "History":
+        """The same history with the reading that gave it, and with a warning for each open question."""
+        history = self.with_columns(self.columns, *map(str, reading.questions))
+        vars(history).update(reading=reading)
+        return history
+
     @classmethod
-    def from_records(cls, records: Iterable[object], fields: "Spelled" = "") -> "History":
+    def from_records(cls, records: Iterable[object], fields: "Spelled" = "", answers: "Spelled" = "") -> "History":
         """The history in a list of dictionaries, dataclasses or named tuples, one for each operation or event.
 
         `{"client": 0, "op": "write", "value": 3, "start": 0.1, "end": 0.2}`: their fields may have any names that those
         of files may have, and `fields` says what is not understood, as in `{"client": "worker"}`.
         """
-        return cast("History", above("histories.dictionaries.from_records")(records, fields))
+        return cast("History", above("histories.dictionaries.from_records")(records, fields, answers))
 
     @classmethod
-    def from_pandas(cls, frame: "pd.DataFrame", fields: "Spelled" = "") -> "History":
+    def from_pandas(cls, frame: "pd.DataFrame", fields: "Spelled" = "", answers: "Spelled" = "") -> "History":
         """The history in a data frame: one of `to_pandas`, or a row for each operation or event of any recorder.
 
         `fields` says what columns mean that are not understood, as in `"client=worker,input=argument"`, or a mapping.
         """
-        return cast("History", above("histories.table.from_pandas")(frame, fields))
+        return cast("History", above("histories.table.from_pandas")(frame, fields, answers))
 
     def to_pandas(self) -> "pd.DataFrame":
         """A data frame with one row per operation (columns: see `histories.table`). Imports pandas."""

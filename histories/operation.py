@@ -11,6 +11,10 @@ Outcome = Literal["ok", "fail", "info"]
 """`ok`: the system answered. `fail`: it certainly did not take effect. `info`: unknown, now, later or never."""
 
 
+BY_KEY: Final = "#by-key"
+"""Marks first values that differ between keys: `(BY_KEY, (("x", 5), ("y", 6)))`."""
+
+
 def is_of_lock(f: str) -> bool:
     """Whether `f` acquires or releases a lock.
 

@@ -2,17 +2,19 @@
 
 import os
 from collections.abc import Mapping
+from functools import partial
 from importlib import import_module
-from typing import TYPE_CHECKING, Final, cast
+from typing import TYPE_CHECKING, Final
 
 from ..errors import HistoryError, RunDirectoryError, UsageError
 from . import files, output_file
 from .argument_errors import as_history, mistaken
 from .collector import without_collector
-from .formats.detect import WRITERS, Written, detect, format_named
-from .formats.fields.said import Said, Spelled, parse
+from .formats import jsonl
+from .formats.detect import detect, has_operations, records_in, require_format
 from .history import History
 from .jepsen_store import HISTORIES
+from .reading import NO_OPTIONS, Options, Spelled, parse
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -24,41 +26,63 @@ BEGINNING: Final = 1 << 20
 """How many bytes of a file show its format, if it has one."""
 
 
-def load(path: str | os.PathLike[str], format: str | None = None, fields: Spelled = "") -> History:
+WRITERS: Final = {"splitbrain": ".formats.jsonl", "jepsen": ".formats.jepsen.history"}
+"""The formats that can be written, and their modules."""
+
+
+def load(
+    path: str | os.PathLike[str], format: str | None = None, fields: Spelled = "", answers: Spelled = ""
+) -> History:
     """Load the history in a file or a run directory; `-` is standard input.
 
-    The format is found from the content unless `format` names it. `fields` says what the fields of foreign records
-    mean, as in `client=worker,input=args.value`, or as a mapping. What had to be left out or rearranged is in the
-    history's `warnings`. Raises `HistoryError` with path, line and reason for a file that cannot be read or is not well
-    formed, or in which all writes write null though `fields` does not say what is written; `UsageError` for an unknown
-    name of a format or a field, and for what is no path.
+    The format is found from the content unless `format` names it. For files of other recorders, `fields` says what
+    fields mean (`client=worker,input=args.value`) and `answers` what words mean (`N/A=null`); both may be mappings.
+    The history's `reading` says how the file was read, and its `warnings` what was left out, rearranged or left open.
+    Raises `HistoryError` with path, line and reason for a file that cannot be read, `UsageError` for a bad argument.
     """
+    return load_with(path, format, parse(fields, answers))
+
+
+def load_with(path: str | os.PathLike[str], format: str | None, options: Options) -> History:
+    """The same as `load`, with parsed options."""
     if format is not None:
-        format_named(format)  # or an error, before the file is read
-    said = parse(fields)
+        require_format(format)
     path = _file_of(path)
     data = files.read(path)
     if not data or data.isspace():
         raise HistoryError("the file is empty: there is no history in it", str(path))
-    return read(str(path), data, format, said)
+    return read(str(path), data, format, options)
 
 
-def read(name: str, data: bytes, format: str | None, said: Said) -> History:
-    """The history in the bytes of that name, as `load` gives it."""
+def read(name: str, data: bytes, format: str | None, options: Options, more: Options = NO_OPTIONS) -> History:
+    """The history in the bytes of that name, as `load` gives it. `more` options win against the others."""
+    options = {**options, **more}
     try:
         with without_collector():
-            found = format or detect(name, data, said)
-            history = format_named(found).read(name, data, said)
+            format = format or detect(name, data)
+            if format != "splitbrain":
+                return _foreign(name, data, format, options)
+            if any(flag != "f" for flag, _ in options):
+                raise UsageError("--fields and --answers are for files of other recorders: leave them out for a run")
+            return jsonl.read(name, data)
     except MemoryError:
         raise HistoryError("there is not enough memory for the history", name) from None
-    if found == "splitbrain":
-        return history
-    from .formats.fields.answers import told, writes_nothing  # which take long to load
+    except RecursionError:
+        raise HistoryError("nested too deeply", name) from None
+    except HistoryError as error:
+        raise (error if error.path else HistoryError(error.reason, name)) from None
 
-    if "input" not in said and writes_nothing(history):
-        passed = "; ".join(("every write writes null", *history.warnings))
-        raise HistoryError(f"{passed}: say which field has the value, as in --fields input=NAME", name)
-    return told(history)
+
+def _foreign(name: str, data: bytes, format: str, options: Options) -> History:
+    from .formats.application.apply import apply  # slow to load
+    from .formats.inference.infer import infer
+
+    records = records_in(name, data, format, options)
+    reading = infer(records, options)
+    history = apply(reading, records)
+    if reading.questions or reading.answers:  # else the bytes need not be kept
+        vars(history).update(reread=partial(read, name, data, format, options))
+    return history
 
 
 def _file_of(path: str | os.PathLike[str]) -> str | os.PathLike[str]:
@@ -72,13 +96,8 @@ def _file_of(path: str | os.PathLike[str]) -> str | os.PathLike[str]:
 
 def is_history(path: str | os.PathLike[str]) -> bool:
     """Whether the beginning of the file shows one of the formats. Raises `HistoryError` if it cannot be read."""
-    try:
-        detect(str(path), files.read(path, BEGINNING))
-    except HistoryError as error:
-        if error.line is None:
-            raise
-        return False
-    return True
+    data = files.read(path, BEGINNING)
+    return bool(data.strip()) and has_operations(str(path), data)
 
 
 def save(history: History, path: str | os.PathLike[str], format: str | None = None) -> None:
@@ -100,7 +119,7 @@ def save(history: History, path: str | os.PathLike[str], format: str | None = No
     format = format or _format_of(target.with_suffix("") if pack else target)
     if format not in WRITERS:
         raise UsageError(f"cannot write format {format!r}: those that can be written are {', '.join(WRITERS)}")
-    content = cast("Written", format_named(format)).write(history)
+    content = import_module(WRITERS[format], __package__).write(history)
     try:
         output_file.write(path, [_packed(content, *pack) if pack else content])
     except (OSError, ValueError) as error:

@@ -12,7 +12,7 @@ from .value import to_value
 if TYPE_CHECKING:
     import pandas as pd
 
-    from .formats.fields.said import Spelled
+    from .reading import Spelled
 
 
 def to_pandas(history: History) -> "pd.DataFrame":
@@ -50,7 +50,7 @@ EXACT: Final = 2**53
 """Floats tell integers up to here from each other."""
 
 
-def from_pandas(frame: "pd.DataFrame", fields: "Spelled" = "") -> History:
+def from_pandas(frame: "pd.DataFrame", fields: "Spelled" = "", answers: "Spelled" = "") -> History:
     """The history in a frame of `to_pandas`, or in one with a row for each operation or event of any recorder.
 
     The columns of the latter mean what the fields of a file would mean; `fields` says what is not understood, as
@@ -58,8 +58,8 @@ def from_pandas(frame: "pd.DataFrame", fields: "Spelled" = "") -> History:
     """
     if not hasattr(frame, "itertuples"):
         raise UsageError(f"from_pandas() takes a data frame, not a {type(frame).__name__}")
-    from .formats.fields.said import parse
-    from .formats.notations.records import beginning, fields_in
+    from .formats.detect import has_operations
+    from .reading import parse
     from .store import read
 
     twice = frame.columns[frame.columns.duplicated()]
@@ -77,18 +77,17 @@ def from_pandas(frame: "pd.DataFrame", fields: "Spelled" = "") -> History:
     for name in plain.select_dtypes("timedelta"):
         plain[name] = plain[name].dt.total_seconds()
     data = plain.to_json(orient="records", lines=True, date_format="iso", date_unit="ns", double_precision=15).encode()
-    said = parse(fields)
-    found = fields_in(beginning(data), said)
-    if not fields and found is None:
+    if not fields and not (data.strip() and has_operations("", data)):
         those = ", ".join(map(str, frame.columns))
         raise HistoryError(
             f"the data frame is no history: no column says what was done or when: there are {those or 'none'}; "
             "say it, as in History.from_pandas(frame, 'f=COLUMN,type=COLUMN')"
         )
+    history = read("the data frame", data, None, parse(fields, answers))
     for meaning in ("key", "value", "input", "output"):
-        for place in found.places.get(meaning, ()) if found is not None else ():
-            _require_digits(frame, place[0])
-    return read("the data frame", data, None, said)
+        for field in history.reading.fields.get(meaning, ()) if history.reading else ():
+            _require_digits(frame, field)
+    return history
 
 
 def _require_digits(frame: "pd.DataFrame", name: str) -> None:

@@ -20,7 +20,7 @@ from ...reports.words import printable, printable_json
 from ..exits import BAD_INPUT, NOT_A_PASS, of_grade, worst
 from ..interrupts import PRESSES
 from ..judging.judge import Asked, Checked, judge
-from .check_output import details, headline, to_json, write_report
+from .check_output import choices, details, headline, read_as, to_json, write_report
 from .histories import histories, parts, passed_over
 from .option_types import length, number, size
 from .terminal import show
@@ -65,9 +65,17 @@ _GIBIBYTE: Final = 2**30
 )
 @click.option(
     "--fields",
-    default="",
+    multiple=True,
     metavar="MEANING=FIELD,...",
-    help="What fields of another recorder mean: client=worker,input=args.value. [default: found from their names]",
+    help="Meaning of the fields in files of another recorder, for example client=worker,input=args.value,none=term. "
+    "[default: found from their names and values]",
+)
+@click.option(
+    "--answers",
+    multiple=True,
+    metavar="[F:]WORD=MEANING,...",
+    help="Meaning of the words in outcomes and answers: ok, fail, info, null, absent or value, for example "
+    "N/A=null,denied=fail. With F, only for that operation. [default: found from the words]",
 )
 @click.option(
     "--engine",
@@ -94,7 +102,8 @@ def command(
     renames: tuple[str, ...],
     workload: str | None,
     format: str | None,
-    fields: str,
+    fields: tuple[str, ...],
+    answers: tuple[str, ...],
     engine: str | None,
     time: int,
     memory: int,
@@ -126,8 +135,11 @@ def command(
         for name, file in found:
             codes.append(NOT_A_PASS)  # should it be interrupted
             try:
-                asked = Asked(_model_for(name, by_pattern), by, format, engine, names, fields)
-                for checked in _told(judge(file, asked, budget, name), as_json, alone=len(found) == 1):
+                asked = Asked(
+                    _model_for(name, by_pattern), by, format, engine, names, ",".join(fields), ",".join(answers)
+                )
+                again = _again(name, asked, models, level, workload)
+                for checked in _told(judge(file, asked, budget, name), as_json, again, alone=len(found) == 1):
                     codes[-1] = of_grade(checked.grade)
             except SplitbrainError as error:
                 codes[-1] = _refuse(name, error)  # The others are still to be checked.
@@ -147,7 +159,21 @@ def command(
     return worst(codes)
 
 
-def _told(stages: Iterator[Checked], as_json: bool, *, alone: bool) -> Iterator[Checked]:
+def _again(name: str, asked: Asked, models: Sequence[str], level: str | None, workload: str | None) -> list[str]:
+    """The words of the command that judges this history again; the answer to a question is added to them."""
+    given = [("model", each) for each in models] + [("f", "=".join(each)) for each in asked.names.items()]
+    others = {
+        "level": level,
+        "workload": workload,
+        "format": asked.format,
+        "fields": asked.fields,
+        "answers": asked.answers,
+    }
+    words = (word for flag, value in (*given, *others.items()) if value for word in (f"--{flag}", value))
+    return ["splitbrain", "check", name, *words]
+
+
+def _told(stages: Iterator[Checked], as_json: bool, again: Sequence[str], *, alone: bool) -> Iterator[Checked]:
     """Show a history while it is judged, the verdict first. Each that is given has been shown."""
     first = next(stages)
     if as_json:
@@ -156,7 +182,7 @@ def _told(stages: Iterator[Checked], as_json: bool, *, alone: bool) -> Iterator[
         yield checked
     elif alone:
         with PRESSES.held():
-            show([headline(first)])
+            show([headline(first), *choices(first, again)])
             yield first
         checked = [first, *stages][-1]
         show(details(checked, first))
@@ -164,7 +190,7 @@ def _told(stages: Iterator[Checked], as_json: bool, *, alone: bool) -> Iterator[
     else:
         checked = next(stages, first)  # Its one line tells no more than the name of what is wrong.
         with PRESSES.held():
-            show([headline(checked)])
+            show([headline(checked), *choices(checked, again), *read_as(checked, briefly=True)])
             yield checked
 
 

@@ -2,21 +2,19 @@
 
 import os
 from collections.abc import Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 import msgspec
 
 from ...checkers.verdict import Validity, Verdict
 from ...errors import RunDirectoryError
 from ...histories import output_file
+from ...histories.reading import Reading, command_line
 from ...reports.summary import TONES, Line
 from ...reports.words import printable
 from ..judging.grades import beyond
 from ..judging.judge import Checked
 from ..judging.judges import assumed
-
-if TYPE_CHECKING:
-    pass
 
 
 def headline(checked: Checked) -> Line:
@@ -45,7 +43,41 @@ def details(checked: Checked, first: Checked) -> Sequence[Line]:
     if checked.instead is not None:
         found.append(hint(checked.instead))
     told = [Line(f"  {text}") for text in (*found, *beyond(checked.judged.graded))]
-    return [*told, *(Line(f"  warning: {text}", "unsure") for text in checked.warnings)]
+    return [*told, *read_as(checked), *(Line(f"  warning: {text}", "unsure") for text in checked.warnings)]
+
+
+def choices(checked: Checked, command: Sequence[str]) -> Sequence[Line]:
+    """A line for each answer to the question on which the verdict depends, with its verdict and its command."""
+    if not checked.alternatives:
+        return []
+    from shlex import join
+
+    width = max(len(each.label) for each in checked.alternatives)
+    return [
+        Line(f"  {each.label:{width}} → {each.grade:9} {join(command)} {each.options}", "command")
+        for each in checked.alternatives
+    ]
+
+
+def read_as(checked: Checked, *, briefly: bool = False) -> Sequence[Line]:
+    """How the file of another recorder was read. With `briefly`, nothing is said if nothing had to be inferred."""
+    reading = checked.reading
+    if reading is None or (briefly and reading.format != "records" and not reading.answers and not reading.questions):
+        return []
+    counts = {"record": reading.records, "operation": len(checked.history)}
+    text = ", ".join(f"{count:,} {what}{'' if count == 1 else 's'}" for what, count in counts.items())
+    return [
+        Line(f"  Read as {reading}: {text}", "command"),
+        *[Line(f"  note: {checked.agreement}")] * bool(checked.agreement),
+    ]
+
+
+def _as_data(reading: Reading) -> Mapping[str, object]:
+    questions = [
+        {"subject": each.subject, "choices": {label: command_line(options) for label, options in each.choices.items()}}
+        for each in reading.questions
+    ]
+    return msgspec.structs.asdict(reading) | {"options": str(reading), "questions": questions}
 
 
 def hint(model: str) -> str:
@@ -73,6 +105,8 @@ def to_json(checked: Checked) -> str:
             "explanation": [line for each in verdicts for line in explain(each, checked.history, checked.began)],
             "valid_instead": checked.instead,
             "beyond": None if checked.judged.graded is None else as_data(checked.judged.graded),
+            "reading": checked.reading and _as_data(checked.reading),
+            "depends_on": checked.alternatives,
             "warnings": checked.warnings,
             "details": first.details,
             "checkers": [
@@ -90,6 +124,8 @@ def write_report(checked: Checked, report: str) -> None:
     facts = [("judged by", "; ".join(dict.fromkeys(map(judge_of, checked.verdicts))))]
     if len(checked.verdicts) == 1 and "model" in checked.verdicts[0].details:
         facts = [("model", model_of(checked.verdicts[0])), ("decided by", engines_of(checked.verdicts[0]))]
+    if checked.reading is not None:
+        facts.append(("read as", str(checked.reading)))
     page = render_check(
         os.path.basename(os.path.normpath(checked.path)),
         checked.history,

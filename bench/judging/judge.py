@@ -6,24 +6,30 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ...checkers.checker import Budget, Checker
 from ...checkers.lints import lints
 from ...checkers.models import Model, NoModelError
 from ...checkers.models.catalogue import ADVICE
-from ...checkers.models.operation_names import meant, usual
+from ...checkers.models.operation_names import renamed, with_usual_names
 from ...checkers.transactions.files import load
 from ...checkers.verdict import Validity, Verdict
 from ...errors import ContractError, HistoryError
 from ...histories.history import History
+from ...histories.reading import Options, Reading, parse, word
+from ...histories.store import load_with
 from ..directories.names import HISTORY
 from .grades import grade_broken, grade_history
 from .judges import Judges, judges, judges_of_run, judges_of_workload, run_of
 from .stages import Judged, judging
 
 if TYPE_CHECKING:
+    from pathlib import Path
+
     from ...reports.record import Grade, RunRecord
     from ..workloads.workload import Workload
+    from .readings import Alternative
 
 
 class Asked(Struct, frozen=True):
@@ -36,6 +42,12 @@ class Asked(Struct, frozen=True):
     engine: str | None = None
     names: Mapping[str, str] = {}
     fields: str = ""
+    answers: str = ""
+
+    @property
+    def options(self) -> Options:
+        """The options that say how a file is read."""
+        return {**parse(self.fields, self.answers), **{("f", f): ours for f, ours in self.names.items()}}
 
 
 class Checked(Struct, frozen=True, dict=True):
@@ -47,10 +59,17 @@ class Checked(Struct, frozen=True, dict=True):
     judged: Judged
     budget: Budget
     record: "RunRecord | None" = None
+    reading: Reading | None = None
+    alternatives: "tuple[Alternative, ...]" = ()
+    """The answers to the question on which the verdict depends, if there is one."""
+    agreement: str = ""
+    """The note that all readings of the file give this verdict, if there are several."""
 
     @cached_property
     def graded(self) -> "tuple[Grade, str]":
         """The grade of the history, and the sentence that says why."""
+        if self.alternatives:
+            return "unknown", self.verdicts[0].reason
         grade, sentence = grade_history(self.history, self.verdicts)
         if grade == "vacuous":
             sentence = "; ".join((sentence, *(verdict.reason for verdict in self.verdicts)))
@@ -95,7 +114,8 @@ class Checked(Struct, frozen=True, dict=True):
     @cached_property
     def warnings(self) -> tuple[str, ...]:
         """What the loader had to leave out or to rearrange, what was taken for granted, and signs of misuse."""
-        return (*self.history.warnings, *self.notes, *self.lints)
+        judged = {*map(str, self.reading.questions)} if self.reading else ()
+        return (*(each for each in self.history.warnings if each not in judged), *self.notes, *self.lints)
 
     @property
     def notes(self) -> tuple[str, ...]:
@@ -120,10 +140,47 @@ def judge(given: str | History, asked: Asked, budget: Budget, name: str = "") ->
     if isinstance(given, str):
         name, inside = name or given, os.path.join(given, HISTORY)
         run = run_of(inside if os.path.isfile(inside) else given)
-        given = load(given, asked.format, asked.fields)
-    history = meant(given, asked.names)
+        given = load_with(given, asked.format, asked.options) if asked.options else load(given, asked.format)
+    if isinstance(asked.chosen, Model):
+        given = _read_for(asked.chosen, given)
+    if given.reading is None or not given.reading.questions:
+        yield from _stages(given, asked, budget, name, run)
+        return
+    from .readings import compare
+
+    found = compare(given, lambda each, left: next(_stages(each, asked, left, name, run)), budget)
+    if found.alternatives:
+        undecided = Judged((_undecided(found.sentence),))
+        yield Checked(name, given, Judges(given, ()), undecided, budget, None, given.reading, found.alternatives)
+        return
+    for checked in _stages(given, asked, budget, name, run):
+        yield replace(checked, agreement=found.sentence)
+
+
+def _read_for(model: Model, history: History) -> History:
+    """The history as it is read for a model that the user chose: its operations and its first value are no guesses."""
+    if history.reading is None or history.reread is None:
+        return history
+    first = {model.name.partition(":")[2], word(model.initial) if isinstance(model.initial, str | int) else ""}
+    first = {*first, *(each.strip('"') for each in first)} - {"null"}
+    options: dict[tuple[str, str], str] = {}
+    reading = history.reading
+    doubts = [entry for each in reading.questions for choice in each.choices.values() for entry in choice.items()]
+    for f, kind in reading.names.items():
+        said = {*reading.answers.get(f, ()), *(key.partition(":")[2] for (_, key), _ in doubts)} & first
+        options |= {("answers", f"{word(f)}:{each}"): "value" for each in said if kind in ("read", "get")}
+        fitting = [ours for key, ours in doubts if key == ("f", f) and ours in model.functions | model.others]
+        options |= {("f", f): fitting[0]} if len(fitting) == 1 else {}
+    return history.reread(options) if options else history
+
+
+def _stages(given: History, asked: Asked, budget: Budget, name: str, run: "Path | None") -> Iterator[Checked]:
+    """Judge one reading of a history."""
     if run is None and asked.workload is None:
-        history = usual(history, asked.chosen.functions if isinstance(asked.chosen, Model) else frozenset())
+        known = asked.chosen.functions if isinstance(asked.chosen, Model) else frozenset()
+        history = with_usual_names(given, asked.names, known)
+    else:
+        history = renamed(given, asked.names)
     record = None
     if run is not None:
         from ..directories.directory import read_record
@@ -131,7 +188,7 @@ def judge(given: str | History, asked: Asked, budget: Budget, name: str = "") ->
         record = read_record(run)
     try:
         if asked.chosen is not None or (run is None and asked.workload is None):
-            by = judges(history, asked.chosen, asked.engine)
+            by = judges(history, asked.chosen, asked.engine, given.reading)
         elif asked.workload is not None:
             by = judges_of_workload(history, asked.workload, asked.engine)
         else:
@@ -139,10 +196,10 @@ def judge(given: str | History, asked: Asked, budget: Budget, name: str = "") ->
             by = judges_of_run(history, run, asked.engine)
     except NoModelError as why:
         by = Judges(history, ())
-        yield Checked(name, history, by, Judged((_undecided(str(why)),)), budget, record)
+        yield Checked(name, history, by, Judged((_undecided(str(why)),)), budget, record, given.reading)
         return
     for judged in _judged(by, budget):
-        yield Checked(name, history, by, judged, budget, record)
+        yield Checked(name, history, by, judged, budget, record, given.reading)
 
 
 def _judged(by: Judges, budget: Budget) -> Iterator[Judged]:

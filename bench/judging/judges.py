@@ -15,6 +15,7 @@ from ...checkers.models.operation_names import functions
 from ...checkers.transactions import are_transactions, isolation
 from ...errors import RunDirectoryError
 from ...histories.history import History
+from ...histories.reading import Reading
 from ..directories.names import HISTORY, TEST
 
 if TYPE_CHECKING:
@@ -38,7 +39,9 @@ class Judges(Struct, frozen=True):
     from_run: bool = False
 
 
-def judges(history: History, chosen: Model | Checker | None, engine: str | None = None) -> Judges:
+def judges(
+    history: History, chosen: Model | Checker | None, engine: str | None = None, reading: Reading | None = None
+) -> Judges:
     """The checkers that the user chose, else one that fits the operations. Raises NoModelError if none does."""
     guessed = chosen is None
     if chosen is None and engine is None and are_transactions(history):
@@ -46,7 +49,7 @@ def judges(history: History, chosen: Model | Checker | None, engine: str | None 
     if chosen is None:
         from ...checkers.models.model_inference import recorded  # which loads all models
 
-        chosen = named("unique-ids") if functions(history) == {"generate"} else recorded(history)
+        chosen = named("unique-ids") if functions(history) == {"generate"} else recorded(history, reading)
     if not isinstance(chosen, Model):
         return Judges(history, (chosen,), guessed=guessed)
     adapted = chosen.adapt(chosen, history)

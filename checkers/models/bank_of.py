@@ -12,11 +12,11 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ...errors import HistoryError
-from ...histories.formats.fields.names import NAMES
+from ...histories.formats.inference.field_names import NAMES, stem
 from ...histories.operation import Operation, Value
 from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
-from .operation_names import reworded
-from .programs import Do, Instruction, Programmed
+from .operation_names import renamed, reworded
+from .programs import Do, Instruction, NoProgramError, Programmed
 from .values import show
 
 Account: TypeAlias = "tuple[Value, int, int | None]"
@@ -29,24 +29,30 @@ FIELDS: Final = tuple(NAMES[each].split() for each in ("source", "target", "amou
 """What the fields of a transfer are called."""
 
 
-def bank_of(balance: int | None = None) -> Model:
-    """The bank of somebody else's history, with any accounts, all with that balance at first.
+def bank_of(balance: "int | Held | None" = None, *, overdraft: bool = False) -> Model:
+    """The bank of somebody else's history, with any accounts, all with that balance at first, or each with its own.
 
     Without a balance each holds what fits the first read of it. `transfer` has the input (from, to, amount), or the
-    fields of these names; `read` answers balances by account, or in the order of the accounts in its input.
+    fields of these names; `read` answers balances by account, or in the order of the accounts in its input. With
+    `overdraft`, accounts may go below 0.
     """
-    accounts = _Accounts(balance)
+    first = {_account(name): held for name, held in balance} if isinstance(balance, tuple) else {}
+    balance = 0 if isinstance(balance, tuple) else balance
+    accounts = _Accounts(balance, overdraft, first)
     model = Model(
         name="bank",
         functions=frozenset({"transfer", "read"}),
         initial=(),
-        step=Programmed(accounts.step, accounts.program, cells=lambda _: {}, rest=balance or 0),
+        step=Programmed(
+            accounts.step, accounts.program, cells=lambda _: dict[object, object](first.items()), rest=balance or 0
+        ),
         is_read=lambda operation: balance is not None and operation.f == "read",
         is_reset=lambda operation: operation.f == "hold",
         observes=observes,
         beside=lambda operation: operation.output if operation.outcome == "ok" else None,
-        adapt=lambda model, history: Adapted(model, reworded(history, _plain)),
-        summary="transfer [from, to, amount]; read → what accounts hold, never less than 0",
+        adapt=lambda model, history: Adapted(model, reworded(renamed(history, {"get": "read"}), _plain)),
+        others=frozenset({"get"}),
+        summary="transfer [from, to, amount]; read → what accounts hold, never less than 0 (but see bank:overdraft)",
         assumes="" if balance is not None else "what accounts hold at first is what fits the first reads",
         describe_state=lambda state: ", ".join(
             f"{show(name)} {'holds' if least is None else 'changed by'} {held}"
@@ -72,12 +78,16 @@ class _Accounts(Struct, frozen=True):
     """What operations do to accounts that hold the balance at first; None: nobody knows."""
 
     balance: int | None
+    overdraft: bool
+    first: Mapping[Value, int]
 
     def step(self, state: State, operation: Operation) -> tuple[Step, ...]:
         accounts = {account[0]: account for account in cast("tuple[Account, ...]", state)}
 
         def account(name: Value) -> Account:
-            return accounts.get(name) or ((name, 0, 0) if self.balance is None else (name, self.balance, None))
+            return accounts.get(name) or (
+                (name, 0, 0) if self.balance is None else (name, self.first.get(name, self.balance), None)
+            )
 
         if operation.f == "hold":
             return ((ANY, _state({name: (name, held, None) for name, held in cast("Held", operation.input)})),)
@@ -86,13 +96,13 @@ class _Accounts(Struct, frozen=True):
                 return ((ANY, state),)
             for name, found in _found(operation):
                 _, held, least = account(name)
-                if found != held if least is None else found - held + least < 0:
+                if found != held if least is None else found - held + least < 0 and not self.overdraft:
                     return ()
                 accounts[name] = name, found, None
             return ((ANY, _state(accounts)),)
         for name, change in _changes(operation):
             _, held, least = account(name)
-            if change < 0 and operation.f == "transfer":
+            if change < 0 and operation.f == "transfer" and not self.overdraft:
                 if least is None and held + change < 0:
                     return ()
                 least = None if least is None else min(least, held + change)
@@ -102,6 +112,8 @@ class _Accounts(Struct, frozen=True):
     def program(self, operation: Operation) -> Sequence[Instruction]:
         """Each account is a cell, and so is whether it is known, if it was not at first."""
         unknown = self.balance is None
+        if unknown and self.overdraft:
+            raise NoProgramError  # Instructions for unknown amounts keep them above 0.
         if operation.f == "hold":
             pairs = cast("Held", operation.input)
             known = [Instruction(Do.PUT, (name, "known"), 1) for name, _ in pairs if unknown]
@@ -114,7 +126,7 @@ class _Accounts(Struct, frozen=True):
         for name, change in _changes(operation):
             if unknown and operation.f == "transfer":
                 instructions.append(Instruction(Do.CHANGE, name, change, (name, "known")))
-            elif change < 0 and operation.f == "transfer":
+            elif change < 0 and operation.f == "transfer" and not self.overdraft:
                 instructions += [Instruction(Do.LEAST, name, -change), Instruction(Do.ADD, name, change)]
             else:
                 instructions.append(Instruction(Do.ADD, name, change))
@@ -199,9 +211,9 @@ def _transfer(operation: Operation) -> tuple[Value, Value, int]:
     given = operation.input
     if isinstance(given, tuple) and len(given) == 3:
         if all(isinstance(each, tuple) and len(each) == 2 and isinstance(each[0], str) for each in given):
-            fields = dict(cast("tuple[tuple[str, Value], ...]", given))
+            fields = {stem(name): value for name, value in cast("tuple[tuple[str, Value], ...]", given)}
             given = tuple(next((fields[name] for name in names if name in fields), None) for names in FIELDS)
-        if type(given[2]) is int:
+        if type(given[2]) is int and None not in given:
             return _account(given[0]), _account(given[1]), given[2]
     what = f"operation {operation.index}: the input of a transfer is two accounts and an amount"
     raise HistoryError(f"{what}, not {operation.input!r}")

@@ -35,17 +35,33 @@ def holding(home: str, integer: bool = False) -> Callable[[str], Model]:
     """For names such as `register:0`: a function that makes the model from its initial value, written in JSON."""
 
     def told(text: str) -> Model:
-        try:
-            initial = to_value(msgspec.json.decode(text))
-        except (msgspec.DecodeError, UnicodeError, RecursionError, HistoryError):
-            raise UsageError("what a model holds at first is a value in JSON, as in register:0") from None
-        make = loaded(home)
-        if integer and type(initial) is not int:
-            raise UsageError(f"a {make.__name__} holds an integer")
-        model: Model = make(initial)
+        initial, make = _first(text, integer), loaded(home)
+        model: Model = loaded("first_values.by_key")(make, initial) if isinstance(initial, dict) else make(initial)
         return model
 
     return told
+
+
+def _first(text: str, integer: bool) -> Any:
+    """The first value in a text of JSON, or a dictionary with one for each key."""
+    try:
+        found = msgspec.json.decode(text)
+        values = {
+            key: to_value(each) for key, each in (found if found and isinstance(found, dict) else {"": found}).items()
+        }
+    except (msgspec.DecodeError, UnicodeError, RecursionError, HistoryError):
+        raise UsageError("what a model holds at first is a value in JSON, as in register:0") from None
+    if integer and {*map(type, values.values())} - {int}:
+        raise UsageError("a counter holds an integer, and so does an account")
+    return values if isinstance(found, dict) else values[""]
+
+
+def bank(text: str) -> Model:
+    """A bank from the text after its name: first balances, `overdraft`, or both with a comma between them."""
+    balance = None if text == "overdraft" else _first(text.removesuffix(",overdraft"), integer=True)
+    balance = tuple(balance.items()) if isinstance(balance, dict) else balance
+    model: Model = loaded("bank_of.bank_of")(balance, overdraft=text.endswith("overdraft"))
+    return model
 
 
 def lock(home: str, anybody: str = "") -> Callable[[str], Model]:
@@ -99,6 +115,8 @@ MODELS: Final[Mapping[str, Kind]] = {
     "counter": Kind("counters.counter", holding("counters.counter", integer=True), "model_inference.sums"),
     "queue": Kind("queues.queue", None, "model_inference.anything"),
     "unordered-queue": Kind("bag.unordered_queue"),
+    "stack": Kind("stacks.stack", None, "model_inference.anything"),
+    "priority-queue": Kind("stacks.priority_queue", lambda text: loaded("stacks.priority_queue")(text)),
     "mutex": Kind("mutexes.mutex", lock("mutexes.mutex", "locks.mutex_of_anybody"), "model_inference.no_fences"),
     "reentrant-mutex": Kind("locks.reentrant_mutex", lock("locks.reentrant_mutex")),
     "fenced-mutex": Kind("locks.fenced_mutex", lock("locks.fenced_mutex"), "model_inference.fences"),
@@ -107,7 +125,10 @@ MODELS: Final[Mapping[str, Kind]] = {
     "versioned-register": Kind("versioned_register.versioned_register", None, "versioned_register.suits"),
     "multi-register": Kind("multi_register.multi_register", None, "model_inference.transactions"),
     "transactions": Kind("transactions.transactions", None, "model_inference.anything"),
-    "bank": Kind("bank_of.bank_of", holding("bank_of.bank_of", integer=True), "model_inference.anything"),
+    "bank": Kind("bank_of.bank_of", bank, "model_inference.anything"),
+    "rmw-register": Kind(
+        "rmw_registers.rmw_register", holding("rmw_registers.rmw_register"), "model_inference.modified"
+    ),
     "cas-register0": Kind("knossos.cas_register0"),
 }
 """In the order in which they are tried on a history."""

@@ -6,7 +6,8 @@ from typing import cast
 from msgspec.structs import replace
 
 from ...histories.operation import Operation, Value
-from .model import ANY, Anomaly, Model, State, Step, unnamed
+from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
+from .operation_names import renamed
 from .values import canonical, show
 
 
@@ -21,6 +22,8 @@ def grow_only_set() -> Model:
         observes=observes,
         narrowed=narrowed,
         agrees=agrees,
+        adapt=lambda model, history: Adapted(model, renamed(history, {"get": "read"})),
+        others=frozenset({"get"}),
         summary="empty at first, and only grows: add an element; read → all elements, in any order",
         anomaly=anomaly,
         describe_state=lambda state: "{" + ", ".join(sorted(map(show, cast("frozenset[Hashable]", state)))) + "}",

@@ -41,7 +41,7 @@ def kv() -> Model:
     )
 
 
-def kv_holding(initial: Value) -> Model:
+def kv_holding(initial: Value = None) -> Model:
     """A store of any values, in which a key that nothing was put to reads as `initial`."""
     return with_other(kv(), adapt=lambda model, history: _adapted(model, history, (initial,)))
 

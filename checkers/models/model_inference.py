@@ -5,15 +5,16 @@ Whether the answers are right is never looked at, because that is for the checke
 
 from array import array
 from collections.abc import Iterator, Sequence, Set
-from typing import Final
+from typing import Any, Final
 
 import msgspec
 
 from ...errors import UsageError
 from ...histories.column_functions import distinct
-from ...histories.formats.fields.vocabulary import WRITING
+from ...histories.formats.vocabulary import WRITING
 from ...histories.history import History
-from ...histories.operation import Value
+from ...histories.operation import BY_KEY, Value
+from ...histories.reading import Reading
 from .catalogue import ADVICE, MODELS, NoModelError, by_name, loaded
 from .model import Model
 from .multi_register import is_transaction
@@ -39,7 +40,7 @@ def infer(history: History) -> Model:
     models = {name: kind.make() for name, kind in MODELS.items() if kind.suits}
     known = [name for name, model in models.items() if names <= model.functions | model.others]
     known.sort(key=lambda name: len(names - models[name].functions))
-    every = frozenset[str]().union(*(model.functions | model.others for model in models.values()))
+    odd = min((names - model.functions - model.others for model in models.values()), key=len)
     if not known and all(name.isdecimal() or name in ("true", "false") for name in names):
         first, *others = sorted(names)
         said = "".join(f" --f {name}=put" for name in others[:1])
@@ -49,7 +50,7 @@ def infer(history: History) -> Model:
     if not known:
         raise NoModelError(
             f"no model has the operation{'s' if len(names) > 1 else ''} {', '.join(sorted(names))}: {ADVICE}, "
-            f"or say which known operation one is: --f {min(names - every, default='put')}=NAME"
+            f"or say which known operation one is: --f {min(odd)}=NAME"
         )
     for name in known:
         suits = MODELS[name].suits
@@ -58,12 +59,18 @@ def infer(history: History) -> Model:
     raise NoModelError(f"what was read is nothing that can have been written, to a {known[0]} or its like: {ADVICE}")
 
 
-def recorded(history: History) -> Model:
+def recorded(history: History, reading: "Reading | None" = None) -> Model:
     """The model that knows the operations, as in `infer`, holding what the recorder says. Raises `NoModelError`."""
     model = infer(history)
-    if history.initial in _NOTHING:
+    first: Any = history.initial
+    if first in _NOTHING:
+        if reading and model.name == "mutex" and not reading.fields.get("client"):
+            return by_name("mutex:anybody")
+        if reading and model.name == "kv" and reading.fields.get("found"):  # then "" does not stand for nothing
+            return by_name("kv:null")
         return model
-    held = msgspec.json.encode(history.initial).decode()
+    is_by_key = isinstance(first, tuple) and first[0] == BY_KEY
+    held = msgspec.json.encode({str(key): value for key, value in first[1]} if is_by_key else first).decode()
     try:
         return by_name(f"{model.name}:{held}")
     except UsageError:
@@ -90,6 +97,13 @@ def register(history: History) -> bool:
     return not (written and found)
 
 
+def modified(history: History) -> bool:
+    """Whether a register is changed by operations that neither plain registers nor counters have all of."""
+    names = functions(history)
+    is_mixed = bool(names & {"write", "put", "cas"}) and bool(names & {"add", "inc", "decr"})
+    return (is_mixed or bool(names & {"exchange", "compare-exchange", "fetch-add"})) and register(history)
+
+
 def kv(history: History) -> bool:
     """Whether values are replaced and read whole, as in a register, or texts or elements are appended."""
     return "append" in functions(history) or (register(history) and not versioned(history))
@@ -114,7 +128,7 @@ def transactions(history: History) -> bool:
 
 def elements(history: History) -> bool:
     """Whether reads answer lists, or nothing, and what is in them can have been added."""
-    found = answers(history, "read") - {None}
+    found = (answers(history, "read") | answers(history, "get")) - {None}
     lists = [each for each in found if isinstance(each, tuple)]
     shown = {isinstance(element, tuple) for each in lists for element in each}
     added = {isinstance(each, tuple) for each in inputs(history, {"add"})}
@@ -138,7 +152,7 @@ def no_fences(history: History) -> bool:
 
 def sums(history: History) -> bool:
     """Whether reads answer integers, or nothing."""
-    found = answers(history, "read") - {None}
+    found = (answers(history, "read") | answers(history, "get")) - {None}
     return not found or any(type(each) is int for each in found)
 
 

@@ -1,7 +1,4 @@
-"""A history in other words: what recorders call an operation, said as a model says it.
-
-What knows the words of recorders takes long to load, and waits until there are some.
-"""
+"""Looks up and renames the operations of a history by their names."""
 
 from array import array
 from collections.abc import Callable, Iterable, Mapping, Set
@@ -74,46 +71,17 @@ def reworded(history: History, word: Callable[[Operation], Operation]) -> Histor
     return history.with_operations(map(word, history.operations))
 
 
-ANSWERED: Final = frozenset({"read", "get", "dequeue", "drain", "generate", "txn", "multi_get", "swap"})
-"""Operations whose answer counts, even where it is the same as the input."""
+def with_usual_names(history: History, given: Mapping[str, str], known: Set[str] = frozenset()) -> History:
+    """The history with the names that models have for its operations, such as `cas` for `compare_and_set`.
 
-
-def meant(history: History, names: Mapping[str, str]) -> History:
-    """The history with operations called what the user says that they mean.
-
-    Recorders repeat the input as the answer of what was done: that of a `cas` means that it was, others say nothing.
+    They are those that the user has `given`, else those of its reading. A name that is `known` stays.
     """
-    if names.keys().isdisjoint(functions(history)):
-        return history
-    from ...histories.formats.fields.answers import told
+    names = {}
+    if unknown := functions(history) - known:
+        from ...histories.formats.vocabulary import operation
 
-    if {*names.values()} <= {"read", "get", "write", "put"}:
-        return told(renamed(history, names))
-
-    def word(operation: Operation) -> Operation:
-        f, output = names.get(operation.f, operation.f), operation.output
-        if f == operation.f or operation.outcome != "ok":
-            return replace(operation, f=f)
-        if f == "cas" and (output is None or output == operation.input):
-            output = True
-        elif f not in ANSWERED and output == operation.input:
-            output = None
-        return replace(operation, f=f, output=output)
-
-    return told(reworded(history, word))
-
-
-def usual(history: History, known: Set[str] = frozenset()) -> History:
-    """The history with the names that models have for operations, where others write `GET` or `compare_and_set`.
-
-    What is `known` keeps its name.
-    """
-    unknown = functions(history) - known
-    if not unknown:
-        return history
-    from ...histories.formats.fields.names import operation
-
-    return meant(history, {f: ours for f in unknown if (ours := operation(f)) != f})
+        names = {f: history.reading.names[f] if history.reading else operation(f) for f in unknown}
+    return renamed(history, {f: ours for f, ours in {**names, **given}.items() if f != ours})
 
 
 def parse_names(texts: Iterable[str]) -> Mapping[str, str]:

@@ -5,16 +5,13 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from ...histories.formats.fields.names import normal, status, words
+from ...histories.formats.vocabulary import TAKEN, known_meaning, normal
 from ...histories.history import History
 from ...histories.operation import Operation, Value
 
 NOTE: Final = "acquires that answered {} did not get the lock, as others answered {}"
 
-_TAKEN: Final = words(
-    "busy locked held taken occupied denied notacquired notlocked unavailable wouldblock "
-    "alreadylocked alreadyheld inuse no n false"
-)
+_TAKEN: Final = TAKEN | {"unavailable", "no", "n", "false"}
 """What else an acquire answers that did not get the lock."""
 
 
@@ -57,12 +54,16 @@ def _typed(value: Value) -> tuple[type, Value]:
 
 
 def _refuses(answer: Value) -> bool:
-    return answer is False or (isinstance(answer, str) and (normal(answer)[0] in _TAKEN or status(answer) == "fail"))
+    return answer is False or (
+        isinstance(answer, str) and (normal(answer)[0] in _TAKEN or known_meaning(answer) == "fail")
+    )
 
 
 def _grants(answer: tuple[type, Value]) -> bool:
     """Whether it says that somebody got the lock, in so many words or with a fencing token."""
-    return answer == (bool, True) or answer[0] is int or (isinstance(answer[1], str) and status(answer[1]) == "ok")
+    return (
+        answer == (bool, True) or answer[0] is int or (isinstance(answer[1], str) and known_meaning(answer[1]) == "ok")
+    )
 
 
 def _listed(answers: Iterable[tuple[type, Value]]) -> str:

@@ -25,7 +25,7 @@ public:
     std::vector<uint8_t> places;
 
 protected:
-    enum Place : uint8_t { elsewhere = 0, as_name = 1, as_node = 2, as_error = 4, as_field = 8, as_name_alone = 16 };
+    enum Place : uint8_t { elsewhere = 0, as_name = 1, as_node = 2, as_error = 4, as_field = 8 };
 
     int32_t text(Text value, Place place = elsewhere) {
         const int32_t number = texts.number(value);
@@ -110,13 +110,11 @@ private:
 
     // Time and index of the last event.
     int64_t latest_ = INT64_MIN, last_ = INT64_MIN;
-    // The operations that each process has open. With more it is an error in recording.py, which is to say so.
+    // The operations that each process has open. With more it is an error in pairing.py, which is to say so.
     static constexpr size_t most_open = 1000;
     std::unordered_map<int64_t, std::vector<int64_t>> open_;
 };
 
-// Operations that are `told` were understood by whole.py already, which writes how they ended, and on which lines they were.
-template <bool told>
 class Paired : public Foreign {
 public:
     void read(Text data, size_t begin, const std::function<void()>& pause) {
@@ -140,12 +138,11 @@ public:
     }
 
 private:
-    enum Name { client, op, call, ret, key, in, out, node, outcome, error, line, names };
+    enum Name { client, op, call, ret, key, in, out, node, names };
 
     struct Given {
         int64_t client, call, ret, line, operation;
-        int32_t f, key, input, output, node, error;
-        Outcome outcome;
+        int32_t f, key, input, output, node;
     };
 
     struct Moment {
@@ -160,31 +157,21 @@ private:
     };
 
     void read_row(Text text_of_row, int64_t number) {
-        static constexpr Text known[names] = {"client", "op",   "call",    "return", "key", "in",
-                                              "out",    "node", "outcome", "error",  "line"};
+        static constexpr Text known[names] = {"client", "op", "call", "return", "key", "in", "out", "node"};
         Text values[names];
         // Or one of the others may say how long it took.
         require(fields(text_of_row, known, values) || !values[ret].empty());
         Given row{};
-        row.client = integer(values[client]), row.call = integer(values[call]), row.line = number, row.outcome = ok;
-        if constexpr (told) {
-            row.line = integer(values[line]), row.outcome = outcome_of(values[outcome]);
-            row.error = text(values[error], as_error);
-            row.ret = values[ret] == "null" ? no_time : integer(values[ret]);
-        } else {
-            require(values[outcome].empty() && values[error].empty() && values[line].empty());
-            row.ret = end_of(values[ret], row.call);
-        }
+        row.client = integer(values[client]), row.call = integer(values[call]), row.line = number;
+        row.ret = end_of(values[ret], row.call);
         require(!values[op].empty() && (row.ret == no_time || row.ret >= row.call) && given_.size() < 1u << 30);
-        // What has an input and no field for an output may be a question, with the answer in the wrong place.
-        const bool alone = values[out].empty() && !values[in].empty() && values[in] != "null";
-        row.f = text(values[op], alone ? as_name_alone : as_name), row.key = text(values[key]), row.node = text(values[node], as_node);
+        row.f = text(values[op], as_name), row.key = text(values[key]), row.node = text(values[node], as_node);
         row.input = text(values[in]), row.output = text(values[out]);
         processes.see(row.client);
         given_.push_back(row);
     }
 
-    // When an operation ended; no_time if nobody knows. What says so beside null is in intervals.py.
+    // When an operation ended; no_time if nobody knows. What says so beside null is in times.py.
     static int64_t end_of(Text said, int64_t call) {
         const int64_t end = said.empty() || said == "null" ? no_time : integer(said);
         return end == -1 || end == INT64_MAX || (end == 0 && call > 0) ? no_time : end;
@@ -224,11 +211,8 @@ private:
     void take_place(const Moment& moment) {
         Given& row = given_[static_cast<size_t>(moment.row)];
         if (moment.is_return) {
-            rows.complete(row.operation, row.ret, row.outcome, row.output, row.error);
-            if (row.outcome == info)
-                processes.retire(row.client);
-            else
-                processes.give_back(row.client, rows.process[static_cast<size_t>(row.operation)]);
+            rows.complete(row.operation, row.ret, ok, row.output, 0);
+            processes.give_back(row.client, rows.process[static_cast<size_t>(row.operation)]);
             return;
         }
         row.operation = rows.size();

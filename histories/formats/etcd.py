@@ -88,7 +88,7 @@ class Transactions:
                     "op": "txn",
                     "in": [[name, key, None if name == "r" else value] for name, key, value in steps],
                     "out": steps if fate == "ok" else None,
-                    "status": fate,
+                    "unknown": fate == "info",
                     "call": record["Call"],
                     "return": record["Return"],
                 }

@@ -1,16 +1,13 @@
 """The start of a file, to tell its format by."""
 
 import re
-from collections.abc import Sequence, Set
+from contextlib import suppress
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import msgspec
 
 from .notations.lines import describe
-
-if TYPE_CHECKING:
-    from .notations.records import Record
 
 SIZE: Final = 1 << 16
 """How many bytes at the beginning are looked at, beyond the first line."""
@@ -24,7 +21,6 @@ class Head:
     """The start of a file that is not blank, decoded in the ways that formats ask for, each only once."""
 
     def __init__(self, data: bytes) -> None:
-        self._data = data
         begin = len(data) - len(data.lstrip())
         end = data.find(b"\n", begin)
         self.line = data[begin:] if end < 0 else data[begin:end]
@@ -44,27 +40,14 @@ class Head:
         return re.match(_EDN, self.text) is not None
 
     @cached_property
-    def records(self) -> "Sequence[Record]":
-        """The first records of the file; none if it does not hold records."""
-        if self.is_edn:
-            return ()
-        from .notations.records import beginning  # which takes long to load, and is not needed for most files
-
-        return beginning(self._data)
-
-    @cached_property
-    def meanings(self) -> Set[str]:
-        """What the fields of the first records mean; nothing if they are no history."""
-        from .notations.records import fields_in
-
-        fields = fields_in(self.records)
-        return fields.places.keys() if fields else set()
-
-    @cached_property
     def object(self) -> dict[str, Any]:
         """The JSON object in the line, or the first in the array; an empty one if there is none."""
         if self.line.startswith(b"["):
-            return next(iter(self.records), {})
+            from json import JSONDecoder
+
+            with suppress(ValueError, RecursionError):
+                first = JSONDecoder().raw_decode(self.text[1:].lstrip())[0]
+                return first if isinstance(first, dict) else {}
         if not self.line.startswith(b"{"):
             return {}
         try:

@@ -16,12 +16,11 @@ from typing import Final, TypeAlias
 
 import msgspec
 
-from ...errors import HistoryError, UsageError
+from ...errors import HistoryError
 from ..event import Completion, Event, Invocation, NemesisEvent
 from ..history import History
 from ..operation import Outcome, Value
 from ..value import ATOMS, to_value
-from .fields.said import NOTHING_SAID, Said
 from .head import Head
 from .notations.lines import Int64, Lines, RawValue, Source, describe, history_of
 from .rows.plain import read_ours
@@ -86,13 +85,11 @@ _decode = msgspec.json.Decoder(_Line).decode
 _decode_nemesis = msgspec.json.Decoder(_Nemesis).decode
 
 
-def read(path: str, data: bytes, said: Said = NOTHING_SAID) -> History:
+def read(path: str, data: bytes) -> History:
     """The history in the file's bytes. A torn last line is left out with a warning.
 
     Raises `HistoryError` with path, line and reason.
     """
-    if said:
-        raise UsageError("--fields is for files of other recorders: the fields of a run's history have one meaning")
     head = Head(data)
     source = Source(path, head.number)
     try:
@@ -107,7 +104,7 @@ def read(path: str, data: bytes, said: Said = NOTHING_SAID) -> History:
         with suppress(msgspec.DecodeError, UnicodeDecodeError, RecursionError):
             nemesis = [_to_nemesis_event(_decode_nemesis(line)) for line in plain.others]
             return History.from_columns(plain.columns, nemesis, header.warnings, initial=to_value(header.initial))
-    lines = Lines(path, data, _decode, first=head.number + 1, may_be_torn=True)
+    lines = Lines(path, data, _decode, first=head.number + 1)
     lines.warnings.extend(header.warnings)
     history = history_of(lines, map(_to_event, lines))
     return history if header.initial is None else replace(history, initial=to_value(header.initial))

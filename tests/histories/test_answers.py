@@ -65,11 +65,11 @@ FORMATS: Final = {"paired": paired, "events": events("t"), "elle": events("time"
         ([(0, "write", 1, None), (0, "write", 2, "rejected"), (1, "read", None, 1)], "valid"),
         ([(0, "write", 1, "OK"), (0, "write", 2, "timeout"), (1, "read", None, 1), (1, "read", None, 2)], "valid"),
         ([(0, "write", 1, None), (0, "write", 2, "ERROR: no leader"), (1, "read", None, 1)], "valid"),
-        ([(0, "write", 1, "OK"), (0, "write", 2, "stale epoch"), (1, "read", None, 1)], "valid"),
+        ([(0, "write", 1, "OK"), (0, "write", 2, "stale epoch"), (1, "read", None, 1)], "unknown"),
         ([(0, "write", 1, "stored"), (0, "write", 2, "stored"), (1, "read", None, 1)], "invalid"),
         ([(0, "write", 1, None), (0, "write", 2, "rejected"), (1, "read", None, 2)], "invalid"),
         ([(0, "write", 1, None), (0, "cas", [1, 2], "timeout"), (1, "read", None, 1)], "valid"),
-        ([(0, "write", 1, None), (0, "read", None, "request timeout error"), (1, "read", None, 1)], "invalid"),
+        ([(0, "write", 1, None), (0, "read", None, "request timeout error"), (1, "read", None, 1)], "unknown"),
     ],
 )
 def test_what_words_say(format: str, done: list[Done], validity: str, tmp_path: Path) -> None:
@@ -91,10 +91,8 @@ def test_what_was_understood_is_said(tmp_path: Path) -> None:
     file.write_text(paired([(0, "write", 1, "OK"), (0, "write", 2, "stale epoch"), (1, "read", None, "(nil)")]))
     history = load(file)
     assert [each.outcome for each in history] == ["ok", "info", "ok"]
-    assert history.warnings == (
-        "answers that nobody wrote were taken for null: '(nil)'",
-        "writes that answered something else than others may not have been done: 'stale epoch'",
-    )
+    assert str(history.reading) == "--format paired --answers '(nil)=null,OK=ok,stale epoch=info'"
+    assert history.warnings[0].startswith("the file does not say what `stale epoch` means for write")
 
 
 @pytest.mark.parametrize("written", [(1, 2), ("a", "b"), ("1", "2")])
@@ -123,10 +121,11 @@ def test_answers_may_be_spelled_in_another_way(
         assert run(["check", str(file)]) == code
 
 
-def test_one_answer_of_another_type_is_a_fault(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_one_answer_of_another_type_may_be_a_fault(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     file = tmp_path / "history.jsonl"
     file.write_text(paired([(0, "write", 2, None), (0, "read", None, "2")]))
-    assert run(["check", str(file)]) == 1
+    assert run(["check", str(file)]) == 2
+    assert run(["check", str(file), "--answers", "<all>=value"]) == 1
     assert 'but 2 was written: "2" is a value of another type' in capsys.readouterr().out
 
 

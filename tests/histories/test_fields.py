@@ -4,19 +4,16 @@ from typing import Any
 
 import pytest
 
+from splitbrain import History, check
 from splitbrain.errors import HistoryError, UsageError
-from splitbrain.histories.formats.fields.arguments import without_variants
-from splitbrain.histories.formats.fields.finding import find
-from splitbrain.histories.formats.fields.names import outcome
-from splitbrain.histories.formats.fields.said import parse
-from splitbrain.histories.formats.fields.times import nanoseconds, span, unit_of
-
-WRITE = {"client": 1, "f": "write", "key": "x", "input": 3, "call": 10, "return": 20}
+from splitbrain.histories.formats.notations.times import nanoseconds, span, unit_of
+from splitbrain.histories.formats.notations.variants import without_variants
+from splitbrain.histories.formats.vocabulary import UNITS, known_meaning
 
 
-def read(*records: dict[str, Any], said: str = "") -> list[dict[str, Any]]:
-    fields = find(records, parse(said))
-    return [fields.read(record) for record in records]
+def read(*records: dict[str, Any], said: str = "") -> History:
+    """The history of these operations, one after the other."""
+    return History.from_records([{"start": 9 * at, "end": 9 * at + 5, **each} for at, each in enumerate(records)], said)
 
 
 @pytest.mark.parametrize(
@@ -31,50 +28,37 @@ def read(*records: dict[str, Any], said: str = "") -> list[dict[str, Any]]:
     ],
 )
 def test_recorders_have_many_names_for_the_same(record: dict[str, Any]) -> None:
-    assert read(record) == [WRITE]
-    assert find([record]).warnings == ()
+    history = History.from_records([record])
+    assert [(o.process, o.f, o.key, o.input, o.invoked, o.completed) for o in history] == [(1, "write", "x", 3, 10, 20)]
+    assert history.warnings == ()
 
 
 def test_a_name_has_the_meaning_that_its_values_fit() -> None:
-    call, answer = {"type": "call", "op": "write"}, {"type": "return", "op": "write"}
-    assert read(call, answer) == [{"type": "call", "f": "write"}, {"type": "return", "f": "write"}]
-    assert read({"type": "write", "result": "ok"}) == [{"f": "write", "outcome": "ok"}]
-    assert read({"type": "read", "result": 3}) == [{"f": "read", "output": 3}]
-    assert read({"type": "cas", "result": True}) == [{"f": "cas", "output": True}]
-    assert read({"value": {"a": 1}}, {"value": {"key": 1, "value": 2}}) == [{}, {"key": 1, "value": 2}]
+    assert "outcome=result" in str(read({"type": "read", "result": "ok"}).reading)
+    assert read({"type": "read", "result": 3})[0].output == 3
+    assert read({"type": "cas", "value": [1, 2], "result": False})[0].output is False
+    assert read({"op": "write", "value": {"key": 1, "value": 2}})[0].input == 2
 
 
 def test_a_map_is_a_value_where_nothing_in_it_is_a_field() -> None:
-    assert read({"f": "write", "value": {"a": 1, "b": 2}}) == [{"f": "write", "value": {"a": 1, "b": 2}}]
+    assert read({"f": "write", "value": {"a": 1, "b": 2}})[0].input == (("a", 1), ("b", 2))
 
 
-def test_keywords_of_edn_are_names_too() -> None:
-    record = {":process": 1, ":type": ":invoke", ":f": ":write", ":db/value": 3}
-    assert read(record) == [{"type": ":invoke", "f": ":write", "client": 1, "value": 3}]
-
-
-def test_what_is_passed_over_is_named() -> None:
-    [warning] = find([WRITE | {"flavour": 3, "args": {"colour": 1}, "latency_ms": 4}]).warnings
-    assert "flavour" in warning
-    assert "latency" not in warning
-
-
-def test_of_two_fields_that_contradict_each_other_none_is_guessed() -> None:
-    record = {"op": "write", "payload": 3, "argument": 4}
-    with pytest.raises(HistoryError, match=r"`argument` and `payload` both look like the input.*--fields input="):
-        find([record])
-    assert read(record, said="input=payload") == [{"f": "write", "input": 3}]
-    assert read({"op": "write", "payload": 3, "argument": 3})[0]["input"] == 3
+def test_two_fields_that_contradict_each_other_are_a_question() -> None:
+    records: list[dict[str, Any]] = [{"op": "write", "payload": 3, "argument": 4}, {"op": "read", "result": 3}]
+    assert check(read(*records)).reason.startswith("It depends on which field is the input")
+    assert check(read(*records, said="input=payload"))
+    assert check(read(records[0] | {"argument": 3}, records[1]))
 
 
 def test_the_user_has_the_last_word() -> None:
     record = {"worker": 1, "args": {"value": 3, "other": 4}, "status": "ok", "op": "write"}
-    said = "process=args.other, input=args.value,outcome=status"
-    assert read(record, said=said) == [{"client": 4, "input": 3, "outcome": "ok", "f": "write"}]
-    with pytest.raises(HistoryError, match=r"--fields input=arg: no record has that field; there are worker, args\.va"):
+    [found] = read(record, said="process=args.other, input=args.value,outcome=status")
+    assert (found.process, found.input, found.outcome) == (4, 3, "ok")
+    with pytest.raises(HistoryError, match=r"--fields input=arg: no record has that field; there are .* args\.value"):
         read(record, said="input=arg")
     with pytest.raises(UsageError, match="'colour=red' does not say what a field means"):
-        parse("colour=red")
+        read(record, said="colour=red")
 
 
 @pytest.mark.parametrize(
@@ -94,7 +78,7 @@ def test_the_user_has_the_last_word() -> None:
     ],
 )
 def test_times_of_any_unit(times: list[Any], first: int) -> None:
-    assert nanoseconds(times[0], unit_of(times)) == first
+    assert nanoseconds(times[0], UNITS[unit_of(times)]) == first
 
 
 @pytest.mark.parametrize(
@@ -113,50 +97,39 @@ def test_what_is_no_time_is_refused() -> None:
 
 
 @pytest.mark.parametrize(
-    ("f", "status", "expected"),
-    [
-        ("read", 404, {"found": False, "output": None, "outcome": "ok", "error": None, "value": None}),
-        ("write", 404, {"outcome": 404}),
-        ("read", 500, {"outcome": 500}),
-    ],
+    ("f", "status", "outcome"), [("read", 404, "ok"), ("write", 404, "fail"), ("read", 500, "info")]
 )
-def test_nothing_under_a_key_is_an_answer_of_http(f: str, status: int, expected: dict[str, Any]) -> None:
-    assert read({"op": f, "status": status}) == [{"f": f, **expected}]
+def test_nothing_under_a_key_is_an_answer_of_http(f: str, status: int, outcome: str) -> None:
+    [found] = read({"op": f, "status": status, "value": 0})
+    assert (found.outcome, found.output) == (outcome, None)
 
 
 def test_ok_may_say_whether_anything_was_found() -> None:
     records = {"op": "get", "value": "", "ok": False}, {"op": "put", "value": "a", "ok": False}
-    fields = find(records)
-    assert "say --fields found=ok" in fields.doubt([*map(fields.read, records)])[0]
+    assert "false=info" in str(read(*records).reading)
     got, put = read(*records, said="found=ok")
-    assert (got["output"], got["outcome"], put["outcome"]) == (None, "ok", False)
+    assert (got.output, got.outcome, put.outcome) == (None, "ok", "info")
 
 
 def test_a_compare_and_set_may_name_its_values() -> None:
-    assert read({"op": "cas", "value": {"new": 2, "old": 1}})[0]["value"] == [1, 2]
+    assert read({"op": "cas", "value": {"new": 2, "old": 1}})[0].input == (1, 2)
 
 
 @pytest.mark.parametrize("name", ["table", "bucket", "db"])
 def test_equal_keys_in_two_tables_are_two_objects(name: str) -> None:
     records = [{"op": "write", name: table, "key": "a", "value": 1} for table in ("t", "u", "t")]
-    assert [each["key"] for each in read(*records)] == [["t", "a"], ["u", "a"], ["t", "a"]]
-    assert read(records[0])[0]["key"] == "a"
-    assert read(*records, said="key=key")[0]["key"] == "a"
+    assert [each.key for each in read(*records)] == [("t", "a"), ("u", "a"), ("t", "a")]
+    assert read(records[0])[0].key == "a"
+    assert read(*records, said="key=key")[0].key == "a"
 
 
 def test_where_all_reads_read_null_the_answers_may_be_in_a_field_that_nobody_knows() -> None:
     records: list[dict[str, Any]] = [{"op": "write", "value": 1}, {"op": "read", "value": None, "seen": 1}]
-    for said in ("", "output=seen", "output="):
-        fields = find(records, parse(said))
-        if said:
-            assert fields.doubt([*map(fields.read, records)]) == ()
-        else:
-            with pytest.raises(HistoryError, match=r"every read reads null, and seen may have .* --fields output=seen"):
-                fields.doubt([*map(fields.read, records)])
+    assert [read(*records, said=said)[1].output for said in ("", "output=seen", "output=")] == [1, 1, None]
 
 
 def test_statuses_of_http() -> None:
-    assert [outcome(code) for code in (201, 412, 408, 503)] == ["ok", "fail", "info", "info"]
+    assert [known_meaning(code) for code in (201, 412, 408, 503)] == ["ok", "fail", "info", "info"]
 
 
 @pytest.mark.parametrize(

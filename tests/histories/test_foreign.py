@@ -12,10 +12,9 @@ from splitbrain import check
 from splitbrain.checkers.models import mutex
 from splitbrain.errors import HistoryError
 from splitbrain.histories.event import NemesisEvent
-from splitbrain.histories.formats import events, paired
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
-from splitbrain.histories.store import load, save
+from splitbrain.histories.store import load, read, save
 
 
 def row(client: int | str, call: int, return_: int | None, **more: object) -> dict[str, object]:
@@ -27,11 +26,11 @@ def line(process: int | str, type: str, value: object = None, **more: object) ->
 
 
 def from_paired(*rows: dict[str, object]) -> History:
-    return paired.read("p", "\n".join(map(json.dumps, rows)).encode())
+    return read("p", "\n".join(map(json.dumps, rows)).encode(), "paired", {})
 
 
 def from_events(*lines: dict[str, object]) -> History:
-    return events.read("e", "\n".join(map(json.dumps, lines)).encode())
+    return read("e", "\n".join(map(json.dumps, lines)).encode(), "events", {})
 
 
 def sequence(history: History) -> list[str]:
@@ -227,21 +226,10 @@ def test_a_process_that_goes_on_after_an_unknown_outcome_is_split() -> None:
         (
             "paired",
             [row(0, 1, 2), row(0, 3, 4, op="cas")],
-            "p:2: the input of cas is 1: it must be the list [expected, new]",
-        ),
-        (
-            "paired",
-            [row(0, 1, 2, op="cas", **{"in": [1, 2], "out": None})],
-            "p:1: the output of cas is None: it must be true or false",
-        ),
-        (
-            "events",
-            [line(0, "invoke", 1), line(0, "gone", 1)],
-            "e: no field says which events are invocations, and which answers: say which, as in --fields type=NAME "
-            "(there are f, process, key, t, value; type are unknown)",
+            "p:2: the input of cas must be the list [expected, new], or fields: say --fields expected=NAME,new=NAME",
         ),
         ("events", [line(0, "ok", 1)], "e:1: ok of process 0, which has no operation open"),
-        ("events", [line(0, "invoke", 1, f=None)], "e:1: an invocation without field `f`"),
+        ("events", [line(1, "invoke", 1), line(0, "invoke", 1, f=None)], "e:2: an invocation without field `f`"),
         (
             "events",
             [line(0, "invoke", 1), line(0, "ok", 1, key="y")],
@@ -272,12 +260,12 @@ def test_line_and_reason(format: str, lines: list[dict[str, object]], message: s
 
 def test_a_torn_last_line_may_be_left_out_only_where_lines_are_in_real_time_order() -> None:
     whole = json.dumps(line(0, "invoke", 1)).encode()
-    history = events.read("e", whole + b"\n" + whole[:20])
+    history = read("e", whole + b"\n" + whole[:20], "events", {})
     assert len(history) == 1
     assert history.warnings == ("line 2, the last, is torn and was left out: not JSON: cut off",)
     whole = json.dumps(row(0, 1, 2)).encode()
     with pytest.raises(HistoryError, match="p:2: not JSON: cut off"):
-        paired.read("p", whole + b"\n" + whole[:20])
+        read("p", whole + b"\n" + whole[:20], "paired", {})
 
 
 REAL = {

@@ -225,8 +225,8 @@ def test_what_a_status_says_of_a_read(tmp_path: Path) -> None:
 def test_what_a_read_found_may_be_called_old(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     for found, code in ((2, 0), (1, 1)):
         text = f"op,old_value,new_value,start,end\nwrite,,1,0,5\nwrite,1,2,10,15\nread,{found},,20,25"
-        assert code_of(tmp_path, text) == 254
-        assert "say which, as in --fields output=old_value" in capsys.readouterr().err
+        assert code_of(tmp_path, text) == 2
+        assert "output=old_value" in capsys.readouterr().out
         assert code_of(tmp_path, text, "--fields", "output=old_value") == code
 
 
@@ -242,7 +242,6 @@ def test_workers_with_equal_numbers_on_two_machines(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("more", "why"),
     [
-        ([{"grpc_code": 0}, {"grpc_code": 14}], "`grpc_code` may say how operations ended (0, 14)"),
         ([{"start": 1714564800.5, "end": None}, {"start": 1714564800500000000}], "times are in different units"),
     ],
 )

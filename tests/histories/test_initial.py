@@ -37,11 +37,15 @@ def test_the_first_value_counts(text: str, tmp_path: Path) -> None:
     assert splitbrain.check(file).validity == "invalid"
 
 
-def test_different_first_values_are_refused(tmp_path: Path) -> None:
-    file = tmp_path / "history"
-    file.write_text(f'{{"initial_state": {{"x": 5, "y": 6}}}}\n{READ}\n{WRITE}\n')
-    with pytest.raises(splitbrain.HistoryError, match="different values at first"):
-        splitbrain.load(file)
+@pytest.mark.parametrize("write", ["write", "put", "add"])
+def test_a_first_value_for_each_key(write: str, tmp_path: Path) -> None:
+    file, saved = tmp_path / "history", tmp_path / "saved"
+    for y, validity in ((6, "valid"), (5, "invalid")):
+        lines = READ, READ.replace('"x"', '"y"').replace("5", str(y)), WRITE.replace("write", write)
+        text = "\n".join(('{"initial_state": {"x": 5, "y": 6}}', *lines))
+        file.write_text(text.replace("read", "get") if write == "put" else text)
+        splitbrain.save(splitbrain.load(file), saved)
+        assert splitbrain.check(file).validity == splitbrain.check(saved).validity == validity
 
 
 def test_a_first_value_that_the_model_cannot_hold(tmp_path: Path) -> None:

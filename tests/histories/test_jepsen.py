@@ -10,12 +10,11 @@ from hypothesis import given, settings
 
 from splitbrain.errors import HistoryError, UsageError
 from splitbrain.histories.event import Completion, Event, Invocation, NemesisEvent
-from splitbrain.histories.formats import elle
 from splitbrain.histories.formats.jepsen import history as jepsen
 from splitbrain.histories.formats.jepsen import log as jepsen_log
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Value
-from splitbrain.histories.store import load, save
+from splitbrain.histories.store import load, read, save
 
 Line = tuple[object, str, str, Value]
 """Process, type, `f`, value."""
@@ -370,7 +369,7 @@ GOOD_LOG = "1\t:invoke\t:read\tnil\n"
         (GOOD_LOG + "1\t:ok\t:read\t[\n", ":2: cut off: the vector that begins on line 2 never ends"),
         (GOOD_LOG + "1\t:ok\t:read\t1]\n1\t:ok\t:read\t2\n", ":3: ok of process 1, which has no operation open"),
         (GOOD_LOG + "12345678901234567890\t:ok\t:read\t1\n", ":2: an operation is `process :type :f value`"),
-        ('[{"type":"invoke","process":0,"f":"read"},\n\n{"type":"ok"}]', ":3: an operation without :process"),
+        ('[{"type":"invoke","process":0,"f":"read"},\n\n{"type":"ok"}]', ":3: an operation without `process`"),
         ('[{"type":"invoke","process":0,"f":"read"},\n5]', ":2: 5 is no object with fields"),
         ('[{"type":"invoke","process":0,"f":"read"},\n{]', ":2: not JSON: object keys must be strings (byte 1)"),
         ('[{"type":"invoke","process":0,"f":"read"},\n{', ":2: not JSON: cut off"),
@@ -395,13 +394,14 @@ def test_bytes_that_are_no_text() -> None:
         with pytest.raises(HistoryError, match="h:2: not UTF-8 text: see byte"):
             format.read("h", GOOD.encode() + b"\xff")
     with pytest.raises(HistoryError, match="h:1: not UTF-8 text"):
-        elle.read("h", b'[{"type":"\xff"}]')
+        read("h", b'[{"type":"\xff"}]', "elle", {})
 
 
 @given(histories())
 @settings(max_examples=200)
 def test_what_is_written_as_edn_loads_equal(history: History) -> None:
     loaded = jepsen.read("h", jepsen.write(history))
+    assert isinstance(loaded, History)
     assert loaded.operations == history.operations
     assert loaded.nemesis == history.nemesis
     assert repr(loaded.operations) == repr(history.operations)  # 1, 1.0 and True are equal

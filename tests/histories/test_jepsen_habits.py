@@ -13,11 +13,9 @@ from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.models import infer
 from splitbrain.checkers.verdict import Validity
 from splitbrain.errors import HistoryError
-from splitbrain.histories.formats import elle
-from splitbrain.histories.formats.detect import Format
-from splitbrain.histories.formats.jepsen import history as jepsen
-from splitbrain.histories.formats.jepsen import plain as plain_jepsen
+from splitbrain.histories import store
 from splitbrain.histories.formats.rows import plain
+from splitbrain.histories.formats.rows.known_formats import read_natively
 from splitbrain.histories.history import History
 from splitbrain.histories.store import load
 
@@ -169,8 +167,7 @@ def test_other_names_of_fields(asked: str, answered: str, loaded: Loaded) -> Non
         f"{{:process 0, :type :invoke, :f :read}}\n{{:process 0, :type :ok, :f :read, {answered}, :hue 1}}\n"
     )
     assert told(history) == [("write", None, 3, None), ("read", None, None, 3)]
-    [warning] = history.warnings
-    assert warning.startswith("fields of unknown meaning were passed over: hue ")
+    assert "none=link+hue" in str(history.reading)
 
 
 def test_lines_in_another_order(loaded: Loaded) -> None:
@@ -193,9 +190,9 @@ def test_times_of_threads_that_race(loaded: Loaded) -> None:
     assert history.warnings == ()
 
 
-def read(text: bytes, format: Format = jepsen) -> str:
+def read(text: bytes, format: str) -> str:
     try:
-        history = format.read("h", text)
+        history = store.read("h", text, format, {})
         return repr((history.operations, history.nemesis, history.warnings))
     except HistoryError as error:
         return str(error)
@@ -260,7 +257,7 @@ def recorded_in_json(random: Random) -> str:
     ops: list[dict[str, object]] = []
     open_: dict[int, tuple[str, object]] = {}
     some = random.choices(IN_JSON, k=random.choice((1, 2, 5)))
-    extra = random.choice(({}, {}, {"node": "n1"}, {"node": 2, "link": 7}, {"hue": [1], "latency": 1.5}, {"key": "x"}))
+    extra = random.choice(({}, {}, {"node": "n1"}, {"node": 2, "link": 7}, {"tags": [1], "latency": 1.5}, {"key": "x"}))
     first = random.choice((0, 0, 0, 1_700_000_000_000))
     for place in range(random.randint(1, 25)):
         process = random.choice(PROCESSES)
@@ -283,11 +280,11 @@ def recorded_in_json(random: Random) -> str:
     return random.choice((in_lines, in_lines + "\n", f"[{', '.join(lines)}]", f"[{','.join(lines)}\n]\n"))
 
 
-def same_natively(texts: list[bytes], format: Format, natively: Callable[[bytes], History | None]) -> int:
+def same_natively(texts: list[bytes], format: str) -> int:
     """How many of the texts native code reads. All of them are read alike without it."""
     found = 0
     for text in texts:
-        found += natively(text) is not None
+        found += read_natively(text, format) is not None
         result = read(text, format)
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(plain, "NATIVE", False)
@@ -298,9 +295,9 @@ def same_natively(texts: list[bytes], format: Format, natively: Callable[[bytes]
 @pytest.mark.skipif(not plain.NATIVE, reason="there is no native code here")
 def test_native_code_reads_the_same_json() -> None:
     random = Random(2)
-    texts = [recorded_in_json(random).encode() for _ in range(200)]
+    texts = [recorded_in_json(random).encode() for _ in range(300)]
     texts += [damaged(random, [JSON.encode(), texts[0], texts[1]]) for _ in range(200)]
-    assert same_natively(texts, elle, plain_jepsen.read_json) > 60
+    assert same_natively(texts, "elle") > 60
 
 
 @pytest.mark.skipif(not plain.NATIVE, reason="there is no native code here")
@@ -308,4 +305,4 @@ def test_native_code_reads_the_same_edn() -> None:
     random = Random(1)
     texts = [recorded(random).encode() for _ in range(200)]
     texts += [damaged(random, [EDN.encode(), texts[0], texts[1]]) for _ in range(200)]
-    assert same_natively(texts, jepsen, plain_jepsen.read_edn) > 60
+    assert same_natively(texts, "jepsen") > 60

@@ -61,7 +61,7 @@ def test_words_beside_a_record_may_say_that_it_failed(failed: str, tmp_path: Pat
     for found, code in ((1, 0), (3, 1)):
         first, second, third = objects(found).splitlines()
         assert code_of(tmp_path, "\n".join((f"INFO {first}", failed.format(second), f"INFO {third}"))) == code
-        assert "words beside them tell of a failure: 1;" in load(tmp_path / "history").warnings[0]
+        assert "=info" in str(load(tmp_path / "history").reading)
         lines = pairs(found).splitlines()
         assert code_of(tmp_path, "\n".join((lines[0], f"{lines[1]} timed out", lines[2]))) == code
     everywhere = "".join(f"errors: error {line}\n" for line in objects(1).splitlines())

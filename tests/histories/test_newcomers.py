@@ -67,14 +67,6 @@ HEADER = ["client", "op", "value", "start", "end"]
 WRITTEN = [1, "write", 7, 1, 2]
 
 
-def judged(records: list[dict[str, object]]) -> str:
-    """The verdict, or the beginning of the refusal."""
-    try:
-        return splitbrain.check(records).validity
-    except splitbrain.HistoryError as error:
-        return error.reason.partition(" (")[0]
-
-
 def lines(*records: dict[str, object]) -> str:
     return "\n".join(map(json.dumps, records))
 
@@ -108,8 +100,8 @@ def test_owners_of_locks_on_several_hosts(tmp_path: Path, capsys: pytest.Capture
     file.write_text(locking(began=2))  # while the other one is at work
     assert run(["check", str(file)]) == 1
     file.write_text(locking(began=5))
-    assert run(["check", str(file)]) == 0
-    assert "say --fields node=" in capsys.readouterr().out
+    assert run(["check", str(file)]) == 2
+    assert "--fields client=host+worker" in capsys.readouterr().out
     assert run(["check", str(file), "--fields", "node="]) == 1
 
 
@@ -168,7 +160,8 @@ def test_what_stands_beside_an_answer_is_not_passed_over(field: str, done: objec
     for f, given, found in (("write", 1, None), ("write", 2, None), ("read", None, 1)):
         records.append({"client": 1, "event": "call", "op": f, "arg": given})
         records.append({"client": 1, "event": "return", "value": found, field: not_done if given == 2 else done})
-    assert judged(records) in ("valid", f"`{field}` may say how operations ended")
+    verdict = splitbrain.check(records)
+    assert verdict or verdict.reason.startswith(f"It depends on what `{field}` is")
 
 
 GOT = [("OK", None), (7, None), ("yes", "no"), ("locked", "already locked"), ("LOCKED", "TIMEOUT"), (1, 0)]

@@ -2,7 +2,6 @@
 
 import json
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from pathlib import Path
 from random import Random
 
@@ -12,10 +11,11 @@ from fuzz import OURS, damaged
 from hypothesis import given
 
 from splitbrain.errors import HistoryError
+from splitbrain.histories import store
 from splitbrain.histories.columns import Columns
-from splitbrain.histories.formats import events, jsonl, paired
-from splitbrain.histories.formats.detect import Format
-from splitbrain.histories.formats.rows import foreign, plain
+from splitbrain.histories.formats import jsonl
+from splitbrain.histories.formats.rows import plain
+from splitbrain.histories.formats.rows.known_formats import read_natively
 from splitbrain.histories.history import History
 
 HEADER = '{"format":"splitbrain","version":1}\n'
@@ -37,16 +37,16 @@ LONGER = (
 native = pytest.mark.skipif(not plain.NATIVE, reason="there is no native code here")
 
 
-def read(text: str | bytes, format: Format = jsonl) -> str:
+def read(text: str | bytes, format: str = "splitbrain") -> str:
     """The history, or what is wrong, and the values with their types."""
     try:
-        history = format.read("h", text.encode() if isinstance(text, str) else text)
+        history = store.read("h", text.encode() if isinstance(text, str) else text, format, {})
         return repr((history.operations, history.nemesis, history.warnings, history.coarse))
     except HistoryError as error:
         return str(error)
 
 
-def both(text: str | bytes, monkeypatch: pytest.MonkeyPatch, format: Format = jsonl) -> tuple[str, str]:
+def both(text: str | bytes, monkeypatch: pytest.MonkeyPatch, format: str = "splitbrain") -> tuple[str, str]:
     """What becomes of the file with and without native code."""
     with_native = read(text, format)
     with monkeypatch.context() as patch:
@@ -217,7 +217,7 @@ def recorded_pairs(random: Random) -> str:
             del row["return"]
         if random.random() < with_output:
             row["out"] = _answer(random, str(row["op"]), row["in"])
-        lines.append(row | random.choice(({}, {"colour": "blue"})))
+        lines.append(row | random.choice(({}, {"trace": "blue"})))
     return "".join(json.dumps(line) + "\n" for line in lines)
 
 
@@ -234,8 +234,8 @@ def _answer(random: Random, f: str, given: object) -> object:
     return random.choice((given, given, None, 1, 1.0, "b"))
 
 
-@pytest.mark.parametrize(("format", "recorded"), [(events, recorded_events), (paired, recorded_pairs)])
-def test_foreign_files(format: Format, recorded: Callable[[Random], str], monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(("format", "recorded"), [("events", recorded_events), ("paired", recorded_pairs)])
+def test_foreign_files(format: str, recorded: Callable[[Random], str], monkeypatch: pytest.MonkeyPatch) -> None:
     random = Random(1)
     loaded = plain_ones = 0
     for _ in range(2000):
@@ -245,56 +245,17 @@ def test_foreign_files(format: Format, recorded: Callable[[Random], str], monkey
         one, other = both(data, monkeypatch, format)
         assert one == other, data
         loaded += one.startswith("((Operation(")
-        read = foreign.read_events if format is events else foreign.read_paired
-        plain_ones += bool(data) and read(data) is not None
+        plain_ones += bool(data) and read_natively(data, format) is not None
     assert loaded > 500
     assert plain_ones > 500 or not plain.NATIVE
-
-
-def recorded_otherwise(random: Random) -> str:
-    """The same in the words of another recorder, who says how operations ended, and has names for clients."""
-    others = {
-        "client": "worker",
-        "op": "operation",
-        "in": "argument",
-        "out": "result",
-        "call": "start",
-        "return": "end",
-    }
-    named, status, unit = random.random() < 0.5, random.random() < 0.5, random.choice((1, 1, 1000.0))
-    lines = []
-    for line in recorded_pairs(random).splitlines():
-        row = {others.get(name, name): value for name, value in json.loads(line).items()}
-        if named and row["worker"] != 1:
-            row["worker"] = f"worker {row['worker']}"
-        if status:
-            row["status"] = random.choice(("ok", "ok", "ok", "fail", "timeout"))
-            row["error"] = random.choice((None, "refused")) if row["status"] != "ok" else None
-        row |= {name: row[name] / unit for name in ("start", "end") if unit != 1 and row.get(name) is not None}
-        lines.append(json.dumps(row) + "\n")
-    return "".join(lines)
-
-
-@native
-def test_operations_that_were_understood_already(monkeypatch: pytest.MonkeyPatch) -> None:
-    """They are put in order natively, whatever their recorder calls things."""
-    random = Random(1)
-    in_columns = 0
-    for _ in range(1000):
-        data = recorded_otherwise(random).encode()
-        one, other = both(data, monkeypatch, paired)
-        assert one == other, data
-        with suppress(HistoryError):
-            in_columns += "columns" in vars(paired.read("h", data))
-    assert in_columns > 500
 
 
 def test_recorded_files_are_plain(real_data: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for path in (real_data / "real").glob("*.jsonl"):
         data = path.read_bytes()
-        format = events if path.name.endswith(".events.jsonl") else paired
+        format = "events" if path.name.endswith(".events.jsonl") else "paired"
         if plain.NATIVE:
-            assert (foreign.read_events if format is events else foreign.read_paired)(data) is not None, path
+            assert read_natively(data, format) is not None, path
         one, other = both(data, monkeypatch, format)
         assert one == other, path
 
@@ -304,8 +265,8 @@ def test_events_of_a_process_that_has_two_operations_open(monkeypatch: pytest.Mo
     events_in = [("invoke", "write", 1), ("invoke", "read", None), ("ok", "write", 1), ("ok", "read", 1)]
     rows = [{"process": 0, "type": kind, "f": f, "value": value, "t": 5} for kind, f, value in events_in]
     data = "".join(json.dumps(row) + "\n" for row in rows).encode()
-    assert foreign.read_events(data) is not None
-    one, other = both(data, monkeypatch, events)
+    assert read_natively(data, "events") is not None
+    one, other = both(data, monkeypatch, "events")
     assert one == other
 
 
@@ -327,8 +288,8 @@ def test_odd_times_are_plain(times: Sequence[tuple[int, int, int | None]], monke
         for value, (client, call, end) in enumerate(times)
     ]
     data = "".join(json.dumps(row) + "\n" for row in rows).encode()
-    assert foreign.read_paired(data) is not None
-    one, other = both(data, monkeypatch, paired)
+    assert read_natively(data, "paired") is not None
+    one, other = both(data, monkeypatch, "paired")
     assert one == other
 
 

@@ -13,7 +13,7 @@ from splitbrain.checkers.models import by_name, kv
 from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.formats.detect import detect
 from splitbrain.histories.formats.jepsen import history as jepsen
-from splitbrain.histories.store import load
+from splitbrain.histories.store import load, read
 
 BUDGET = Budget(seconds=None, configurations=200_000)
 
@@ -93,7 +93,7 @@ def test_what_is_written_as_edn_loads_equal(folder: str, real_data: Path) -> Non
     for path in sorted((real_data / folder).rglob("*.*")):
         if path.suffix in (".log", ".txt", ".edn", ".jsonl") and path.stat().st_size < 400_000:
             history = load(path)
-            loaded = jepsen.read(path.name, jepsen.write(history))
+            loaded = read(path.name, jepsen.write(history), "jepsen", {})
             assert loaded.operations == history.operations, path
             assert loaded.nemesis == history.nemesis, path
 

@@ -8,7 +8,7 @@ from typing import Any, Final
 
 import pytest
 
-from splitbrain import HistoryError, check, load
+from splitbrain import check, load
 from splitbrain.bench.cli.main import run
 
 Row = dict[str, Any]
@@ -134,17 +134,17 @@ def test_a_field_that_may_say_what_failed_is_never_passed_over(
 ) -> None:
     rows = [row | {"verdict": said} for row, said in zip(WRITTEN, ("ok", "fail"), strict=True)]
     rows.append(op("read", 5, value=1, verdict="ok"))
-    assert judged(tmp_path, rows) == 254
-    assert "--fields outcome=verdict if it does" in capsys.readouterr().err
+    assert judged(tmp_path, rows) == 0
+    assert "outcome=verdict" in capsys.readouterr().out
     assert judged(tmp_path, rows, "--fields", "outcome=verdict") == 0
     assert judged(tmp_path, rows, "--fields", "outcome=") == 1
 
 
 def test_names_that_the_user_explains(tmp_path: Path) -> None:
     rows = [*WRITTEN, op("read", 5, value=1)]
-    rows = [row | {"op": {"write": "store", "read": "fetch"}[row["op"]]} for row in rows]
+    rows = [row | {"op": {"write": "lodge", "read": "recall"}[row["op"]]} for row in rows]
     assert judged(tmp_path, rows) == 2
-    assert judged(tmp_path, rows, "--f", "store=write,fetch=read") == 1
+    assert judged(tmp_path, rows, "--f", "lodge=write,recall=read") == 1
 
 
 def judged(folder: Path, rows: list[Row], *options: str) -> int:
@@ -155,7 +155,6 @@ def judged(folder: Path, rows: list[Row], *options: str) -> int:
 
 
 def test_a_flag_of_failure_is_not_taken_for_one_of_success(tmp_path: Path) -> None:
-    """What the refusal says first must be what gives the right verdict."""
     rows = [("write", 1, None, False), ("write", 2, None, False), ("write", 3, None, True), ("read", None, 1, False)]
     lines = [
         {"client": at, "op": f, "value": given, "result": found, "start": at * 20, "end": at * 20 + 9, "failed": failed}
@@ -163,8 +162,7 @@ def test_a_flag_of_failure_is_not_taken_for_one_of_success(tmp_path: Path) -> No
     ]
     path = tmp_path / "history.jsonl"
     path.write_text("".join(json.dumps(line) + "\n" for line in lines))
-    with pytest.raises(HistoryError, match="say --fields error=failed if true is failure"):
-        load(path)
+    assert check(path).validity == "invalid"
     assert check(load(path, fields="error=failed")).validity == "invalid"
 
 
@@ -210,6 +208,5 @@ def test_a_compare_and_set_that_may_have_no_answer(tmp_path: Path, capsys: pytes
         swap = {"op": "cas", "from": 1, "to": 2, "ok": done, "start": 3, "end": 4}
         rows = [op("write", 1, value=1), swap, op("read", 5, value=2)]
         assert judged(tmp_path, rows, "--fields", "swapped=ok") == code
-    assert judged(tmp_path, rows) == 0
-    said = "cas with ok false were taken for unanswered: 1; where they did not set, say --fields swapped=ok"
-    assert said in capsys.readouterr().out
+    assert judged(tmp_path, rows) == 2
+    assert "It depends on what `false` means for cas" in capsys.readouterr().out

@@ -17,7 +17,7 @@ from splitbrain.histories.store import load, save
 HEADER = '{"format":"splitbrain","version":1}\n'
 INVOKE = '{"type":"invoke","operation":0,"process":0,"f":"write","key":"x","input":3,"time":1}\n'
 OK = '{"type":"ok","operation":0,"process":0,"time":2}\n'
-FORMATS = "splitbrain, paired, events, elle, jepsen, jepsen-log"
+FORMATS = "splitbrain, paired, events, elle, jepsen, jepsen-log, etcd"
 WRITE = 'write a line for each operation, as in {"client": 0, "op": "write", "value": 3, "start": 1000, "end": 2000}'
 
 
@@ -162,7 +162,7 @@ def test_missing_files_and_directories(tmp_path: Path) -> None:
 def test_a_format_can_be_named(tmp_path: Path) -> None:
     path = written(tmp_path, HEADER + INVOKE + OK)
     assert load(path, "splitbrain") == load(path)
-    assert refusal(path, "paired").startswith(": no field says when operations began: say which")
+    assert refusal(path, "paired").startswith(": no field says when operations began and ended: say which")
     assert refusal(written(tmp_path, "\n"), "splitbrain") == ": the file is empty: there is no history in it"
     with pytest.raises(UsageError) as raised:
         load(path, "edn")

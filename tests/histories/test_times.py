@@ -34,17 +34,13 @@ DATES = {"ts": lambda at: f"2024-05-01T12:00:00.{at:03}Z", "took": lambda _: 9}
 
 
 @pytest.mark.parametrize(("record", "unit"), [(SECONDS, "latency_ms"), (MILLISECONDS, "elapsed_s"), (DATES, "took_ms")])
-def test_what_nobody_can_know_is_asked(
+def test_a_time_that_may_be_either_end(
     record: Mapping[str, Any], unit: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    assert code_of(tmp_path, record) == [254, 254]
-    assert "say --fields call=ts or --fields return=ts" in capsys.readouterr().err
-    assert code_of(tmp_path, record, "--fields", "call=ts") == [254, 254]
-    name = unit.rpartition("_")[0]
-    assert (
-        f"`{name}` has no unit that fits the times: say it, as in --fields duration={name}_ms"
-        in capsys.readouterr().err
-    )
+    assert code_of(tmp_path, record) == [0, 1]
+    said = capsys.readouterr().out
+    assert "the file does not say which fields hold the times" in said
+    assert f"duration={unit.replace('_', ':')}" in said
     for time in ("call", "return"):
         assert code_of(tmp_path, record, "--fields", f"{time}=ts,duration={unit}") == [0, 1]
 

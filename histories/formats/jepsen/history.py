@@ -10,29 +10,33 @@ may have a tag such as `#jepsen.history.Op`. Porcupine's have a `:key`. For what
 
 import re
 from collections.abc import Iterator
+from itertools import chain
 from typing import Any, Final
 
 from ....errors import HistoryError
 from ...event import Completion, Event, Invocation
 from ...history import History
 from ...operation import Value
+from ...reading import NO_OPTIONS, Options
 from ...value import to_value
-from ..fields.said import NOTHING_SAID, Said
-from ..fields.vocabulary import output_of_ok
 from ..notations import edn
 from ..notations.lines import Source
-from . import plain as plain_jepsen
-from .fields import in_jepsens_words
-from .habits import is_clear
+from ..rows.known_formats import constant, is_complete, names_fields, read_natively
+from ..rows.table import Table
+from ..vocabulary import NEMESIS, words
+from .forms import value_of
 from .ops import Ops, history, op
 
+_FIELDS: Final = words(":process :type :f :value :key :time :index :node :error :output :outcome")
+_TYPES: Final = (":invoke", ":ok", ":fail", ":info", None)
 
-def read(path: str, data: bytes, said: Said = NOTHING_SAID) -> History:
-    """The history in the file's bytes. A torn last operation is left out with a warning.
+
+def read(path: str, data: bytes, options: Options = NO_OPTIONS) -> History | Table:
+    """The history in the file; its records if they have other fields than Jepsen's. A torn last event is left out.
 
     Raises `HistoryError` with path, line and reason.
     """
-    if not said and (plain := plain_jepsen.read_edn(data)):
+    if not names_fields(options) and (plain := read_natively(data, "jepsen")):
         return plain
     source = Source(path)
     records: list[tuple[int, dict[str, Any]]] = []
@@ -47,17 +51,34 @@ def read(path: str, data: bytes, said: Said = NOTHING_SAID) -> History:
     except edn.CutOffError as error:
         if error.begun <= text.rstrip().count("\n"):
             raise  # not the last line is torn but an earlier one, and all that follows seems to be part of it
+        source.torn = error
         source.warnings.append(f"the file is torn on line {error.line}, its end was left out: {error.reason}")
     except HistoryError as error:
         raise (error if error.path else source.blame(error.reason)) from None
-    ops: Ops = []
-    try:
-        for number, fields in in_jepsens_words(source, records, said):
-            source.number = number
-            ops.append((number, op(fields)))
-    except HistoryError as error:
-        raise (error if error.path else source.blame(error.reason)) from None
-    return history(source, ops)
+    own = [each for _, each in records if each.get(":process") not in (f":{NEMESIS}", NEMESIS)]
+    unused = [str(value_of(name)) for name in dict.fromkeys(chain.from_iterable(own)) if name not in _FIELDS]
+    is_jepsen = all(each.get(":type") in _TYPES and each.get(":outcome") in _TYPES for each in own)
+    if not names_fields(options) and (
+        is_jepsen or (not unused and any(each.get(":type") == ":invoke" for each in own))
+    ):
+        try:
+            ops: Ops = []
+            for source.number, fields in records:
+                ops.append((source.number, op(fields)))
+            found = history(source, ops)
+            if is_complete(found, "jepsen", unused):
+                return found.with_reading(constant("jepsen", len(records), unused))
+        except HistoryError as error:
+            if not unused or (unused == ["what"] and ":f" in own[0]):
+                raise (error if error.path else source.blame(error.reason)) from None
+    return Table(source, (_with_names(fields) for source.number, fields in records), "jepsen")
+
+
+def _with_names(form: edn.Form) -> Any:
+    """The form as JSON would have it: maps stay maps, and keywords become texts."""
+    if isinstance(form, dict):
+        return {value_of(name): _with_names(held) for name, held in form.items()}
+    return value_of(form)
 
 
 def decoded(path: str, data: bytes) -> str:
@@ -131,8 +152,11 @@ def _completed(asked: Invocation, event: Completion) -> dict[str, str]:
     }
     if refused:
         fields["outcome"] = ":ok"
-    read = _edn(output_of_ok(asked.f, asked.input, value)) if ok else "nil"
-    if refused or output != read or (ok and asked.f != "cas" and not is_clear(asked.f, asked.input, value)):
+    if asked.f in ("cas", "read", "get", "txn"):
+        is_implied = event.output is True if asked.f == "cas" else output == _edn(value)
+    else:
+        is_implied = event.output is None and (asked.input is None or asked.f in ("write", "put", "enqueue", "append"))
+    if not (is_implied if ok else event.output is None):
         fields["output"] = output
     return fields
 

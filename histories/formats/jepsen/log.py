@@ -13,12 +13,12 @@ from typing import Final, TypeAlias
 
 from ....errors import HistoryError, UsageError
 from ...history import History
-from ..fields.said import NOTHING_SAID, Said
+from ...reading import NO_OPTIONS, Options
 from ..notations import edn
 from ..notations.atoms import MAX_KNOWN
-from ..notations.lines import Source
-from ..notations.logs import left_out
-from ..rows.recording import NEMESIS
+from ..notations.lines import Source, left_out
+from ..rows.known_formats import constant, names_fields
+from ..vocabulary import NEMESIS
 from .forms import text_of, value_of
 from .history import decoded
 from .ops import Op, Ops, history, op
@@ -34,12 +34,12 @@ _ALMOST: Final = re.compile(r"(?:^|\s)(?:-?[0-9]+\s+:(?:invoke|ok|fail|info)\s+\
 _MAY_GO_ON: Final = re.compile(r"[^\s\])}\"]$")
 
 
-def read(path: str, data: bytes, said: Said = NOTHING_SAID) -> History:
+def read(path: str, data: bytes, options: Options = NO_OPTIONS) -> History:
     """The history in the file's bytes. A last line that is torn is left out with a warning.
 
     Raises `HistoryError` with path, line and reason.
     """
-    if said:
+    if names_fields(options):
         raise UsageError("--fields is for records with names: a log of Jepsen has none")
     source = Source(path)
     *lines, last = decoded(path, data).split("\n")
@@ -62,9 +62,8 @@ def read(path: str, data: bytes, said: Said = NOTHING_SAID) -> History:
         ops += _last(source, last, known)
     if not ops:
         raise HistoryError("no line is an operation, `process :type :f value`", path)
-    if others:
-        source.warnings.append(left_out(others))
-    return history(source, ops)
+    source.warnings += left_out(others)
+    return history(source, ops).with_reading(constant("jepsen-log", len(ops)))
 
 
 Known: TypeAlias = dict[tuple[str, str, str | None], Op]

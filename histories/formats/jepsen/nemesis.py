@@ -1,18 +1,23 @@
 """What Jepsen's nemesis does: it writes two lines for each thing, before and after, with a name of the test's own."""
 
 from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import msgspec
 
 from ....errors import HistoryError
 from ...event import NemesisEvent
+from ...operation import Value
 from .forms import text_of, value_of
 
-if TYPE_CHECKING:
-    from .ops import Op
-
-ENDS: Final = {"start": "kill", "restart": "kill", "resume": "pause", "heal": "partition", "reset": "clock"}
+ENDS: Final = {
+    "start": "kill",
+    "restart": "kill",
+    "resume": "pause",
+    "heal": "partition",
+    "reset": "clock",
+    "sigcont": "sigstop",
+}
 """What begins the name of something that the nemesis does to end a fault, and what the fault's name holds."""
 
 
@@ -31,29 +36,31 @@ def recorded(fields: Mapping[str, Any], time: int) -> NemesisEvent:
 class Nemesis:
     """Guesses from names, and from their order, which faults began and ended. For people only."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, once: bool = False) -> None:
+        self.once = once
+        """Whether there is one line for each action, as in the format `events`. There, `who` only asks who leads."""
         self.units = 0
         self.faults: list[tuple[int, str]] = []
         """Unit and name of each fault that has begun and not ended."""
         self.doing: str | None = None
         """What it has begun to do and not reported as done."""
 
-    def events(self, said: "Op", time: int) -> Iterator[NemesisEvent]:
+    def events(self, name: str, value: Value, time: int) -> Iterator[NemesisEvent]:
         """The events of one line. The beginning of a fault comes when it is begun, the end when it is done."""
-        if said.nemesis is not None:
-            yield msgspec.structs.replace(said.nemesis, time=time)
+        if self.once and name.startswith("who"):
             return
-        name = said.f or said.type
-        done = self.doing == name
+        done = self.doing == name and not self.once
         self.doing = None if done else name
-        detail = None if said.value is None else text_of(said.value)
+        detail = None if value is None else text_of(value)
         ended = [fault for fault in self.faults if _ends(name, fault[1])]
-        if not ended and not done and not name.startswith("stop"):
+        if self.once and not ended and name.startswith(("heal", "restart", "sigcont")):
+            yield NemesisEvent(what="stop", time=time, fault=name, detail=detail)
+        elif not ended and not done and not name.startswith("stop"):
             unit, self.units = self.units, self.units + 1
             fault = "nemesis" if name == "start" else name.removeprefix("start-")
             self.faults.append((unit, fault))
             yield NemesisEvent(what="start", time=time, unit=unit, fault=fault, detail=detail)
-        elif ended and done:
+        elif ended and (done or self.once):
             for unit, fault in ended:
                 self.faults.remove((unit, fault))
                 yield NemesisEvent(what="stop", time=time, unit=unit, fault=fault, detail=detail)

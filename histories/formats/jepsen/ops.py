@@ -3,7 +3,7 @@
 * A process has one operation open. One that invokes before the last is completed has given that up: its outcome is
   unknown, as that of one that ended `info` is.
 * `fail`: it certainly did not happen. `info`: unknown. The value of neither says anything; that of an `ok` does, and so
-  does that of an invocation: `habits` knows what.
+  does that of an invocation: see `value_conventions`.
 * The process `nemesis` writes two lines for each thing that it does: before and after.
 * Times are nanoseconds. Unless every line has one, the position in the file stands in for all.
 
@@ -12,7 +12,8 @@ something else; and the fields of a `NemesisEvent`.
 """
 
 from collections.abc import Sequence
-from itertools import pairwise
+from itertools import accumulate, pairwise
+from operator import attrgetter, sub
 from typing import Any, Final, TypeAlias
 
 import msgspec
@@ -25,11 +26,12 @@ from ...value import ATOMS
 from ..notations.atoms import shorten
 from ..notations.edn import Keyword
 from ..notations.lines import Source
-from ..rows.recording import NEMESIS
+from ..rows.pairing import in_columns, pair
+from ..rows.processes import Processes
+from ..vocabulary import NEMESIS
 from . import nemesis as jepsen_nemesis
 from .forms import key_of, text_of, value_of
-from .habits import TXN, MisreadError, understood
-from .pairing import Pairing
+from .value_conventions import TXN, MisreadError, understood
 
 
 class Op(msgspec.Struct, gc=False):
@@ -95,16 +97,48 @@ def history(source: Source, ops: Ops) -> History:
     if not all(op.time is not None for _, op in ops):
         for position, (_, op) in enumerate(ops):
             op.time = position
-    has_keys = any(op.has_key for _, op in ops if op.process != NEMESIS)
-    pairing = Pairing(source, ops)
+    lines, events = [line for line, _ in ops], [each for _, each in ops]
+    own = [(row, e.process, e.type, e.f, e.key, None) for row, e in enumerate(events) if e.process != NEMESIS]
+    for row, _, kind, *_ in (each for each in own if each[2] not in ("invoke", "ok", "fail", "info")):
+        raise HistoryError(f"unknown type {kind!r}: use invoke, ok, fail or info", source.path, lines[row])
+    pairs = pair(source.path, lines, own)
+    asked = [events[row] for row in pairs.asked]
+    ended = [_UNANSWERED if row is None else events[row] for row in pairs.answered]
+    for first, last, call, end in zip(pairs.asked, pairs.answered, asked, ended, strict=True):
+        if last is not None and (end.time or 0) < (call.time or 0):
+            why = f"{end.type} of process {end.process} at {end.time} ns, before it invoked that on line {lines[first]}"
+            raise HistoryError(why, source.path, lines[last])
+    given = {name: [*map(attrgetter(field), asked)] for name, field in _ASKED.items()}
+    given |= {name: [*map(attrgetter(field), ended)] for name, field in _ENDED.items()}
+    given["line"] = [lines[row] for row in pairs.asked]
+    given["last line"] = [lines[row or 0] for row in pairs.answered]
+    outright = [each.output is not msgspec.UNSET for each in ended]
+    given["output"] = [
+        e.output if e.output is not msgspec.UNSET else e.value if e.type == "ok" else None for e in ended
+    ]
+    processes = Processes(given["process"])
+    columns = in_columns(source.path, given, pairs.order, processes)
+    has_keys = any(each.has_key for each in events if each.process != NEMESIS)
     try:
-        said = pairing.columns()
-        return understood(said, pairing.outright, has_keys, pairing.nemesis, source.warnings)
+        return understood(columns, outright, has_keys, faults(events), [*source.warnings, *processes.warnings()])
     except MisreadError as error:
-        source.number = pairing.lines[error.rank]
-        raise source.blame(error.reason) from None
-    except HistoryError as error:
-        raise (error if error.path else source.blame(error.reason)) from None
+        raise HistoryError(error.reason, source.path, lines[own[error.rank][0]]) from None
+
+
+_UNANSWERED: Final = Op(0, "info", None, None, None, None, None, None, None, False)
+_ASKED: Final = {"process": "process", "f": "f", "key": "key", "input": "value", "invoked": "time", "node": "node"}
+_ENDED: Final = {"outcome": "type", "completed": "time", "error": "error"}
+
+
+def faults(lines: Sequence[Op]) -> list[NemesisEvent]:
+    """The events of the nemesis in these lines."""
+    nemesis, found = jepsen_nemesis.Nemesis(), []
+    for each in lines:
+        if each.process == NEMESIS and each.nemesis is not None:
+            found.append(msgspec.structs.replace(each.nemesis, time=each.time or 0))
+        elif each.process == NEMESIS:
+            found += nemesis.events(each.f or each.type, each.value, each.time or 0)
+    return found
 
 
 SLACK: Final = 100
@@ -122,7 +156,7 @@ def _in_order(source: Source, ops: Ops) -> Ops:
             source.warnings.append("the lines are not in the order of :index, and were sorted by it")
             return sorted(ops, key=lambda line: line[1].index or 0)
     times = [op.time for op in operations if op.time is not None]
-    if len(times) < len(operations) or not times or _furthest_back(times) <= (max(times) - min(times)) // SLACK:
+    if len(times) < len(operations) or not times or only_raced(times):
         return ops
     if any(op.time is None for _, op in ops):
         return ops
@@ -130,13 +164,9 @@ def _in_order(source: Source, ops: Ops) -> Ops:
     return sorted(ops, key=lambda line: line[1].time or 0)
 
 
-def _furthest_back(times: Sequence[int]) -> int:
-    """By how much the times go back, at most."""
-    latest, most = times[0], 0
-    for time in times:
-        latest = max(latest, time)
-        most = max(most, latest - time)
-    return most
+def only_raced(times: Sequence[int]) -> bool:
+    """Whether the times never go back by more than `SLACK` allows."""
+    return bool(max(map(sub, accumulate(times, max), times)) <= (max(times) - min(times)) // SLACK)
 
 
 def _name(field: str, form: Any) -> str:

@@ -28,6 +28,13 @@ class Source:
         self.path = path
         self.number = number
         self.warnings: list[str] = []
+        self.torn: HistoryError | None = None
+        """The error of a last record that was left out. It counts if the record was a whole operation."""
+
+    def leave_torn(self, why: str) -> None:
+        """Leave out the record that is being read, because the file ends inside it."""
+        self.torn = self.blame(why)
+        self.warnings.append(f"line {self.number}, the last, is torn and was left out: {why}")
 
     def blame(self, reason: str) -> HistoryError:
         """An error with this reason, which names the file and the line that is being read."""
@@ -37,19 +44,16 @@ class Source:
 class Lines(Source, Generic[Row]):
     """The decoded lines of a file from line `first` on. Blank lines are passed over.
 
-    `number` is the line that was decoded last; `warnings` is filled while iterating. Where `may_be_torn`, a
+    `number` is the line that was decoded last; `warnings` is filled while iterating. A
     last line that is no JSON, as a kill in the middle of a write leaves it, is left out with a warning. Every other
     fault is a `HistoryError` with path, line and reason.
     """
 
-    def __init__(
-        self, path: str, data: bytes, decode: Callable[[bytes], Row], *, first: int = 1, may_be_torn: bool = False
-    ) -> None:
+    def __init__(self, path: str, data: bytes, decode: Callable[[bytes], Row], *, first: int = 1) -> None:
         super().__init__(path, first - 1)
         self._lines = data.rstrip(b"\r\n").split(b"\n")
         self._first = first
         self._decode = decode
-        self._may_be_torn = may_be_torn
 
     def __iter__(self) -> Iterator[Row]:
         for line in self._lines[self._first - 1 :]:
@@ -59,10 +63,8 @@ class Lines(Source, Generic[Row]):
             except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
                 if not line.strip():
                     continue
-                if self._may_be_torn and self._is_torn(line, error):
-                    self.warnings.append(
-                        f"line {self.number}, the last, is torn and was left out: {describe(error, line)}"
-                    )
+                if self._is_torn(line, error):
+                    self.leave_torn(describe(error, line))
                     return
                 raise self.blame(describe(error, line)) from None
             yield row
@@ -83,6 +85,16 @@ def history_of(source: Source, events: Iterable[Event]) -> History:
         return History.from_events(events, source.warnings)
     except HistoryError as error:
         raise (error if error.path else source.blame(error.reason)) from None
+
+
+def left_out(lines: list[int]) -> list[str]:
+    """The warning that these lines hold no operations, if there are any."""
+    return [f"lines that are no operations were left out: {len(lines)}, the first is {each}" for each in lines[:1]]
+
+
+def connect_errors(count: int) -> list[str]:
+    """The warning that this many lines of type `connect-error` were left out, if any were."""
+    return [f"{count} connect-error lines are no operations and were left out"] if count else []
 
 
 def describe(error: Exception, data: bytes) -> str:

@@ -4,18 +4,19 @@
     time=2024-05-01T12:00:00Z level=info msg=done op=write value=3
     Done(client=1, op='write', value=3)
 
-What the names mean is decided in `fields`.
+A line may hold several records.
 """
 
 import json
 import re
-from ast import literal_eval
 from collections.abc import Iterator
-from datetime import datetime
+from itertools import pairwise
 from typing import Any, Final
 
-from .lines import Source, describe
-from .tables import value_of
+from ....errors import HistoryError
+from . import printed
+from .lines import Source, describe, left_out
+from .tables import nested, value_of
 
 LOOKED_AT: Final = 500
 """How many lines show whether there are records in a log."""
@@ -30,34 +31,29 @@ def has_records(text: str) -> bool:
     )
 
 
-def records(source: Source, text: str, *, may_be_torn: bool) -> Iterator[dict[str, Any]]:
-    """The records. While one is looked at, `source.number` is its line. Others are left out, with a warning.
+def records(source: Source, text: str) -> Iterator[dict[str, Any]]:
+    """The records. While one is looked at, `source.number` is its line. Other lines are left out, with a warning.
 
-    So is a last line that is torn, if it `may_be_torn`. Raises `HistoryError` for a record that cannot be read.
+    Raises `HistoryError` for a record that cannot be read, unless it is in the last line.
     """
     others: list[int] = []
     lines = text.rstrip("\r\n").split("\n")
     for source.number, line in enumerate(lines, 1):
         try:
-            found = record(line)
-        except (ValueError, SyntaxError, RecursionError, MemoryError) as error:
-            why = describe(error, line.encode()) if isinstance(error, json.JSONDecodeError) else "not Python: cut off"
-            if not may_be_torn or source.number < len(lines):
+            found = records_in(line)
+        except UNREADABLE as error:
+            why = describe(error, line.encode()) if isinstance(error, json.JSONDecodeError) else "the record has no end"
+            if source.number < len(lines) or len(_OBJECT.findall(line)) > _FEWEST:
                 raise source.blame(why) from None
-            source.warnings.append(f"line {source.number}, the last, is torn and was left out: {why}")
+            source.leave_torn(why)
             continue
-        if found is not None:
-            yield found
-        elif line.strip():
+        yield from found
+        if not found and line.strip():
             others.append(source.number)
-    if others:
-        source.warnings.append(left_out(others))
+    source.warnings += left_out(others)
 
 
-def left_out(lines: list[int]) -> str:
-    """The warning that these lines hold no operations."""
-    return f"lines that are no operations were left out: {len(lines)}, the first is {lines[0]}"
-
+UNREADABLE: Final = (ValueError, TypeError, SyntaxError, RecursionError, MemoryError, HistoryError)
 
 _FEWEST: Final = 3
 """How many pairs of name and value make a record."""
@@ -71,31 +67,48 @@ _PAIR: Final = re.compile(
 _from_json: Final = json.JSONDecoder().raw_decode
 
 
-def record(line: str) -> dict[str, Any] | None:
-    """The record in the line, if there is one."""
-    if begin := _OBJECT.search(line):
-        text = line[begin.start() :]
-        end = text.rfind("}") + 1
-        found, end = _from_json(text) if begin[0].endswith('"') else (literal_eval(with_literals(text[:end])), end)
-        return {"logged": f"{line[: begin.start()]}{text[end:]}", **found} if isinstance(found, dict) else None
-    pairs = _PAIR.findall(line := with_literals(line))
-    if len(pairs) < _FEWEST:
-        return None
-    return {"logged": _PAIR.sub("", line), **{name: _value(text) for name, text in pairs}}
+def records_in(line: str) -> list[dict[str, Any]]:
+    """All records in the line, each with the pairs and the other words around it. Raises one of `UNREADABLE`."""
+    objects: list[dict[str, Any]] = []
+    fields: dict[str, Any] = {}
+    rest, at, line = "", 0, line if '{"' in line else printed.with_literals(line)
+    while begin := _BEGIN.search(line, at):
+        if begin["quoted"]:
+            rest, at = rest + line[at : begin.end()], begin.end()
+            continue
+        before = line[at : begin.start()]
+        found, at = (
+            _from_json(line, begin.start()) if begin[0].endswith('"') else printed.record_at(line, begin.start())
+        )
+        name = re.search(r"([\w.-]+)=[\w.&]*$", before[-100:])
+        rest += before.removesuffix(name[0]) if name else before
+        if name and name[1] not in fields:
+            fields[name[1]] = found
+        elif name:
+            raise ValueError(name[1])
+        elif isinstance(found, dict):
+            objects.append(found)
+    rest += line[at:]
+    pairs = [(name, _value(text)) for name, text in _PAIR.findall(rest)]
+    names = [name for name, _ in pairs]
+    if len(names) - len({*names}) >= _FEWEST:  # several records, each of which begins with the same name
+        first = next(name for name in names if names.count(name) > 1)
+        begins = [place for place, name in enumerate(names) if name == first]
+        objects += [nested(dict(pairs[begin:end])) for begin, end in pairwise((*begins, len(pairs)))]
+        pairs = pairs[: begins[0]]
+    fields |= nested(dict(pairs))
+    if not any(len(a.keys() & b.keys()) > 1 or a.keys() == b.keys() for a, b in pairwise(objects)):  # parts of one
+        merged = {name: value for each in objects for name, value in each.items()}
+        has_record = len(merged | fields) >= _FEWEST or _OBJECT.search(line)
+        objects = [merged] if has_record else []
+    return [{"logged": _PAIR.sub("", rest)[:200], **fields, **each} for each in objects]
 
 
-def with_literals(text: str) -> str:
-    """The text with constants and dates that Python has printed as texts in Python."""
-    return _LITERAL.sub(_literal, text)
-
-
-_LITERAL: Final = re.compile(r"<([\w.]+): [^<>]*>|datetime\.datetime\(([\d, ]+)[^()]*\)")
-
-
-def _literal(shown: re.Match[str]) -> str:
-    """The name of a constant, or a date, as a text in Python."""
-    return repr(shown[1] or datetime(*map(int, filter(str.strip, shown[2].split(",")))).isoformat())  # type: ignore[arg-type]
+_BEGIN: Final = re.compile(rf"""(?P<quoted>="(?:[^"\\]|\\.)*")|{_OBJECT.pattern}|[\[({{]\s*[A-Za-z_][\w-]*=(?![=>])""")
 
 
 def _value(text: str) -> Any:
-    return text[1:-1] if text[:1] in ("'", '"') else value_of(text)
+    if text[:1] not in ("'", '"'):
+        return value_of(text)
+    inner = text[1:-1].replace('\\"', '"')
+    return value_of(inner) if inner[:1] in ("[", "{") else inner

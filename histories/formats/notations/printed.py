@@ -11,19 +11,19 @@ Done{client=0, op=WRITE, value=3}                                   Java, Kotlin
 
 import re
 from collections.abc import Iterator
+from datetime import datetime
 from functools import lru_cache
 from typing import Any, Final
 
-from ..fields.names import OPERATIONS, operation, words
-from .lines import Source
-from .logs import with_literals
+from ..vocabulary import OPERATIONS, operation, words
+from .lines import Source, left_out
 from .tables import header_of, value_of
 
 LOOKED_AT: Final = 1 << 16
 """How many letters show whether there are such records."""
 
-_NAME: Final = r"""(?P<name>[A-Za-z_]\w*|:\w+(?=\s*=>)|'\w+'|"\w+"(?=\s*=>))\s*"""
-BEGIN: Final = re.compile(rf"""[\[({{]\s*{_NAME}(?P<sign>=>|\|->|=(?!=)|:(?!:))""")
+_NAME: Final = r"""(?P<name>[A-Za-z_][\w-]*|:\w+(?=\s*=>)|'[\w .-]+'|\d+(?=: |=)|"\w+"(?=\s*=>))\s*"""
+BEGIN: Final = re.compile(rf"""[\[({{]\s*(?!\d){_NAME}(?P<sign>=>|\|->|=(?!=)|:(?!:))""")
 """How a record begins, and what it has after the names of its fields.
 
 JSON has names in quotation marks, and EDN the colon before them.
@@ -42,8 +42,8 @@ def _tokens(sign: str) -> re.Pattern[str]:
             (?P<close>[\]}})]|>>)
             | {before}{_NAME}{re.escape(sign)}{after}
             | (?P<text>"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*')
-            | (?P<open>&?(?P<kind>[A-Za-z_][\w.:]*)?\s*(?:[\[{{(]|<<))
-            | (?P<word>(?:(?!>>)[^\s,\[\]{{}}()])+)
+            | (?P<open>&?(?P<kind>[A-Za-z_][\w.:]*)?\s*(?!\(nil\))(?:[\[{{(]|<<))
+            | (?P<word>\(nil\)|(?:(?!>>)[^\s,\[\]{{}}()])+)
         )""",
         re.VERBOSE,
     )
@@ -69,6 +69,7 @@ def are_joined(text: str) -> bool:
 def records(source: Source, text: str) -> Iterator[dict[str, Any]]:
     """The records. While one is looked at, `source.number` is its line. Raises `HistoryError` if one has no end."""
     at = counted = 0
+    read: set[int] = set()
     source.number = 1
     text = with_literals(text)
     while begin := BEGIN.search(text, at):
@@ -76,7 +77,29 @@ def records(source: Source, text: str) -> Iterator[dict[str, Any]]:
         counted = begin.start()
         before = text[max(at, text.rfind("\n", 0, begin.start()) + 1) : begin.start()]
         found, at = _inside(source, text, begin.start() + 1, _tokens(begin["sign"]), _DEEPEST)
+        read.update(range(source.number, source.number + text.count("\n", counted, at) + 1))
         yield {"logged": before, **found}
+    lines = enumerate(text.split("\n"), 1)
+    source.warnings += left_out([number for number, line in lines if number not in read and re.search(r"\w", line)])
+
+
+def record_at(text: str, at: int) -> tuple[Any, int]:
+    """The record whose bracket opens at this place, and the place after it. Raises `HistoryError` if it has no end."""
+    begin = BEGIN.match(text, at)
+    return _inside(Source(""), text, at + 1, _tokens(begin["sign"] if begin else ":"), _DEEPEST)
+
+
+def with_literals(text: str) -> str:
+    """The text with constants and dates that Python has printed as texts in Python."""
+    return _LITERAL.sub(_literal, text)
+
+
+_LITERAL: Final = re.compile(r"<([\w.]+): [^<>]*>|datetime\.datetime\(([\d, ]+)[^()]*\)")
+
+
+def _literal(shown: re.Match[str]) -> str:
+    """The name of a constant, or a date, as a text in Python."""
+    return repr(shown[1] or datetime(*map(int, filter(str.strip, shown[2].split(",")))).isoformat())  # type: ignore[arg-type]
 
 
 def _inside(source: Source, text: str, at: int, tokens: re.Pattern[str], depth: int) -> tuple[Any, int]:
@@ -106,11 +129,12 @@ def _value(source: Source, text: str, token: re.Match[str], depth: int) -> tuple
     """The value that begins with the token, and where it goes on after it."""
     if not token["open"]:
         return token["text"][1:-1] if token["text"] else value_of(token["word"]), token.end()
-    value, at = _inside(source, text, token.end(), token.re, depth - 1)
+    inner = BEGIN.match(text, token.end() - 1)
+    value, at = _inside(source, text, token.end(), _tokens(inner["sign"]) if inner else token.re, depth - 1)
     kind = token["kind"]
     if kind in _COLLECTIONS:
         is_around = isinstance(value, list) and value and isinstance(value[0], list)  # as in set([1, 2])
         return value[0] if is_around else value or [], at
-    if kind and token["open"].endswith("("):  # a variant such as Some(3)
+    if kind and token["open"].endswith("(") and not inner:  # a variant such as Some(3)
         return {kind: value[0] if isinstance(value, list) and len(value) == 1 else value}, at
     return ({kind: value} if kind and operation(kind) in OPERATIONS else value), at

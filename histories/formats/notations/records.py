@@ -4,23 +4,21 @@ import json
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from functools import lru_cache
 from itertools import count, islice
 from typing import Any, Final, TypeAlias
 
 import msgspec
 
 from ....errors import HistoryError
-from ..fields.arguments import without_variants
-from ..fields.fields import Fields, is_whole
-from ..fields.finding import find
-from ..fields.names import RANKS, normal, words
-from ..fields.said import NOTHING_SAID, Said
+from ..inference.field_names import RANKS, suggested
+from ..vocabulary import INVOKE, OPERATIONS, normal, operation
 from . import logs, printed
 from .atoms import shorten
 from .lines import Lines, Source, describe
 from .tables import rows
+from .times import is_time
 from .torn import is_cut_off
+from .variants import without_variants
 
 Record: TypeAlias = dict[str, Any]
 
@@ -54,14 +52,13 @@ def _decode_line(line: bytes) -> Record:
 class Records(Source):
     """The records in a file, in its order. While one is looked at, `number` is the line on which it begins.
 
-    Where they `may_be_torn`, a last record without its end is left out with a warning; that of an array never is.
+    A last record without its end is left out with a warning; that of an array never is.
     Iterating raises `HistoryError` with path, line and reason.
     """
 
-    def __init__(self, path: str, data: bytes, *, may_be_torn: bool = False) -> None:
+    def __init__(self, path: str, data: bytes) -> None:
         super().__init__(path)
-        self._data = data
-        self._may_be_torn = may_be_torn
+        self._data = _unfenced(data)
 
     def __iter__(self) -> Iterator[Record]:
         return map(without_variants, _unfolded(self._records()))
@@ -72,19 +69,20 @@ class Records(Source):
             text = self._text()
             joined = printed.are_joined(text)
             if not joined and logs.has_records(text):
-                yield from logs.records(self, text, may_be_torn=self._may_be_torn)
+                yield from logs.records(self, text)
             elif joined or printed.has_records(text):
                 yield from printed.records(self, text)
             else:
                 yield from rows(self, text)
         elif are_lines(data):
-            lines = Lines(self.path, self._data, _decode_line, may_be_torn=self._may_be_torn)
+            lines = Lines(self.path, self._data, _decode_line)
             for record in lines:
                 self.number = lines.number
                 yield record
             self.warnings += lines.warnings
+            self.torn = lines.torn
         else:
-            yield from _Documents(self, self._text(), self._may_be_torn)
+            yield from _Documents(self, self._text())
 
     def _text(self) -> str:
         try:
@@ -94,38 +92,59 @@ class Records(Source):
             raise self.blame("not UTF-8 text: save it as UTF-8") from None
 
 
+def _unfenced(data: bytes) -> bytes:
+    """The text without the fence of Markdown around it."""
+    return re.sub(rb"(?m)^```\w*\s*?$", b"", data) if data[:100].lstrip().startswith(b"```") else data
+
+
 def _unfolded(records: Iterable[Record]) -> Iterator[Record]:
-    """The records, and in place of those that hold a history, as of one client or key, the records in that."""
-    holds: dict[tuple[str, ...], str | None] = {}
-    for record in map(_unpacked, records):
-        names = tuple(record)
-        if names not in holds:
-            lists = [name for name, value in record.items() if _are_objects(value) and _is_history(value)]
-            holds[names] = lists[0] if len(lists) == 1 else None
-        name = holds[names]
-        if name is None or not _are_objects(record[name]):
+    """The records. One that holds others, in a list or in a text such as a line of a log, gives these instead."""
+    plain: set[tuple[str, ...]] = set()
+    for record in records:
+        if (names := tuple(record)) in plain:
             yield record
             continue
-        around = {("client" if other == "id" else other): value for other, value in record.items() if other != name}
-        yield from ({**around, **each} for each in record[name])
+        lists = [name for name, value in record.items() if _are_objects(value) and are_operations(value)]
+        around = {("client" if name == "id" else name): value for name, value in record.items() if name not in lists}
+        inner = [around | each for name in lists for each in record[name]]
+        for name, value in record.items():  # a record like the others, inside a message
+            if isinstance(value, dict) and not plain.isdisjoint((tuple(value), ("logged", *value))):
+                inner = [{other: held for other, held in record.items() if other != name} | value]
+        if not inner and are_operations([record]):
+            plain.add(names)
+        elif not inner:
+            texts = [each for each in record.values() if isinstance(each, str) and ("{" in each or "=" in each)]
+            lines = (line for text in texts for line in text.splitlines())
+            kept = {
+                name: value
+                for name, value in record.items()
+                if not suggested(str(name)).keys() & {"f", "output"} and value not in texts
+            }
+            with suppress(*logs.UNREADABLE):
+                inner = [kept | each for line in lines for each in logs.records_in(line)]
+        yield from inner or [record]
 
 
-def _unpacked(record: Record) -> Record:
-    """The record, with what a line of a log says that is in one of its fields, as containers keep them."""
-    for name in _logged(tuple(record)):
-        if isinstance(value := record[name], str):
-            with suppress(ValueError, SyntaxError, RecursionError, MemoryError):
-                return {**record, **(logs.record(value) or {})}
-    return record
+def are_operations(records: Sequence[Record]) -> bool:
+    """Whether some of the first records name an operation, and a time or an invocation."""
+    for record in records[:BEGINNING]:
+        fields = [*_fields(without_variants(record))]
+        texts = [value for _, value in fields if isinstance(value, str)]
+        is_named = any("f" in suggested(name) and isinstance(value, str | int) for name, value in fields)
+        is_known = any(operation(each) in OPERATIONS for each in texts if len(each) < 30)
+        times = {each for name, value in fields if is_time(value) for each in suggested(name)}
+        begins = "call" in times or any(normal(each)[0] in INVOKE for each in texts if len(each) < 30)
+        if (begins and is_named) or (
+            is_known and (begins or "time" in times or sum(is_time(v) for _, v in fields) > 2)
+        ):
+            return True
+    return False
 
 
-@lru_cache
-def _logged(names: Sequence[str]) -> Sequence[str]:
-    """The fields in which a line of a log may be."""
-    return [name for name in names if normal(name)[0] in _LOGGED]
-
-
-_LOGGED: Final = words("log line message msg")
+def _fields(record: Record, outer: str = "") -> Iterator[tuple[str, Any]]:
+    for name, value in record.items():
+        is_inner = isinstance(value, dict) and outer.count(".") < 2
+        yield from _fields(value, f"{outer}{name}.") if is_inner else [(f"{outer}{name}", value)]
 
 
 def _are_objects(value: Any) -> bool:
@@ -153,34 +172,19 @@ def beginning(data: bytes) -> list[Record]:
     found: list[Record] = []
     text = data[:SIZE].decode(errors="ignore").encode()
     with suppress(HistoryError):
-        found.extend(islice(Records("", text, may_be_torn=True), BEGINNING))
+        found.extend(islice(Records("", text), BEGINNING))
     if not found and len(data) > SIZE and (inside := _INSIDE.search(text)):
         return beginning(text[inside.end() :])
     return found
-
-
-def fields_in(records: Sequence[Record], said: Said = NOTHING_SAID) -> Fields | None:
-    """What the fields of these records mean; None if they are no history."""
-    try:
-        fields = find(records, said)
-    except HistoryError:
-        return None
-    found = fields.places.keys()
-    if "type" in found and "f" not in found:  # as Elle has transactions
-        return fields if any(_has_steps(record.get("value")) for record in records) else None
-    return fields if "f" in found and ("type" in found or is_whole(found)) else None
-
-
-def _has_steps(value: Any) -> bool:
-    """Whether the value is a list of lists, as the steps of a transaction are."""
-    return isinstance(value, list) and bool(value) and all(isinstance(each, list) for each in value)
 
 
 def _lists(document: Any, name: str = "", depth: int = 4) -> Iterator[tuple[str, Sequence[Record]]]:
     """The lists of objects in the document, each with the name of the field that it is in."""
     if isinstance(document, Mapping) and depth:
         records = [*document.values()]
-        if len(records) > 1 and _are_objects(records) and _is_history(records):  # by the ids of operations
+        if (
+            len(records) > 1 and _are_objects(records) and all(are_operations([each]) for each in records[:2])
+        ):  # by the ids of operations
             yield name, records
             return
         for inner, value in document.items():
@@ -191,7 +195,9 @@ def _lists(document: Any, name: str = "", depth: int = 4) -> Iterator[tuple[str,
 
 def _is_around(document: Any) -> bool:
     """Whether the only document of a file holds records, and is none itself."""
-    return (next(_lists(document), None) or _turned(document)) is not None and not _is_history([document])
+    return (next(_lists(document), None) or _turned(document)) is not None and not are_operations(
+        [{name: value for name, value in document.items() if not isinstance(value, dict)}]
+    )
 
 
 def _turned(document: Any) -> list[Record] | None:
@@ -229,10 +235,10 @@ def _beside(document: Any) -> Iterator[Record]:
 class _Documents:
     """Documents of JSON, one after the other, or in one array."""
 
-    def __init__(self, source: Source, text: str, may_be_torn: bool) -> None:
+    def __init__(self, source: Source, text: str) -> None:
         self.source = source
         self.text = text
-        self.may_be_torn = may_be_torn
+        self.may_be_torn = True
         self.at = self.counted = 0
         source.number = 1
 
@@ -278,7 +284,7 @@ class _Documents:
     def _inside(self, lists: list[tuple[str, Sequence[Record]]]) -> Iterator[Record]:
         """The objects of the one list in the document that looks like a history."""
         if len(lists) > 1:
-            lists = [each for each in lists if _is_history(each[1])] or lists
+            lists = [each for each in lists if are_operations(each[1])] or lists
         if len(lists) > 1 and all(_CLIENT.fullmatch(name) for name, _ in lists) and _have_no_clients(lists):
             for name, records in lists:
                 yield from ({"client": name, **record} for record in records)
@@ -319,7 +325,7 @@ class _Documents:
             raise self._blame(why, getattr(error, "pos", begin))
         if not self.may_be_torn:
             raise self._blame(why, len(self.text.rstrip()))
-        self.source.warnings.append(f"line {self.source.number}, the last, is torn and was left out: {why}")
+        self.source.leave_torn(why)
 
     def _object(self, document: Any) -> Record:
         if isinstance(document, dict):
@@ -344,10 +350,5 @@ _CLIENT: Final = re.compile(r"(?:[cgpt]|client|process|proc|thread|worker|sessio
 
 
 def _have_no_clients(lists: Sequence[tuple[str, Sequence[Record]]]) -> bool:
-    """Whether all of them are histories that do not say who did what."""
-    found = [fields_in(records[:BEGINNING]) for _, records in lists]
-    return all(fields and "client" not in fields.places for fields in found)
-
-
-def _is_history(records: Sequence[Record]) -> bool:
-    return fields_in(records[:BEGINNING]) is not None
+    """Whether all of them leave out who did what."""
+    return not any("client" in suggested(name) for _, records in lists for name in records[0])

@@ -10,9 +10,10 @@ from typing import Any, Final
 
 import msgspec
 
-from ..fields.names import NAMES, normal
-from ..fields.times import ROUNDED
+from ..inference.field_names import NAMES
+from ..vocabulary import normal
 from .lines import Source
+from .times import ROUNDED
 
 DELIMITERS: Final = ",\t;|"
 
@@ -114,24 +115,27 @@ def rows(source: Source, text: str) -> Iterator[dict[str, Any]]:
                     )
                 typed = [value_of(cell.strip(), delimiter) for cell in cells]
                 row = {name: value for name, value in zip(names, typed, strict=False) if name}
-                yield _nested(row) if has_inner else row
+                yield nested(row) if has_inner else row
             source.number = first + 1 + reader.line_num
     except csv.Error as error:
         raise source.blame(f"no table: {error}") from None
 
 
-def _nested(row: dict[str, Any]) -> dict[str, Any]:
+def nested(row: dict[str, Any]) -> dict[str, Any]:
     """The row with records in it, where columns are called as pandas calls the fields of those: `args.value`."""
     found: dict[str, Any] = {}
     for name, value in row.items():
         *outer, last = name.split(".")
+        if outer and value is None:
+            continue
         held = found
         for each in outer:
-            inner = held.setdefault(each, {})
-            if not isinstance(inner, dict):
+            if held.get(each) is None:
+                held[each] = {}
+            if not isinstance(held := held[each], dict):
                 return row
-            held = inner
-        held[last] = value
+        if value is not None or last not in held:
+            held[last] = value
     return found
 
 
@@ -162,6 +166,6 @@ def _value_of(cell: str, delimiter: str) -> Any:
         value = msgspec.json.decode(cell.encode())
         return int(value) if isinstance(value, float) and value.is_integer() else value
     if cell[0] in "[({":
-        with suppress(ValueError, SyntaxError, RecursionError, MemoryError):
+        with suppress(ValueError, TypeError, SyntaxError, RecursionError, MemoryError):
             return literal_eval(cell)
     return cell

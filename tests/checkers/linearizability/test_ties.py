@@ -10,13 +10,13 @@ import pytest
 from splitbrain import check
 from splitbrain.checkers.models import register
 from splitbrain.checkers.verdict import Validity
-from splitbrain.histories.formats import paired
+from splitbrain.histories.store import read
 
 Row = dict[str, object]
 
 
 def verdict(rows: list[Row]) -> Validity:
-    return check(paired.read("p", "\n".join(map(json.dumps, rows)).encode()), register()).validity
+    return check(read("p", "\n".join(map(json.dumps, rows)).encode(), "paired", {}), register()).validity
 
 
 def row(client: int, op: str, value: object, call: int, end: int) -> Row:

@@ -36,9 +36,9 @@ def operation(f: str, given: Value = None, output: Value = None, outcome: Outcom
 def test_by_name_finds_each_model_and_names_them_all_otherwise() -> None:
     assert [by_name(name).name for name in MODELS] == list(MODELS)
     with pytest.raises(
-        UsageError, match="no model named 'stack': choose one of register, cas-register, kv, set, counter"
+        UsageError, match="no model named 'tree': choose one of register, cas-register, kv, set, counter"
     ):
-        by_name("stack")
+        by_name("tree")
 
 
 @pytest.mark.parametrize(

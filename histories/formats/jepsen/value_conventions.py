@@ -7,19 +7,20 @@
 """
 
 from array import array
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import count
-from typing import Final, TypeGuard
+from typing import Any, Final, TypeGuard
 
 from msgspec.structs import replace
 
 from ....errors import HistoryError
+from ...column_functions import distinct
 from ...columns import OUTCOMES, Columns
 from ...event import Event, Invocation, NemesisEvent
 from ...history import History
 from ...operation import Value
-from ..fields.vocabulary import ACKNOWLEDGED, SILENT, is_word, tells
+from ..vocabulary import COUNTING, READING, WRITING, operation
 from .forms import key_of
 
 READS: Final = frozenset(("read", "get"))
@@ -46,17 +47,23 @@ class MisreadError(HistoryError):
 
 
 def understood(
-    said: Columns, outright: Sequence[int], has_keys: bool, nemesis: Sequence[NemesisEvent], warnings: Sequence[str]
+    said: Columns,
+    outright: Sequence[int],
+    has_keys: bool,
+    nemesis: Sequence[NemesisEvent],
+    warnings: Sequence[str],
+    names: Mapping[str, str] = {},
 ) -> History:
     """Make a history of operations whose inputs and outputs are still Jepsen's raw `:value`s.
 
     `outright` is true of each operation whose output was in a field of its own, and is taken as it is. `has_keys` says
-    that keys were in a field of their own: then no value holds a key or a version. Raises `MisreadError`.
+    that keys were in a field of their own: then no value holds a key or a version. `names` has the usual names of
+    operations. Raises `MisreadError`.
     """
     keyed = said if has_keys else _with_keys(said)
     plain, has_versions = (said, False) if has_keys else _with_versions(keyed)
     if not has_versions:
-        plain = _with_answers(plain if has_keys else _with_transactions(plain), outright)
+        plain = _with_answers(plain if has_keys else _with_transactions(plain), outright, names)
     history = History.from_columns(plain, nemesis, warnings)
     if keyed is said:
         return history
@@ -77,11 +84,6 @@ class _Values:
             return 0
         self.values.append(value)
         return len(self.values) - 1
-
-
-def is_clear(f: str, given: Value, answer: Value) -> bool:
-    """Whether it is clear what the value of an `ok` says, whatever other operations say."""
-    return answer is None or answer != given or f in READS or f == TXN or f in ACKNOWLEDGED
 
 
 def _asked(said: Columns) -> Iterable[tuple[Value, Value]]:
@@ -128,9 +130,9 @@ def _have_keys(said: Columns) -> bool:
     for f, value in _asked(said):
         if not _is_pair(value):
             simple = False
-        elif f == "cas" and not _is_couple(value[1]):
+        elif operation(str(f)) == "cas" and not _is_couple(value[1]):
             return False
-        elif value[1] in (None, (None, None)) and f not in ACKNOWLEDGED:
+        elif value[1] in (None, (None, None)) and operation(str(f)) not in WRITING | {"acquire", "release"}:
             shown = True
         elif type(value[0]) not in (int, str):
             simple = False
@@ -148,6 +150,8 @@ def _with_versions(said: Columns) -> tuple[Columns, bool]:
     values = said.values
     given = [value for _, value in _asked(said) if value is not None]
     if not given or not all(_is_couple(value) and value[0] is None for value in given):
+        return said, False
+    if any(f == "cas" and not _is_couple(_part(value, 1)) for f, value in _asked(said)):  # a cas from nil
         return said, False
     answers = [values[number] for number in set(said.output) if number]
     if not all(_is_couple(value) and (value[0] is None or type(value[0]) is int) for value in answers):
@@ -182,49 +186,39 @@ def _with_transactions(said: Columns) -> Columns:
     return replace(said, f=array("i", map(names.__getitem__, said.f)), values=values.values)
 
 
-def _with_answers(said: Columns, outright: Sequence[int]) -> Columns:
-    """With outputs that are answers, in place of the inputs that were written again."""
+def _with_answers(said: Columns, outright: Sequence[int], names: Mapping[str, str]) -> Columns:
+    """With outputs that are answers, in place of inputs that were written again; and with transfers as triples."""
     values = _Values(list(said.values))
-    true = values.number(True)
-    names = {number: str(said.values[number]) for number in set(said.f)}
-    compared = {number for number, name in names.items() if name == "cas"}
-    silent = {number for number, name in names.items() if name in SILENT}
-    answering = {number for number, name in names.items() if name in READS or name == TXN}
-    answering |= _answering(said, set(names) - answering - silent - compared)
-    telling = {number for number in {*said.output} - {*said.input} if tells(said.values[number])}
+    true, value = values.number(True), said.values
+    kinds = {f: names.get(str(value[f])) or operation(str(value[f])) for f in distinct(said.f)}
+    repeating = {f for f, kind in kinds.items() if kind not in READING | {TXN, "exchange", "fetch-add"}}
+    sums = {f for f, kind in kinds.items() if kind in COUNTING | {"add"}}
+    unsure = sums | {f for f in repeating if kinds[f] not in WRITING | {"cas", "acquire", "release", "transfer"}}
+    for f, given, answer in {*zip(said.f, said.input, said.output, strict=True)} if unsure else ():
+        if f in unsure and answer and value[answer] != value[given] and (f not in sums or type(value[answer]) is int):
+            repeating -= sums if f in sums else {f}
+    compared = {f for f, kind in kinds.items() if kind == "cas"}
     output = array("i", said.output)
     rows = zip(said.f, said.input, said.output, said.outcome, outright, strict=True)
     for row, (f, given, answer, outcome, stands) in enumerate(rows):
-        if f in compared:
-            if not _is_couple(said.values[given]):
-                why = f"the input of cas is {said.values[given]!r}: it must be the list [expected, new]"
-                raise MisreadError(why, said.call[row])
-            if outcome == _OK and not stands:
-                output[row] = true if _again(said, given, answer) else answer
-                found = values.values[output[row]]
-                if type(found) is not bool and not is_word(found):
-                    why = f"the output of cas is {said.values[answer]!r}: it must be true or false"
-                    raise MisreadError(why, said.return_[row])
-        elif answer and not stands and f not in answering:
-            repeats = _again(said, given, answer) or (f in silent and answer not in telling)
-            output[row] = 0 if repeats else answer
+        if f in compared and not _is_couple(value[given]):
+            why = f"the input of cas is {value[given]!r}: it must be the list [expected, new]"
+            raise MisreadError(why, said.call[row])
+        if f in repeating and outcome == _OK and not stands and (answer in (0, given) or value[answer] == value[given]):
+            output[row] = true if f in compared else 0
+    if "transfer" in kinds.values():
+        maps: Any = {
+            each: value[each] for each in distinct(said.input) if _names(value[each]) == ["amount", "from", "to"]
+        }
+        triples = {
+            each: values.number((source[1], target[1], amount[1])) for each, (amount, source, target) in maps.items()
+        }
+        said = replace(said, input=array("i", map(triples.get, said.input, said.input)))
     return replace(said, output=output, values=values.values)
 
 
-def _answering(said: Columns, functions: set[int]) -> set[int]:
-    """Those functions, not known to answer nothing, that answer something else than their input at least once."""
-    unsure = {number for number in functions if said.values[number] not in ACKNOWLEDGED}
-    found: set[int] = set()
-    if unsure:
-        for f, given, answer in zip(said.f, said.input, said.output, strict=True):
-            if answer and f in unsure and f not in found and not _again(said, given, answer):
-                found.add(f)
-    return found
-
-
-def _again(said: Columns, given: int, answer: int) -> bool:
-    """Whether the answer is nothing, or the input again."""
-    return answer in (0, given) or said.values[answer] == said.values[given]
+def _names(value: Value) -> list[Value]:
+    return [_is_couple(each) and each[0] for each in value] if isinstance(value, tuple) else []
 
 
 def _tells(columns: Columns, row: int) -> bool:
@@ -248,11 +242,11 @@ def _on_every_key(history: History, rows: Sequence[int]) -> History:
             if isinstance(event, NemesisEvent) or event.operation not in copies:
                 yield event
                 continue
-            for operation, process, key in copies[event.operation]:
+            for number, process, key in copies[event.operation]:
                 if isinstance(event, Invocation):
-                    yield replace(event, operation=operation, process=process, key=key)
+                    yield replace(event, operation=number, process=process, key=key)
                 else:
-                    yield replace(event, operation=operation, process=process)
+                    yield replace(event, operation=number, process=process)
 
     why = f"operations without a key belong to every key: {len(rows)}, each is there {len(keys)} times"
     return History.from_events(events(), (*history.warnings, why))

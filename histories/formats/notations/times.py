@@ -6,11 +6,11 @@ from datetime import UTC, datetime
 from decimal import Decimal
 from functools import lru_cache
 from itertools import pairwise
-from math import isfinite
+from math import inf, isfinite
 from typing import Any, Final
 
 from ....errors import HistoryError
-from .names import UNITS
+from ..vocabulary import UNITS, known_meaning
 
 SECOND: Final = 10**9
 
@@ -27,15 +27,15 @@ _EITHER: Final = re.compile(r"\d\d?/\d\d?/(?:\d\d){1,2}\b.*")
 _SPAN: Final = re.compile(r"(?:PT)?((?:\d+(?:\.\d+)?(?:h|m|s|ms|us|µs|μs|ns))+)", re.IGNORECASE)
 _PART_OF_SPAN: Final = re.compile(r"(\d+(?:\.\d+)?)([a-zµμ]+)")
 _CLOCK: Final = re.compile(r"(\d+):(\d\d):(\d\d(?:\.\d+)?)")
-_LONG: Final = {"h": 3600 * 10**9, "m": 60 * 10**9, "μs": 1000, **UNITS}
+_LONG: Final = {"h": 3600 * 10**9, "m": 60 * 10**9, "μs": 1000, "µs": 1000, **UNITS}
 
 _NUMBER: Final = re.compile(r"-?\d{1,19}(?:\.\d+)?")
 
 ROUNDED: Final = re.compile(r"[0-9][.,][0-9]{1,5}E\+(?:0[6-9]|[1-9][0-9])")
 """What spreadsheets write for a large number in a narrow column."""
 
-_SINCE_1970: Final = ((10**9, SECOND), (10**12, 10**6), (10**15, 10**3))
-"""Between the number and twice that are times of our days, since 1970, in a unit of so many nanoseconds."""
+_SINCE_1970: Final = ((10**9, "s"), (10**12, "ms"), (10**15, "us"))
+"""Between the number and twice that are times of our days, since 1970, in this unit."""
 
 _HOURS: Final = 24
 _HOUR: Final = re.compile(r"\d\d?:")
@@ -62,13 +62,20 @@ def _number(value: Any) -> Any:
     return float(value) if "." in value else int(value)
 
 
-def is_since_1970(time: Any) -> bool:
-    """Whether the time is one of our days, in nanoseconds."""
-    return isinstance(found := _number(time), int) and found >= SECOND * SECOND
+def never_came(time: Any) -> bool:
+    """Whether the value stands for an end that never came: null, -1, the largest number, or `timeout`."""
+    if isinstance(time, str) and not time[:1].isdigit():
+        return time.lower().lstrip("+") in ("inf", "infinity", "never") or known_meaning(time) not in (None, "ok")
+    return time in (None, -1, 2**63 - 1, 2**64 - 1, inf, "0001-01-01T00:00:00Z") or time != time
 
 
-def unit_of(times: Collection[Any]) -> int:
-    """How many nanoseconds the unit has that these times are in, where nothing says it.
+def is_since_1970(time: Any, unit: str) -> bool:
+    """Whether the time is a date, or a time of our days in this unit."""
+    return not isinstance(found := _number(time), int | float) or found * UNITS[unit] >= SECOND * SECOND
+
+
+def unit_of(times: Collection[Any]) -> str:
+    """The unit of these times, where nothing says it.
 
     Integers are nanoseconds, and others seconds, unless they look like times since 1970 in another unit: as
     nanoseconds, they would also follow each other faster than anybody can record them. Raises `HistoryError` for times
@@ -79,7 +86,7 @@ def unit_of(times: Collection[Any]) -> int:
         raise HistoryError("the times go past midnight, and have no date: write one before them")
     numbers = [time for time in map(_number, times) if isinstance(time, int | float) and isfinite(time)]
     if not numbers:
-        return 1
+        return "ns"
     fractions = any(isinstance(time, float) for time in numbers)
     least, largest = min(numbers), max(numbers)
     if fractions and largest >= _WHOLE and all(time == int(time) for time in numbers):
@@ -87,14 +94,14 @@ def unit_of(times: Collection[Any]) -> int:
     return unit_between(least, largest, len(numbers), fractions=fractions)
 
 
-def unit_between(least: float, largest: float, count: int, *, fractions: bool = False) -> int:
+def unit_between(least: float, largest: float, count: int, *, fractions: bool = False) -> str:
     """The same of so many times, of which some may be fractions."""
     if SECOND <= least < SECOND * SECOND <= largest:
         raise HistoryError(f"times are in different units: {least} and {largest}")
     for size, unit in _SINCE_1970:
         if size <= least <= largest < 2 * size and (fractions or largest - least < FASTEST * count):
             return unit
-    return SECOND if fractions else 1
+    return "s" if fractions else "ns"
 
 
 def nanoseconds(time: Any, unit: int) -> int:

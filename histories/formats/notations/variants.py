@@ -1,20 +1,17 @@
-"""Operations as programs pass them on: a list of arguments, or a variant of an enum, as Rust writes them in JSON.
+"""Turns variants of enums, typed values and calls in one text into plain fields.
 
 {"op": "put", "args": ["x", 3]}    {"op": {"Put": {"key": "x", "value": 3}}, "result": {"Ok": null}}
 """
 
 import re
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Sequence
 from functools import lru_cache
 from typing import Any, Final
 
-from ...columns import Columns
 from ...value import SCALARS
-from .names import NAMES, OPERATIONS, RANKS, normal, operation, phase, words
-from .vocabulary import ASKING
-
-LISTS: Final = words("args arguments params parameters argv")
-"""What fields are called that hold all arguments, one after the other."""
+from ..inference.field_names import NAMES, RANKS
+from ..vocabulary import INVOKE, OPERATIONS, known_meaning, normal, operation, words
+from .tables import value_of
 
 _PAIR: Final = 2
 
@@ -27,6 +24,8 @@ def without_variants(record: dict[str, Any]) -> dict[str, Any]:
     changed: dict[str, Any] = {}
     for name in _telling(tuple(record)) if SCALARS.issuperset(map(type, record.values())) else record:
         value = record[name]
+        if not isinstance(name, str):
+            continue
         if isinstance(value, list) and len(value) == _PAIR and value[0] in ("ok", "error"):  # as Erlang answers
             changed[name] = {"value" if value[0] == "ok" else "error": value[1]}
         elif _is_call(value) and normal(name)[0] in _OPERATION:
@@ -34,8 +33,6 @@ def without_variants(record: dict[str, Any]) -> dict[str, Any]:
         elif isinstance(value, int) and value in (0, 1) and normal(name)[0] in _FLAGS:
             changed[name] = _FLAGS[normal(name)[0]][value]
         elif isinstance(value, str) and value[-1:] and _CALL.search(value) and normal(name)[0] in _OPERATION:
-            from ..notations.tables import value_of  # which most files do not need
-
             f, *rest = _WORDS.findall(value)
             if operation(f) in OPERATIONS:
                 changed[name] = {"op": f, "args": [*map(value_of, rest)]}
@@ -45,16 +42,16 @@ def without_variants(record: dict[str, Any]) -> dict[str, Any]:
             changed[name] = _without_type({"sec": value[0], "nsec": value[1]})
         elif isinstance(value, dict) and (plain := _without_type(value)) is not value:
             changed[name] = plain
-        elif isinstance(value, dict) and len(value) == 1:
+        elif isinstance(value, dict) and [*map(type, value)] == [str]:
             [(variant, held)] = value.items()
             if variant in _OPTIONAL:
                 changed[name] = held
-            elif variant.endswith(("Ok", "Success")) or (variant == "ok" and not isinstance(held, bool)):
+            elif (variant.endswith(("Ok", "Success")) or variant == "ok") and not _is_flag(variant, held):
                 changed[name] = held if isinstance(held, dict) else {"value": held}
             elif variant.endswith(("Err", "Error", "Failure")):
                 changed[name] = {"error": held}
-            elif normal(name)[0] in _EVENT and (kind := phase(variant)):
-                inner = without_variants({"op" if kind == "invoke" else "result": held})
+            elif normal(name)[0] in _EVENT and ((opens := normal(variant)[0] in INVOKE) or known_meaning(variant)):
+                inner = without_variants({"op" if opens else "result": held})
                 changed[name] = {"type": variant, **inner}
             elif operation(variant) in OPERATIONS and normal(name)[0] in _OPERATION:
                 inside = held if isinstance(held, dict) else {"args" if isinstance(held, list) else "input": held}
@@ -65,7 +62,7 @@ def without_variants(record: dict[str, Any]) -> dict[str, Any]:
 @lru_cache
 def _telling(names: Sequence[str]) -> Sequence[str]:
     """Those fields in which a text, a truth or a number may be a variant."""
-    return [name for name in names if normal(name)[0] in _FLAGS or normal(name)[0] in _OPERATION]
+    return [name for name in names if normal(str(name))[0] in _OPERATION | _FLAGS.keys()]
 
 
 _OPTIONAL: Final = words("Some Just Optional")
@@ -90,14 +87,14 @@ def _without_type(value: dict[str, Any]) -> Any:
     """The value of an object that only says its type, or that has the two numbers of a clock."""
     if len(value) == _PAIR:
         (seconds, whole), (nanos, rest) = value.items()
-        if _SECONDS.fullmatch(seconds) and _NANOS.fullmatch(nanos) and type(whole) is type(rest) is int:
+        if _SECONDS.fullmatch(str(seconds)) and _NANOS.fullmatch(str(nanos)) and type(whole) is type(rest) is int:
             return whole * 10**9 + rest
     if len(value) == 1:
         [(kind, held)] = value.items()
         if kind == "$date":
             moment = _without_type(held) if isinstance(held, dict) else held
             return moment * 10**6 if isinstance(moment, int) else moment
-        if kind in _NUMBERS:
+        if kind in _NUMBERS and re.fullmatch(r"-?[0-9]{1,30}", str(held)):
             return int(held)
         if kind in _TYPES:
             return held
@@ -118,53 +115,13 @@ def _is_call(value: Any) -> bool:
     return isinstance(value, list) and bool(value) and isinstance(value[0], str) and operation(value[0]) in OPERATIONS
 
 
-def are_arguments(given: Collection[Mapping[str, Any]]) -> bool:
-    """Whether the inputs of these operations, known by meaning, are lists of their arguments.
-
-    A list may also be what is written: then reads have nothing in theirs, and answer such lists.
-    """
-    inputs = [(operation(str(each.get("f"))), each.get("input")) for each in given]
-    if not all(value is None or isinstance(value, list) for _, value in inputs):
-        return False
-    if any(value for f, value in inputs if f in ASKING):
-        return True
-    return not any(isinstance(each.get("output"), list) for each in given) and all(
-        len(value) <= 1 + (f == "cas") for f, value in inputs if value
+def _is_flag(variant: str, held: Any) -> bool:
+    """Whether this is a field such as `"ok": true`, and no variant that holds an answer."""
+    is_truth = isinstance(held, bool) and variant != "Ok"
+    return is_truth or (
+        isinstance(held, str | int)
+        and variant.lower() in _FLAGS
+        and not isinstance(held, bool)
+        and known_meaning(held) is not None
+        and (variant != "Ok" or isinstance(held, str))
     )
-
-
-def asks_with_key(given: Mapping[str, Any]) -> bool:
-    """Whether the operation asks for a key, as the one thing in its list."""
-    return _is_key_alone(given.get("input")) and operation(str(given.get("f"))) in ASKING
-
-
-def _is_key_alone(value: Any) -> bool:
-    return isinstance(value, list | tuple) and len(value) == 1 and type(value[0]) in (int, str)
-
-
-def ask_with_keys(columns: Columns) -> bool:
-    """Whether any of the operations does."""
-    values = columns.values
-    alone = {number for number, value in enumerate(values) if type(value) is tuple and _is_key_alone(value)}
-    if not alone:
-        return False
-    asked = {f for f, given in zip(columns.f, columns.input, strict=True) if given in alone}
-    return any(operation(str(values[f])) in ASKING for f in asked)
-
-
-def with_arguments(given: Mapping[str, Any]) -> dict[str, Any]:
-    """The operation with its list of arguments split into key and input.
-
-    The first argument is the key, if there are more than the function needs without one.
-    """
-    f, rest = operation(str(given.get("f"))), given.get("input") or []
-    found = dict(given)
-    needed = 0 if f in ASKING or f == "delete" else 2 if f == "cas" else 1
-    if len(rest) > needed and "key" not in given:
-        found["key"], *rest = rest
-    found["input"] = _one(rest)
-    return found
-
-
-def _one(rest: Sequence[Any]) -> Any:
-    return rest if len(rest) > 1 else next(iter(rest), None)

@@ -1,0 +1,97 @@
+"""Judges every reading that a file allows, and finds the question on which the verdict depends."""
+
+from collections import deque
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from time import monotonic
+from typing import TYPE_CHECKING, Final
+
+from msgspec import Struct
+
+from ...checkers.checker import Budget
+from ...errors import HistoryError
+from ...histories.history import History
+from ...histories.reading import Options, Question, command_line
+
+if TYPE_CHECKING:
+    from .judge import Checked
+
+MOST: Final = 100
+"""How many readings of one file are judged."""
+
+
+class Alternative(Struct, frozen=True):
+    """One answer to a question: the grade that follows from it, and the options that give this grade."""
+
+    label: str
+    grade: str
+    options: str
+
+
+class Comparison(Struct, frozen=True):
+    """The result in a sentence. There are `alternatives` unless all readings agree."""
+
+    sentence: str
+    alternatives: tuple[Alternative, ...] = ()
+
+
+class _Judged(Struct, frozen=True):
+    """One reading. Its `questions` are those that its `options` leave open; `grade` is empty if no model fits it."""
+
+    options: Options
+    questions: Sequence[Question]
+    grade: str
+
+    def answering(self, count: int | None = None) -> Options:
+        """The options, with the choice that was taken for the first questions."""
+        taken = (next(iter(each.choices.values())) for each in self.questions[:count])
+        return {key: value for options in (self.options, *taken) for key, value in options.items()}
+
+
+class _Fork(Struct, frozen=True):
+    """A question of the first reading, with a reading for each answer. Further questions may follow from an answer."""
+
+    subject: str
+    branches: dict[str, _Judged]
+
+    def shown(self, beginning: str, instead: dict[str, _Judged]) -> Comparison:
+        branches = (self.branches | instead).items()
+        found = (
+            Alternative(label, each.grade or "unknown", command_line(each.answering())) for label, each in branches
+        )
+        return Comparison(f"{beginning} {self.subject}:", tuple(found))
+
+
+def compare(history: History, judge: "Callable[[History, Budget], Checked]", budget: Budget) -> Comparison:
+    """Judge the readings, those with the fewest other choices first, until two disagree. They share the time limit."""
+    end = None if budget.seconds is None else monotonic() + budget.seconds
+
+    def judged(options: Options) -> _Judged:
+        try:
+            read = history.reread(options) if options and history.reread else history
+            checked = judge(read, budget if end is None else replace(budget, seconds=max(end - monotonic(), 0.001)))
+        except HistoryError:  # the file does not allow this reading
+            return _Judged(options, () if options or not history.reading else history.reading.questions, "")
+        if checked.judged.interrupted:
+            raise KeyboardInterrupt
+        has_model = checked.verdicts[0].details.get("model", "") is not None
+        questions = read.reading.questions if read.reading else ()
+        return _Judged(options, questions, checked.grade if has_model else "")
+
+    first = judged({})
+    waiting, count = deque[tuple[_Judged, _Fork | None, str]]([(first, None, "")]), 1
+    while waiting:
+        parent, origin, branch = waiting.popleft()
+        for place, question in enumerate(parent.questions):
+            taken, *labels = question.choices
+            others = {label: judged({**parent.answering(place), **question.choices[label]}) for label in labels}
+            count += len(others)
+            fork = origin or _Fork(question.subject, {taken: parent, **others})
+            for each in others.values():
+                if each.grade not in ("", first.grade):
+                    return fork.shown("It depends on", {branch: each} if origin else {})
+            if count > MOST or (end is not None and monotonic() > end):
+                return fork.shown("There are too many readings to judge them all. Say", {})
+            waiting += [(each, fork, branch or label) for label, each in others.items()]
+    subjects = ", or ".join(each.subject for each in first.questions)
+    return Comparison(f"the file does not say {subjects}; all readings give this verdict" if first.grade else "")

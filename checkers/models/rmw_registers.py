@@ -1,0 +1,44 @@
+"""A register with operations that read, modify and write it in one step, as Redis and atomic variables have them."""
+
+from typing import Final
+
+from msgspec.structs import replace
+
+from ...histories.operation import Operation, Value
+from . import registers
+from .counters import change
+from .model import Model, Step
+from .values import same
+
+_SUMS: Final = frozenset({"add", "inc", "decr", "fetch-add"})
+
+
+def rmw_register(initial: Value = None) -> Model:
+    """A register that is also incremented, and whose changes may answer the previous value."""
+    return Model(
+        name="rmw-register",
+        functions=_SUMS | {"read", "write", "cas", "exchange", "compare-exchange"},
+        initial=initial,
+        step=step,
+        is_read=registers.is_read,
+        is_reset=lambda operation: operation.f == "write",
+        adapt=registers.adapt,
+        summary="a cas-register and a counter in one; exchange, compare-exchange and fetch-add → the previous value",
+        others=frozenset({*registers.NAMES, "delete"}),
+    )
+
+
+def step(state: Value, operation: Operation) -> tuple[Step, ...]:
+    """The steps of the register. An increment of nothing begins at 0."""
+    if operation.f == "exchange":
+        return ((state, operation.input),)
+    if operation.f == "compare-exchange":
+        expected, new = registers.arguments(replace(operation, output=True))
+        return ((state, new if same(state, expected) else state),)
+    if operation.f not in _SUMS:
+        return registers.step(state, operation)
+    before = 0 if state is None else state
+    if type(before) is not int:
+        return ()
+    after = before + change(operation)
+    return ((before, after),) if operation.f == "fetch-add" else ((None, after), (after, after))

@@ -1,0 +1,167 @@
+"""Replaces the words in answers by their meanings."""
+
+from array import array
+from collections.abc import Iterator, Set
+from contextlib import suppress
+from functools import cached_property
+from itertools import count
+from typing import Any
+
+import msgspec
+from msgspec.structs import replace
+
+from ...column_functions import distinct, picked, rows_with
+from ...columns import NEVER, OUTCOMES, Columns
+from ...history import History
+from ...operation import Value, is_of_lock
+from ...reading import ALL, ECHO, MEANINGS, Reading
+from ...value import to_value
+from ..vocabulary import COMPARING, COUNTING, READING
+
+
+class Answers:
+    """The distinct inputs and answers of each operation, as numbers of `columns.values`."""
+
+    def __init__(self, history: History, reading: Reading) -> None:
+        self.columns, self.names = history.columns, reading.names
+        self.values: Any = self.columns.values
+        self.functions = {number: str(self.values[number]) for number in sorted(distinct(self.columns.f))}
+        self._rows: dict[tuple[str, bool], array[int]] = {}
+
+    def rows(self, f: str, *, ok: bool = True) -> "array[int]":
+        """The rows of the operations of this name; by default only of those that are ok."""
+        if (f, ok) not in self._rows:
+            rows = rows_with(self.columns.f, {number for number, name in self.functions.items() if name == f})
+            self._rows[f, ok] = picked(rows, rows_with(picked(self.columns.outcome, rows), {0})) if ok else rows
+        return self._rows[f, ok]
+
+    def of(self, f: str, column: "array[int]", *, ok: bool = True) -> "array[int]":
+        """The cells of the column in these rows."""
+        return picked(column, self.rows(f, ok=ok))
+
+    def inputs(self, f: str) -> set[Any]:
+        """The distinct inputs of these operations."""
+        return {*map(self.values.__getitem__, self.of(f, self.columns.input, ok=False))}
+
+    @cached_property
+    def written(self) -> Set[Any]:
+        """All values that operations wrote, or tried to write."""
+        found: set[Any] = set()
+        for f, kind in self.names.items():
+            if kind in COMPARING:
+                found.update(each[-1] for each in self.inputs(f) if type(each) is tuple and each)
+            elif kind not in READING | COUNTING | {"delete", "acquire", "release", "txn", "transfer"}:
+                found |= self.inputs(f)
+        return found - {None}
+
+    @cached_property
+    def are_numbers(self) -> bool:
+        """Whether only integers are written, if anything is."""
+        return {*map(type, self.written)} <= {int}
+
+    def decoded(self, answer: Any) -> Any:
+        """The written value that the answer spells in another way, such as 5 for `b'5'`; else the answer itself."""
+        for each in _spellings(answer):
+            if type(each) is str and each.removeprefix("-").isdecimal() and len(each) < 20 and self.are_numbers:
+                return int(each)
+            if type(each) in (int, str, float) and (each in self.written or (type(each) is int and self.are_numbers)):
+                return each
+        return tuple(map(self.decoded, answer)) if type(answer) is tuple else answer
+
+
+def with_meanings(reading: Reading, history: History) -> History:
+    """The history with the meaning of each word in place of the word."""
+    history = _with_one_key(history)
+    changes = {f: words for f, words in reading.answers.items() if {*words.values()} - {"value"}}
+    if not changes:
+        return history
+    answers, old = Answers(history, reading), history.columns
+    changed = ("process", "input", "output", "outcome", "return_", "error")
+    values: list[Any] = [*old.values]
+    new = replace(old, values=values, **{name: getattr(old, name)[:] for name in changed})
+    fresh = count(1 + max(old.process)) if max(old.process) < 2**62 else count(min(old.process) - 1, -1)
+
+    def number(value: Value) -> int:
+        values.append(value)
+        return 0 if value is None else len(values) - 1
+
+    for f, words in changes.items():
+        kind = reading.names[f]
+        meanings = {(type(value), value): meaning for said, meaning in words.items() for value in [_value(said)]}
+        done = number(kind == "cas" or None)
+        outputs, outcomes = {}, {}
+        for each in distinct(answers.of(f, old.output)):
+            meaning = meanings.get((type(values[each]), values[each]), words.get(ALL, "value"))
+            if meaning in ("fail", "info"):
+                outcomes[each] = meaning, number(None if values[each] is None else str(values[each]))
+            elif meaning == "decoded":
+                outputs[each] = number(answers.decoded(values[each]))
+            elif meaning != "value":
+                outputs[each] = done if meaning == "ok" else 0 if meaning in MEANINGS else number(_value(meaning))
+        echoes = words.get(ECHO) == "ok"
+        for row in answers.rows(f):
+            each = old.output[row]
+            if echoes and each and values[each] == values[old.input[row]]:
+                new.output[row] = done
+            elif each in outputs:
+                new.output[row] = outputs[each]
+            elif each in outcomes:
+                _end(new, row, *outcomes[each])
+                if outcomes[each][0] == "info" and not is_of_lock(kind):
+                    new.process[row] = next(fresh)
+        nothing = {value for (_, value), meaning in meanings.items() if meaning == "null"}
+        for row in answers.rows(f, ok=False) if nothing and kind in COMPARING | COUNTING | READING else ():
+            if (given := values[old.input[row]]) in nothing:
+                new.input[row] = 0
+            elif kind in COMPARING and given[0] in nothing:
+                new.input[row] = number((None, given[1]))
+    return history.with_columns(new)
+
+
+def _end(columns: Columns, row: int, outcome: str, error: int) -> None:
+    columns.outcome[row], columns.output[row] = OUTCOMES.index(outcome), 0
+    columns.error[row] = columns.error[row] or error
+    columns.return_[row] = NEVER if outcome == "info" else columns.return_[row]
+
+
+def _value(said: str) -> Value:
+    """The value that a word of `--answers` names."""
+    try:
+        return said if said[0] in "{[" and said != "[]" else to_value(msgspec.json.decode(said))
+    except msgspec.DecodeError:
+        return said
+
+
+def _with_one_key(history: History) -> History:
+    """The history with the key 1 also where it is written `"1"`, as clients in different languages do."""
+    columns = history.columns
+    keys = {columns.values[number]: number for number in distinct(columns.key)}
+    texts = {keys[text]: number for key, number in keys.items() if type(key) is int and (text := str(key)) in keys}
+    if not texts:
+        return history
+    changed = replace(columns, key=array("i", map(texts.get, columns.key, columns.key)))
+    key = columns.values[min(texts.values())]
+    return history.with_columns(changed, f'keys are numbers here and texts there: "{key}" was taken for {key}')
+
+
+def _spellings(answer: Any) -> Iterator[Any]:
+    """The values that the answer may spell: as a text, a literal, bytes, base64, or a body of JSON."""
+    from ast import literal_eval
+    from binascii import a2b_base64
+
+    if type(answer) is int:
+        yield str(answer)
+    if type(answer) is tuple and answer:
+        with suppress(ValueError, TypeError):
+            yield bytes(answer).decode()
+    if type(answer) is str:
+        yield answer.strip()
+        with suppress(ValueError, SyntaxError, RecursionError, MemoryError, msgspec.DecodeError):
+            found = literal_eval(answer) if answer.startswith(("b'", 'b"', "'")) else msgspec.json.decode(answer)
+            if isinstance(found, dict):
+                yield from (
+                    v for name, v in found.items() if len(found) == 1 or name.lower() in ("value", "val", "data")
+                )
+            yield found.decode() if isinstance(found, bytes) else found
+        with suppress(ValueError):
+            yield a2b_base64(answer, strict_mode=True).decode()

@@ -1,0 +1,15 @@
+"""The steps of application, in their order."""
+
+from ...history import History
+from ...reading import Reading
+from ..rows.table import Table
+from .answers import with_meanings
+
+
+def apply(reading: Reading, records: Table | History) -> History:
+    """The history that the records hold by this reading. Raises `HistoryError` for a record that does not fit it."""
+    if isinstance(records, Table):
+        from .operations import operations_of  # known formats do not need it
+
+        records = operations_of(reading, records)
+    return with_meanings(reading, records).with_reading(reading)

@@ -1,0 +1,202 @@
+"""Makes operations of the fields of records. Their answers are still as they were recorded."""
+
+import re
+from collections.abc import Iterator, Sequence
+from functools import cache
+from itertools import chain
+from typing import Any, Final
+
+from ...event import NemesisEvent
+from ...history import History
+from ...operation import BY_KEY, Value
+from ...reading import Reading, word
+from ..jepsen.forms import key_of, text_of, value_of
+from ..jepsen.nemesis import Nemesis
+from ..jepsen.value_conventions import MisreadError, understood
+from ..notations.lines import connect_errors
+from ..rows.pairing import in_columns
+from ..rows.processes import Processes
+from ..rows.table import Table, picked
+from ..vocabulary import COMPARING, CONNECT_ERROR, FAILURE, NEMESIS, OPERATIONS, READING, is_blank, normal
+from .layout import functions_of, in_time_order, layout_of
+
+PARTS: Final = {**dict.fromkeys(sorted(COMPARING), ("expected", "new")), "transfer": ("source", "target", "amount")}
+"""Operations with several inputs, and the meaning of each."""
+
+
+class Cells:
+    """The values with each meaning, one for each operation."""
+
+    def __init__(self, reading: Reading, table: Table) -> None:
+        self.reading, self.table, self.layout = reading, table, layout_of(reading, table)
+        self.f: list[str] = picked(functions_of(reading, table), self.layout.asked)
+        self.kinds = [reading.names.get(f, f) for f in self.f]
+        self._used = {*chain.from_iterable(reading.fields.values())}
+
+    def fields(self, *meanings: str) -> list[str]:
+        """The fields with these meanings."""
+        return [field for meaning in meanings for field in self.reading.fields.get(meaning, ())]
+
+    def asked(self, *meanings: str) -> list[Any]:
+        """The values in the records of the invocations."""
+        return picked(self.table.first(self.fields(*meanings), self._used), self.layout.asked)
+
+    def answered(self, *meanings: str) -> list[Any]:
+        """The values in the records of the completions."""
+        return picked(self.table.first(self.fields(*meanings), self._used), self.layout.answered)
+
+    def marked(self, meaning: str) -> Iterator[tuple[int, Any]]:
+        """The operations that have a value with this meaning, and that value."""
+        values = self.answered(meaning) if self.fields(meaning) else ()
+        return ((row, value) for row, value in enumerate(values) if not is_blank(value))
+
+    def inputs(self) -> list[Any]:
+        """The input of each operation."""
+        found = self.asked("input", "value")
+        if self.fields("value") and not self.reading.invocations:
+            rows = zip(self.kinds, self.asked("input"), found, strict=True)
+            found = [own if kind in READING else any_ for kind, own, any_ in rows]
+        versioned = {"put": ("input", "version")} if self.fields("versionfound") else {}
+        for f, meanings in (PARTS | versioned).items():
+            if all(map(self.fields, meanings)):
+                rows = zip(self.kinds, zip(*map(self.asked, meanings), strict=True), found, strict=True)
+                found = [parts if kind == f else whole for kind, parts, whole in rows]
+        return found
+
+    def outputs(self) -> list[Any]:
+        """The answer of each operation."""
+        found = self.answered("output", "value")
+        if self.fields("value") and not self.reading.invocations:
+            rows = zip(self.kinds, self.answered("output"), found, strict=True)
+            found = [any_ if kind in READING or kind not in OPERATIONS else own for kind, own, any_ in rows]
+        for row, swapped in self.marked("swapped"):
+            found[row] = swapped if self.kinds[row] == "cas" else found[row]
+        for row, fence in self.marked("fence"):
+            found[row] = (("fence", fence),) if self.kinds[row] == "acquire" else found[row]
+        return found
+
+    def errors(self) -> list[Any]:
+        """The error of each operation, or None. Go writes an error as an empty object."""
+        raw = picked(self.table.raw.get(next(iter(self.fields("error")), ""), self.table.lines), self.layout.answered)
+        return [
+            "error" if each == {} else error or None for error, each in zip(self.answered("error"), raw, strict=True)
+        ]
+
+    def endings(self) -> Iterator[tuple[str, list[Any]]]:
+        """Each column that says how operations ended, with its meaning. Types in Jepsen's words need no errors."""
+        types = self.answered("type") if self.reading.invocations else []
+        if types:
+            yield "type", types
+        for field in self.fields("outcome"):
+            yield "outcome", picked(self.table.column(field, self._used), self.layout.answered)
+        if self.fields("error") and not (types and {*types} <= {"ok", "fail", "info", None}):
+            yield "error", [each if type(each) in (str, int) else each and "error" for each in self.errors()]
+        for field in self.fields("remark"):
+            yield "remark", [*map(failure_in, picked(self.table.column(field), self.layout.answered))]
+
+
+def failure_in(remark: Any) -> str | None:
+    """The words of a remark that report a failure."""
+    found = re.search(FAILURE, remark) if isinstance(remark, str) else None
+    return found[0] if found else None
+
+
+def operations_of(reading: Reading, table: Table) -> History:
+    """The history in the table, with its answers as they were recorded. Raises `HistoryError`."""
+    reads = [f for f, ours in reading.names.items() if ours in READING]
+    key = reading.fields, reading.units, reading.invocations, reading.outcomes, reads
+    return table.kept(key, lambda: _history(Cells(reading, table)))
+
+
+def _history(cells: Cells) -> History:
+    reading, table, layout = cells.reading, cells.table, cells.layout
+    lines, outputs = picked(table.lines, layout.asked), cells.outputs()
+    outcomes = _outcomes(cells, outputs)
+    for row, version in cells.marked("versionfound"):
+        outputs[row] = (outputs[row], version) if cells.kinds[row] in READING else True
+    ends = zip(layout.invoked, layout.completed, outcomes, strict=True)
+    completed = [call if end is None and outcome == "fail" else end for call, end, outcome in ends]
+    everyone = [*map(_client, table.joined(cells.fields("client") or cells.fields("id")), range(len(table.lines)))]
+    clients = picked(everyone, layout.asked)
+    keys = picked(table.joined(cells.fields("key")), layout.asked)
+    if any(normal(field)[0].endswith(("url", "uri")) for field in cells.fields("key")):
+        keys = [re.sub(r"^\w+://[^/]*|/$", "", key) if isinstance(key, str) else key for key in keys]
+    given: dict[str, Sequence[Any]] = {
+        "process": clients,
+        "f": cells.f,
+        "key": [key if type(key) is str else key_of(key) for key in keys],
+        "input": cells.inputs(),
+        "output": [output if outcome == "ok" else None for output, outcome in zip(outputs, outcomes, strict=True)],
+        "outcome": outcomes,
+        "invoked": layout.invoked,
+        "completed": completed,
+        "node": [None if node is None else text_of(node) for node in cells.asked("node")],
+        "error": [None if is_blank(error) or error in ("OK", "ok") else text_of(error) for error in cells.errors()],
+        "line": lines,
+    }
+    order, coarse = (layout.order, layout.coarse) if layout.order else in_time_order(clients, layout.invoked, completed)
+    unconnected = [row for row, kind in enumerate(table.first(cells.fields("type"))) if kind == CONNECT_ERROR]
+    processes = Processes(
+        each for each in (*clients, *picked(everyone, unconnected)) if each != NEMESIS or not layout.order
+    )
+    columns = in_columns(table.source.path, given, order, processes, gives_up=table.format != "events")
+    warnings = [*table.source.warnings, *layout.warnings, *processes.warnings(), *connect_errors(len(unconnected))]
+    if reading.invocations and cells.fields("value"):
+        has_keys = bool(cells.fields("key")) or table.format == "events"
+        own = picked(cells.answered("output"), (each for each in order if each >= 0))
+        try:
+            found = understood(columns, [each is not None for each in own], has_keys, (), warnings, reading.names)
+        except MisreadError as error:
+            raise table.blame(layout.asked[order[error.rank]], error.reason) from None
+        columns, warnings = found.columns, [*found.warnings]
+    return History.from_columns(columns, [*_faults(cells)], warnings, coarse=coarse, initial=_initial(cells))
+
+
+def _outcomes(cells: Cells, outputs: list[Any]) -> list[str]:
+    """How each operation ended. The outputs of reads that found nothing are set to null."""
+
+    @cache
+    def ending(f: str, *said: Any) -> str:
+        pairs = zip(endings, said, strict=True)
+        found = {
+            cells.reading.outcomes.get(f, {}).get(word(v)) for (at, _), v in pairs if v is not None or at == "outcome"
+        }
+        return next((each for each in ("absent", "fail", "info") if each in found), "ok")
+
+    endings = [*cells.endings()]
+    found = [*map(ending, cells.f, *(column for _, column in endings))]
+    for row, is_found in cells.marked("found"):
+        if not is_found and found[row] == "ok" and cells.kinds[row] in READING:
+            found[row] = "absent"
+    for row, is_unknown in cells.marked("unknown"):
+        found[row] = "info" if is_unknown else found[row]
+    for row, (outcome, end) in enumerate(zip(found, cells.layout.completed, strict=True)):
+        if end is None and (outcome != "fail" or cells.reading.invocations):
+            found[row] = "info"
+        elif outcome == "absent":
+            found[row], outputs[row] = "ok", None
+    return found
+
+
+def _client(client: Any, row: int) -> int | str:
+    """The client as a number or a name. A record without one is a client of its own."""
+    if type(client) in (int, float) and -(2**63) <= client < 2**63 and client == int(client):
+        return int(client)
+    return f"record {row + 1}" if client is None else text_of(client)
+
+
+def _faults(cells: Cells) -> Iterator[NemesisEvent]:
+    nemesis = Nemesis(once=cells.table.format == "events")
+    names, values = (cells.table.first(cells.fields(*each)) for each in (("f", "type"), ("value", "input")))
+    for row, time in cells.layout.faults:
+        yield from nemesis.events(str(names[row]), values[row], time)
+
+
+def _initial(cells: Cells) -> Value:
+    """The value that objects held at first, or one for each key."""
+    said = (each for field in cells.fields("initial") for each in cells.table.raw.get(field, ()) if each is not None)
+    value = next(said, None)
+    if not isinstance(value, dict) or not value:
+        return value_of(value)
+    first, *others = {*map(value_of, value.values())}
+    return (BY_KEY, value_of(value)) if others else first

@@ -1,0 +1,1 @@
+"""Infers the `Reading` of a file. This is the only place that guesses; each doubt becomes a `Question`."""

@@ -1,0 +1,80 @@
+"""A reading while it is inferred: the user's options, the decisions so far, and the open questions."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import chain
+
+from ...reading import ALL, ECHO, MEANINGS, Options, Question, Reading, field_option, word
+from ..vocabulary import operation
+
+
+class Draft:
+    """The parts of a `Reading`. An option of the user always wins against a guess."""
+
+    def __init__(self, options: Options, known: Reading) -> None:
+        self.options, self.format, self.records = options, known.format, known.records
+        self.fields = dict(known.fields)
+        self.units = dict(known.units)
+        self.invocations = known.invocations
+        self.outcomes: dict[str, dict[str, str]] = {}
+        self.answers: dict[str, dict[str, str]] = {}
+        self.names: dict[str, str] = {}
+        self.questions: dict[str, Question] = {}
+
+    def reading(self) -> Reading:
+        """The reading so far."""
+        fields = {meaning: names for meaning, names in self.fields.items() if names or self.is_given(meaning)}
+        words = self.invocations, self.outcomes, self.answers, self.names
+        return Reading(self.format, fields, self.units, *words, tuple(self.questions.values()), self.records)
+
+    def is_given(self, meaning: str) -> bool:
+        """Whether the user has said which field has this meaning."""
+        return ("fields", meaning) in self.options
+
+    def having(self, *meanings: str) -> list[str]:
+        """The fields with these meanings."""
+        return [field for meaning in meanings for field in self.fields.get(meaning, ())]
+
+    def free(self, fields: Iterable[str]) -> list[str]:
+        """Those of the fields that have no meaning yet."""
+        taken = {*chain.from_iterable(self.fields.values())}
+        return [field for field in fields if field not in taken]
+
+    def give(self, meaning: str, *fields: str) -> None:
+        """Give the meaning to these fields too, unless the user has said which fields have it."""
+        if fields and not self.is_given(meaning):
+            self.fields[meaning] = (*self.having(meaning), *fields)
+
+    def ask(self, subject: str, choices: Mapping[str, Options]) -> None:
+        """Note a question, if there are several choices. The caller takes the first."""
+        if len(choices) > 1:
+            self.questions.setdefault(subject, Question(subject, choices))
+
+    def choose(self, subject: str, choices: Sequence[Mapping[str, str]]) -> None:
+        """Take the first of the choices, each of which has a field for some meanings, and ask about the others."""
+        allowed = [each for each in choices if all(f in self.having(m) for m, f in each.items() if self.is_given(m))]
+        options = {
+            ", ".join(f"{meaning} `{field}`" if field else f"no {meaning}" for meaning, field in each.items()): {
+                key: value for meaning, field in each.items() for key, value in field_option(meaning, field).items()
+            }
+            for each in allowed
+        }
+        self.ask(subject, options)
+        for meaning, field in allowed[0].items() if allowed else ():
+            if not self.is_given(meaning):
+                self.fields[meaning] = tuple(filter(None, field.split("+")))
+
+    def name(self, functions: Iterable[str]) -> None:
+        """Find the names that models have for these operations."""
+        self.names = {f: self.options.get(("f", f)) or self.names.get(f) or operation(f) for f in sorted(functions)}
+
+    def given_meaning(self, f: str, said: str, *, anywhere: bool = True) -> str | None:
+        """The meaning that the user gives to a word: for this operation, or else for all."""
+        keys = [f"{word(f)}:{said}", f"{self.names[f]}:{said}", *[said, said.strip('"'), f'"{said}"'] * anywhere]
+        return next(filter(None, (self.options.get(("answers", key)) for key in keys)), None)
+
+    def meaning(self, said: str, meanings: Sequence[str], f: str = "") -> str:
+        """The first meaning that a word may have, with a question about the others. With `f`, only for that one."""
+        key, subject = (f"{word(f)}:{said}", f"what `{said}` means for {f}") if f else (said, f"what `{said}` means")
+        subject = {ALL: f"how the answers of {f} are spelled", ECHO: f"why {f} answers its input"}.get(said, subject)
+        self.ask(subject, {MEANINGS.get(each, each): {("answers", key): each} for each in meanings})
+        return meanings[0]

@@ -1,0 +1,122 @@
+"""Known names of fields. A name only suggests a meaning: the values in the field must fit it too."""
+
+import re
+from collections.abc import Mapping
+from functools import lru_cache
+from typing import Final
+
+from ..vocabulary import normal, words
+
+_MOMENTS: Final = "{}time {}at {}ts {}timestamp {}instant {}utc {}seq {}index {}idx {}tick t{} ts{} time{} timestamp{}"
+_MONOTONIC: Final = "{}mono {}monotonic {}monotime {}perf mono{} monotonic{} perf{}"
+
+
+def _named(forms: str, verbs: str) -> str:
+    return " ".join(form.format(verb) for verb in verbs.split() for form in forms.split())
+
+
+NAMES: Final[dict[str, str]] = {
+    "type": "type event phase kind stage eventtype eventkind action status state op msg message what ph",
+    "f": "f op operation function func fn fun action method command cmd optype opname opkind operationtype "
+    "verb type kind operationname isread iswrite call name",
+    "client": "client process clientid processid proc worker workerid session sessionid thread threadid actor caller "
+    "user goroutine tid pid clientname who conn connection vu threadname",
+    "key": "key k register reg object obj variable var item account lock lockname resource path keyname queue "
+    "opkey operationkey url uri",
+    "source": "from src source fromaccount sender payer debit debitaccount",
+    "target": "to dst dest destination target toaccount receiver payee credit creditaccount",
+    "amount": "amount amt sum money",
+    "time": "t time timestamp ts at when clock eventtime timens",
+    "call": _named(_MONOTONIC, "call invoke start begin")
+    + " call called invoke invoked invocation start started begin began begun t0 issued sent inv "
+    "enter entered request from "
+    + _named(
+        _MOMENTS,
+        "call called invoke invoked invocation start started begin began begun issue issued sent request req "
+        "submit submitted inv requested enter entered",
+    )
+    + " sendtime sendts starttimeunix",
+    "return": _named(_MONOTONIC, "return response end finish complete")
+    + " return returned end ended complete completed completion finish finished t1 received stop exit exited acked "
+    + _named(
+        _MOMENTS,
+        "return returned ret end ended complete completed completion finish finished receive received stop "
+        "stopped response resp res reply done ack acked responded replied exit exited commit committed",
+    )
+    + " endtimeunix to ret response resp res",
+    "duration": "duration dur latency elapsed took rtt",
+    "expected": "expected expect old oldvalue prev previous compare cmp expectedvalue from",
+    "new": "new newvalue desired swap update replacement to",
+    "outcome": "outcome status ok success succeeded successful state completed result statuscode httpstatus "
+    "httpcode grpcstatus responsecode code ack acked acknowledged response resp reply answer output out res ret retval "
+    "returned",
+    "input": "in input inputs arg args argument arguments param params request req invalue inputvalue argvalue written "
+    "wrote opval inval argval sentvalue writevalue valuewritten valuein writtenvalue payload body "
+    "amount delta by step new newvalue",
+    "output": "out output outputs result results answer returnvalue retval ret return response resp res reply returned "
+    "outvalue outval outputvalue read readvalue valueread valueout receivedvalue observed actual got granted acquired "
+    "gotlock lockacquired lockgranted obtained "
+    "locked members elements balances previous",
+    "value": "value val v values data element elem item opvalue operationvalue",
+    "error": "error err exception exc errormessage errmsg reason cause failure "
+    "threw thrown raised errno rc exit exitcode errcode errorcode",
+    "remark": "msg message level logged note comment comments remark",
+    "found": "found exists present hit",
+    "swapped": "swapped exchanged applied",
+    "unknown": "unknown timedout timeout indeterminate ambiguous crashed",
+    "version": "version ver tversion",
+    "versionfound": "versionfound",
+    "fence": "fence fencingtoken fencetoken",
+    "node": "node server host replica endpoint nodeid serverid",
+    "index": "index idx seq seqno sequence sequencenumber order position i lineno",
+    "initial": "initial initialvalue initialstate initially init initvalue initstate startvalue",
+    "id": "id opid operationid operation callid requestid reqid rid correlationid uuid invocationid",
+}
+"""By meaning, the likeliest first. A name with several meanings has the first one that its values fit."""
+
+RANKS: Final = {
+    meaning: {name: rank for rank, name in reversed(list(enumerate(names.split())))} for meaning, names in NAMES.items()
+}
+"""By meaning and name, how likely the name has that meaning: the less, the likelier."""
+
+OFFICIAL: Final = words("process client clientid f op operation key value in out input output call return")
+"""Names that win against other names with the same meaning."""
+
+SPACES: Final = words("table tablename bucket namespace collection keyspace schema")
+NUMBERED_SPACES: Final = words("db database run runid runno trial seed test testname")
+"""Equal keys in two of these are two objects."""
+
+MACHINES: Final = words("hostname machine machineid pod podname container containerid vm clienthost clientnode")
+"""Equal clients on two of these are two clients."""
+
+HARMLESS: Final = words(
+    "logger format timeout traceid spanid trace span link retries retry attempt attempts module metadata meta tags "
+    "labels unnamed0 date leader isleader cached isretry requestid reqid opid latency duration elapsed took "
+    "clockoffsets debug via final generator context pure"
+)
+"""Fields that no verdict depends on, once the times of operations are known."""
+
+_INSIDE: Final[Mapping[str, Mapping[str, str]]] = {
+    "client": {"id": "client"},
+    "input": {"value": "input", "output": "input", "type": "f", "time": "call"},
+    "output": {"value": "output", "input": "output", "version": "versionfound", "time": "return", "type": "outcome"},
+    "call": {"time": "call", "value": "input"},
+    "return": {"time": "return", "value": "output", "type": "outcome"},
+}
+"""How the meaning of a name changes inside another field: `request.value` is the input."""
+
+
+def stem(field: str) -> str:
+    """The last part of the field's name, in normal form."""
+    return normal(field.rpartition(".")[2])[0]
+
+
+@lru_cache(4096)
+def suggested(field: str) -> Mapping[str, int]:
+    """The meanings that the name suggests, each with a rank. The lowest rank is the likeliest."""
+    *outer, name = (normal(part)[0] for part in field.split("."))
+    found = {meaning: ranks[name] + 100 * len(outer) for meaning, ranks in RANKS.items() if name in ranks}
+    if not found and re.search("(?:error|exception|fail(?:ure)?)(?:reason|msg|message|text|type|kind)?$", name):
+        found = {"error": 1000}
+    inside = next((_INSIDE[each] for holder in reversed(outer) for each in _INSIDE if holder in RANKS[each]), {})
+    return {inside.get(meaning, meaning): rank for meaning, rank in reversed(found.items())}

@@ -1,0 +1,403 @@
+"""Infers the meaning of each field that the layout leaves: by its name, its values, or as a question."""
+
+import re
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from itertools import groupby, permutations
+from typing import Any, Final
+
+from ...reading import field_option
+from ..application.operations import PARTS, failure_in
+from ..rows.table import Table
+from ..vocabulary import CHANGING, COUNTING, OPERATIONS, READING, REFUSABLE, WRITING, known_meaning, operation
+from .draft import Draft
+from .field_names import HARMLESS, MACHINES, NUMBERED_SPACES, OFFICIAL, SPACES, stem, suggested
+from .layout import named, overlap
+from .sample import Sample, elements
+
+_FEW: Final = 8
+"""The most words that a field of unknown name has if it holds outcomes."""
+
+_LISTS: Final = ("args", "arguments", "params", "parameters", "argv")
+_THINGS: Final = ("item", "object", "obj")
+"""Names of keys that are also names of the values in a queue."""
+
+
+def infer_fields(draft: Draft, table: Table) -> None:
+    """Give every field a meaning, or `none`. Raises `HistoryError` if a needed one is missing."""
+    initial = [each for each in named("initial", draft.free(table.raw)) if len({*table.column(each)} - {None}) == 1]
+    draft.give("initial", *initial[:1])
+    search = _Search(draft, table)
+    search.outcomes()
+    search.identities()
+    search.values()
+    search.arguments()
+    search.parts()
+    search.missing_values()
+    search.parts(is_last=True)
+    if not draft.having("key"):
+        draft.give("key", *[each for each in search.named("key") if stem(each) in _THINGS][:1])
+    for field in search.free():
+        search.account(field)
+    search.require_names()
+
+
+class _Search(Sample):
+    def free(self) -> list[str]:
+        return self.draft.free(self.leaves)
+
+    def named(self, meaning: str) -> list[str]:
+        return [] if self.draft.is_given(meaning) else named(meaning, self.free())
+
+    def outcomes(self) -> None:
+        """The fields that say how operations ended."""
+        draft = self.draft
+        for meaning in ("found", "swapped", "unknown"):
+            if draft.is_given(meaning):  # `found=ok` still says whether writes were done
+                draft.give(
+                    "outcome", *(f for f in named("outcome", draft.having(meaning)) if "output" not in suggested(f))
+                )
+            flags = [f for f in self.named(meaning) if {*map(type, self.answers([f]))} == {bool}]
+            draft.give(meaning, *flags[: meaning != "swapped" or "cas" in self.kinds])
+        for field in dict.fromkeys((*self.named("outcome"), *(f for f in self.free() if stem(f) == "type"))):
+            if self._holds_outcomes(field):
+                draft.give("outcome", field)
+        errors = self.named("error")
+        draft.give("error", *(f for f in errors if suggested(f)["error"] < 1000 or True not in self.answers([f])))
+        if not draft.having("outcome", "error") and not self.has_outcomes():
+            remarks = self.named("remark")
+            draft.give("remark", *(f for f in remarks if len({not failure_in(v) for v in self.table.column(f)}) > 1))
+
+    def _holds_outcomes(self, field: str) -> bool:
+        said = self.answers([field])
+        known = {*map(known_meaning, said)}
+        if "output" not in suggested(field):
+            is_weak = stem(field) in ("state", "type", "kind", "event", "msg", "message", "op", "action")
+            return tuple not in map(type, said) and (not is_weak or "ok" in known)
+        others = [each for each in self.free() if each != field]
+        values = [each for each in others if suggested(each).keys() & {"input", "value", "new"}]
+        if not said or (None in known and {*map(type, said)} != {str}) or said & self.inputs(values, CHANGING) - {True}:
+            return False
+        read = self.answers([field], READING)
+        rivals = [each for each in others if suggested(each).keys() & {"output", "value"}]
+        if None in known:
+            return bool(read and self.answers(rivals, READING) - read) and len(read) <= 3
+        is_text = {*map(type, said)} == {str} and not any(each.isdecimal() for each in said)
+        is_everywhere = None not in self.column(field, answered=True) and len(read) < len(self.kinds)
+        if is_text:
+            return "ok" in map(known_meaning, read) or bool(named("output", rivals)) or (is_everywhere and bool(read))
+        is_http = is_everywhere and said <= {200, 201, 204, 404, 409, 412, 500, 503, 504}
+        return is_http or bool(read and rivals and said & {True, 200} and self.answers([field], CHANGING))
+
+    def identities(self) -> None:
+        """The client, the key and the server."""
+        draft = self.draft
+        for meaning in ("key",) if draft.invocations else ("client", "key"):
+            fields = [each for each in self.named(meaning) if stem(each) not in _THINGS and self._names_objects(each)]
+            fields.sort(
+                key=lambda each: (
+                    len(self.inputs([each])) <= 1 and stem(each) not in OFFICIAL,
+                    None in self.column(each),
+                )
+            )
+            if fields:
+                first = fields[0]
+                rivals = [f for f in fields[1:] if not self.determines([first], f) and stem(first) not in OFFICIAL]
+                apart = [
+                    f for f in fields[1:] if self.inputs([f]) and all(None in both for both in self.rows([first, f]))
+                ]
+                choices = ["+".join((first, *apart))] if apart else [first, *rivals]
+                draft.choose(f"which field is the {meaning}", [{meaning: each} for each in choices])
+        for field in self.free():
+            said, name = self.inputs([field]), stem(field)
+            is_space = name in NUMBERED_SPACES or (name in SPACES and int not in map(type, said))
+            if is_space and 1 < len(said) < len(self.kinds) and not draft.is_given("key"):
+                things = [each for each in self.named("key") if stem(each) in _THINGS and self.named("value")]
+                draft.fields["key"] = (field, *(draft.having("key") or things[:1]))
+            client = draft.having("client")
+            if name in MACHINES | {"host"} and client and not draft.invocations and not self.determines(client, field):
+                both = [field, *client]
+                if name != "host" or draft.fields.get("node") == () or self._overlap(client) > 0 == self._overlap(both):
+                    draft.choose("", [{"client": "+".join(both)}])
+                elif "release" in self.kinds:
+                    draft.choose(f"what `{field}` is", [{"client": "+".join(each)} for each in (client, both)])
+        draft.give("node", *self.named("node")[:1])
+
+    def _names_objects(self, field: str) -> bool:
+        """Whether a URL ends with the name of an object, and not with that of an operation."""
+        ends = (str(each).rstrip("/").rpartition("/")[2] for each in self.inputs([field]))
+        return stem(field) not in ("url", "uri") or not any("?" in e or operation(e) in OPERATIONS for e in ends)
+
+    def _overlap(self, fields: Sequence[str]) -> float:
+        return overlap(self.rows(fields), self.invoked, self.completed)
+
+    def values(self) -> None:
+        """Inputs and answers under known names."""
+        draft = self.draft
+        simple = {*self.kinds} - PARTS.keys()
+        if "acquire" in self.kinds:
+            draft.give("fence", *self.named("fence")[:1])
+        if "put" in self.kinds and self.named("versionfound") and self.inputs(self.named("version"), {"put"}):
+            for meaning in ("version", "versionfound"):
+                draft.give(meaning, self.named(meaning)[0])
+        for meaning in ("output", "value", "input"):
+            fields = [each for each in self.named(meaning) if stem(each) not in _THINGS]
+            if meaning == "input":
+                fields = [f for f in fields if self.inputs([f], simple) or not suggested(f).keys() & {"new", "amount"}]
+                fields = [each for each in fields if not self._counts_requests(each)]
+            taken: list[str] = []
+            for field in fields:
+                rows = self.rows([field, *taken], answered=meaning != "input")
+                if all(row[0] is None or {*row} <= {row[0], None} for row in rows):
+                    taken.append(field)
+            is_open = taken and stem(taken[0]) not in OFFICIAL
+            choices = ["+".join(taken), *(each for each in fields if each not in taken and is_open)]
+            draft.choose(f"which field is the {meaning}", [{meaning: each} for each in choices if each])
+        inputs, values = draft.having("input"), draft.having("value")
+        if not self.answers(draft.having("output") + values, READING) and not draft.is_given("output"):
+            shared = self.answers(inputs, READING) - (self.inputs(inputs, READING) if draft.invocations else set())
+            are_arguments = tuple in map(type, shared) and any(stem(each) in _LISTS for each in inputs)
+            if shared and not are_arguments and not draft.having("output"):
+                draft.give("value", *draft.fields.pop("input"))
+        if values and not draft.invocations and not draft.is_given("value"):
+            self._value_as_answer(values)
+
+    def _counts_requests(self, field: str) -> bool:
+        """Whether the field has a number beside every read, although the answers are elsewhere."""
+        cells = [each for each, kind in zip(self.column(field), self.kinds, strict=True) if kind in READING]
+        is_weak = stem(field) in ("req", "request", "step", "by") and self.draft.having("output", "value")
+        return (
+            bool(is_weak)
+            and None not in self.column(field)
+            and tuple not in map(type, cells)
+            and (any(cells) or not cells)
+        )
+
+    def _value_as_answer(self, values: Sequence[str]) -> None:
+        """Decide whether a field such as `value` holds the answers of changes, and not their inputs."""
+        draft = self.draft
+        said, inputs = self.inputs(values, CHANGING), draft.having("input")
+        as_answer = {"output": "+".join((*draft.having("output"), *values)), "value": ""}
+        are_words = all(type(each) is bool or (type(each) is str and known_meaning(each)) for each in said)
+        has_inputs = all(self.inputs(inputs, {kind}) for kind in {*self.kinds} & WRITING)
+        has_parts = PARTS.keys().isdisjoint(self.kinds) or self.inputs(inputs, PARTS)
+        confirms = said and are_words and said.isdisjoint(self.answers(values, READING))
+        counted = sum(map(COUNTING.__contains__, self.kinds))
+        are_sums = {*map(type, said)} == {int} and said != {1} and max(map(abs, said)) <= counted
+        confirms = confirms and (has_inputs or ("ok" in map(known_meaning, said) and bool(self.free())))
+        if confirms or (inputs and has_inputs and has_parts and not draft.having("output")):
+            draft.choose("", [as_answer])
+        elif are_sums and {*self.kinds} <= COUNTING | READING and not self.answers(draft.having("output"), COUNTING):
+            draft.choose(f"what `{values[0]}` is", [{"value": "+".join(values)}, as_answer])
+
+    def arguments(self) -> None:
+        """Split a list of arguments, such as `["x", 3]`, into key and input."""
+        draft = self.draft
+        fields = draft.having("input") or draft.having("value")
+        if len(fields) != 1 or fields[0] not in self.table.raw or not {*self.kinds} <= OPERATIONS.keys() - {"txn"}:
+            return
+        field, is_shared = fields[0], not draft.having("input")
+        read, written = self.inputs(fields, READING), self.inputs(fields, WRITING | PARTS.keys())
+        if dict in self.table.types[field] or "transfer" in self.kinds or {*map(type, written)} - {tuple}:
+            return
+        lists = [each if type(each) is tuple else (each,) for each in read]
+        if is_shared and not draft.invocations:
+            are_pairs = lists and all(len(each) == 2 for each in (*lists, *written)) and not draft.having("key")
+            if are_pairs and any(type(each[0]) is str or each[1] is None for each in lists):
+                draft.choose(f"what `{field}` is", [{"value": field}, {"key": f"{field}.0", "value": f"{field}.1"}])
+            return
+        rests = [()] if is_shared else [(), (None,)]  # Jepsen's `[key nil]` is among its conventions
+        keyed = bool(lists) and all(each and type(each[0]) in (int, str) and each[1:] in rests for each in lists)
+        keyed = keyed and all(len(each) > 1 for each in written) and (bool(written) or int not in map(type, read))
+        sizes = {len(each) for each in self.inputs(fields, CHANGING - PARTS.keys()) if type(each) is tuple}
+        is_listed = stem(field) in _LISTS and tuple in map(type, read | self.inputs(fields))
+        keyed |= is_listed and READING.isdisjoint(self.kinds) and sizes == {2} and not draft.having("key")
+        if not keyed and not (
+            is_listed and sizes <= {0, 1} and ("add" in self.kinds or not written & self.read(whole=True))
+        ):
+            return
+        if keyed and not draft.having("key"):
+            draft.give("key", f"{field}.0")
+        draft.fields["input"] = (f"{field}.{keyed:d}",)
+        if is_shared:
+            draft.give("output", *draft.fields.pop("value"))
+        if any(len(each) == 2 + keyed for each in self.inputs(fields, PARTS)):
+            draft.choose("", [{"expected": f"{field}.{keyed:d}", "new": f"{field}.{keyed + 1}"}])
+
+    def parts(self, *, is_last: bool = False) -> None:
+        """The fields of a compare-and-set or a transfer, unless its input is a list."""
+        draft = self.draft
+        for kind in sorted(PARTS.keys() & self.kinds):
+            meanings, inputs = PARTS[kind], draft.having("input", "value")
+            lists = [each for each in (*inputs, *self.free()) if self.are_lists(each, kind)]
+            if lists and lists[0] not in inputs and is_last:
+                draft.give("input", lists[0])
+            if lists or all(map(draft.having, meanings)):
+                continue
+            inner = [each for each in self.table.raw if each.rpartition(".")[0] in inputs]
+            fields = [
+                f
+                for f in dict.fromkeys((*self.free(), *inner, *inputs))
+                if tuple not in map(type, self.inputs([f], {kind}))
+            ]
+            own = [f for f in fields if self.inputs([f], {kind}) and (f in inputs or self.is_only_of(f, {kind}))]
+            own = [each for each in own if bool not in map(type, self.inputs([each], {kind})) or each in inputs]
+            for meaning in meanings:
+                others = [each for each in fields if len({*self.column(each)}) > 1 or not self.inputs([each])]
+                if not draft.having(meaning):
+                    draft.give(meaning, *(named(meaning, own) or named(meaning, others))[:1])
+            lacking = [meaning for meaning in meanings if not draft.having(meaning)]
+            rest = [each for each in own if each not in draft.having(*meanings)][:4]
+            choices = [dict(zip(lacking, each, strict=True)) for each in permutations(rest, len(lacking))]
+            if "amount" in lacking:
+                choices = [each for each in choices if {*map(type, self.inputs([each["amount"]], {kind}))} == {int}]
+            draft.choose(f"which field of a {kind} is which", choices)
+            if not choices and is_last:
+                option = ",".join(f"{meaning}=NAME" for meaning in meanings)
+                why = f"the input of {kind} must be the list [{', '.join(meanings)}], or fields: say --fields {option}"
+                raise self.table.blame(self.layout.asked[self.kind_rows[kind][0]], why)
+
+    def missing_values(self) -> None:
+        """Inputs and answers under unknown names. The best evidence is that reads answer the values of writes."""
+        draft = self.draft
+        lacking = {kind for kind in WRITING & {*self.kinds} if not self.inputs(draft.having("input", "value"), {kind})}
+        if lacking and not draft.is_given("input"):
+            fields = [each for each in (*self.free(), *draft.having("new")) if self.is_filled(each, lacking)]
+            fields = [f for f in fields if len({*self.column(f)}) > 1 or stem(f) in _THINGS or len(self.kinds) <= 2]
+            fields = [
+                f
+                for f in fields
+                if self.is_only_of(f, CHANGING) or not self.read() or self.inputs([f], lacking) >= self.read()
+            ]
+            fields = [each for each in fields if stem(each) not in HARMLESS and "remark" not in suggested(each)]
+            fields = [each for each in fields if self.inputs([each], lacking) & self.read()] or fields
+            meanings = ["input" if self.read() or not self.answers([each], READING) else "value" for each in fields]
+            choices = [{m: "+".join((*draft.having(m), f))} for m, f in zip(meanings, fields, strict=True)]
+            draft.choose("which field holds the written values", choices)
+        if not self.read():
+            fields = [f for f in self.free() if self.is_only_of(f, READING | COUNTING, answered=True)]
+            fields = [each for each in fields if elements(self.answers([each], READING)) & self.written()]
+            draft.give("output", *fields[: len(fields) == 1])
+
+    def account(self, field: str) -> None:
+        """Find every meaning that a field may still have, and ask if there are several."""
+        draft = self.draft
+        is_harmless = stem(field) in HARMLESS or stem(field.partition(".")[0]) in ("debug", "context")
+        found = [] if is_harmless else [*self._as_value(field), *self._as_outcome(field), *self._as_identity(field)]
+        found = [each for each in found if not draft.is_given(each)]
+        said = self.answers([field])
+        known = {known_meaning(each) if type(each) is str and len(each) != 1 else None for each in said}
+        is_clear = "outcome" in found and "ok" in known and None not in known and not said & {"yes", "no"}
+        is_needed = found[:1] == ["output"] and not draft.having("output", "value") and self.answers([field], READING)
+        meanings = ["outcome"] if is_clear else [*found, "none"] if is_needed else ["none", *found]
+        kept = {each: [] if each in ("none", "client") else draft.having(each) for each in meanings}
+        options = {"no meaning" if m == "none" else f"the {m}": field_option(m, field, *kept[m]) for m in meanings}
+        draft.ask(f"what `{field}` is", options)
+        draft.give(meanings[0], field)
+
+    def _as_value(self, field: str) -> Iterator[str]:
+        """A field may hold the answers or the inputs of operations that have none so far."""
+        draft, kinds, cells = self.draft, {*self.kinds}, self.column(field, answered=True)
+        outputs, read = draft.having("output", "value"), elements(self.answers([field], READING))
+        is_varied = len({*cells}) > 1 and not suggested(field).keys() & {"remark", "id"}
+        is_partial = None in cells or (draft.invocations and not self.inputs([field]))
+        is_unread = self.read().isdisjoint(self.written())
+        silent = {
+            kind for kind in kinds - (WRITING - {"add"}) if not self.answers(draft.having("output", "swapped"), {kind})
+        }
+        silent -= {kind for kind in READING & kinds if self.answers(outputs, {kind})}
+        own = self.answers([field], silent) if self.is_only_of(field, silent, answered=True) else set()
+        is_answer = own and (is_partial or bool in map(type, own))
+        is_read = is_unread and read & self.written() and (is_partial or read <= self.written())
+        is_the_only = (
+            not outputs
+            and read
+            and (is_partial or WRITING.isdisjoint(kinds - {"add"}) or self.is_only_of(field, READING, answered=True))
+        )
+        if is_answer or (is_varied and (is_read or is_the_only)):
+            yield "output"
+        are_amounts = {*map(type, self.inputs([field], COUNTING))} == {int} and not self.inputs(
+            draft.having("input"), COUNTING
+        )
+        is_written = is_unread and self.inputs([field], WRITING) & self.read()
+        if (are_amounts or is_written) and self.is_only_of(field, CHANGING):
+            yield "input"
+        if are_amounts and is_varied and is_the_only:
+            yield "value"
+
+    def _as_outcome(self, field: str) -> Iterator[str]:
+        cells = self.column(field, answered=True)
+        said = {each for each, end in zip(cells, self.completed, strict=True) if end is not None}
+        types = {*map(type, said - {None})}
+        if self.draft.fields.get("outcome") == () or "remark" in suggested(field) or len(types) != 1:
+            return
+        known = {known_meaning(each) for each in said - {None} if len(str(each)) > 1 or said == {"Y", "N"}} - {None}
+        if suggested(field).keys() & {"input", "key", "client", "value"}:
+            return
+        if self.has_outcomes() and not (types == {bool} and self.is_only_of(field, REFUSABLE, answered=True)):
+            return
+        if len(said) == 1 and not (types == {str} and known & {"fail", "info"}):
+            return
+        good = {each for each, answer in zip(cells, self.proofs(), strict=True) if answer}
+        if (said & {None, 0} or types == {bool}) and not any(good) and (types != {int} or len(said) <= 3):
+            yield "error"
+        if types == {bool}:
+            yield from ["outcome"] * (False not in good)
+        elif types == {int}:
+            yield from ["outcome"] * (len(good) <= 1 and (all(map(known_meaning, said)) or said == {0, 1}))
+        elif types == {str} and len(said) <= _FEW and None not in good and good != said and (known or None not in said):
+            is_name = all(re.search(r"\d|^.$", each) for each in said - {None})
+            if (known and not {*map(known_meaning, good)} & {"fail", "info"}) or (len(good) <= 1 and not is_name):
+                yield "outcome"
+
+    def _as_identity(self, field: str) -> Iterator[str]:
+        draft, cells = self.draft, self.column(field)
+        said = {*cells}
+        if (
+            None in said
+            or len(said) == 1
+            or {*map(type, said)} & {bool, float}
+            or suggested(field).keys() & {"remark", "time"}
+        ):
+            return
+        repeats = len(said) < len(cells) or len(cells) <= 3
+        has_client = len({*self.rows(draft.having("client"))}) > 1 or draft.invocations
+        are_tied = not {*self.invoked}.isdisjoint(self.completed)
+        if repeats and not has_client and ("release" in self.kinds or are_tied) and not self._overlap([field]):
+            yield "client"
+        keys = draft.having("key")
+        repeats &= not all(type(each) is str and len(each) > 1 and known_meaning(each) for each in said)
+        if not repeats or {"transfer", "txn"} & {*self.kinds} or self.determines(keys, field):
+            return
+        inside, across = self._flows(cells)
+        is_phase = len([*groupby(cells)]) == len(said)
+        if any(stem(each) in OFFICIAL or len(self.inputs([each])) > 1 for each in keys):
+            if inside and not across and not is_phase and int not in map(type, said):
+                yield from ["key"] * (not self.determines(draft.having("client"), field) or inside > 1)
+        elif across <= (0 if is_phase and int in map(type, said) else 1 + inside // 4):
+            yield "key"
+
+    def _flows(self, groups: Sequence[Any]) -> tuple[int, int]:
+        """How many values were read in the group in which they were written, and how many only in another one."""
+        homes = defaultdict(set)
+        if COUNTING & {*self.kinds} or ("add" in self.kinds and tuple not in map(type, self.read(whole=True))):
+            return 0, 0
+        inputs = self.rows(self.draft.having("input", "value", "new"))
+        for group, kind, row in zip(groups, self.kinds, inputs, strict=True):
+            for value in elements(row) if kind in CHANGING else ():
+                homes[value].add(group)
+        reads = {(group, v) for group, each in zip(groups, self.proofs(), strict=True) for v in elements([each])}
+        found = [group in homes[value] for group, value in reads if value in homes]
+        return found.count(True), found.count(False)
+
+    def require_names(self) -> None:
+        """Raises `HistoryError` for a record that looks like an operation and has no name."""
+        draft, table = self.draft, self.table
+        if not draft.invocations and len(self.layout.asked) < len(table.lines):
+            began, rest = (
+                table.first(draft.having("call")),
+                table.first(draft.having("client", "key", "value", "input")),
+            )
+            for row in sorted({*range(len(table.lines))} - {*self.layout.asked}):
+                if began[row] is not None and rest[row] not in (None, "nemesis"):
+                    raise table.blame(row, "an operation without a name of what it did")

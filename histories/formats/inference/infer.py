@@ -1,0 +1,28 @@
+"""The steps of inference, in their order."""
+
+from ...history import History
+from ...reading import NO_OPTIONS, Options, Reading
+from ..rows.table import Table
+from .answers import infer_answers
+from .draft import Draft
+
+
+def infer(records: Table | History, options: Options = NO_OPTIONS) -> Reading:
+    """The reading of records. A history comes from a format whose fields are known, so only its answers are open.
+
+    Raises `HistoryError` with advice if the records allow no reading.
+    """
+    if isinstance(records, History):
+        draft = Draft(options, records.reading or Reading())
+        infer_answers(draft, records)
+        return draft.reading()
+    from ..application.operations import operations_of  # known formats need none of these modules
+    from .fields import infer_fields
+    from .layout import infer_layout
+    from .outcomes import infer_outcomes
+
+    draft = Draft(options, Reading(records=len(records.lines)))
+    for step in (infer_layout, infer_fields, infer_outcomes):
+        step(draft, records)
+    infer_answers(draft, operations_of(draft.reading(), records))
+    return draft.reading()

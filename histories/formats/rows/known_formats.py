@@ -1,0 +1,185 @@
+"""Reads plain files of other recorders with native code, if their fields are exactly those of a known format.
+
+Any other file is read record by record. So errors are reported in one place, with and without native code.
+"""
+
+from array import array
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
+from itertools import compress
+from typing import Any, Final
+
+import msgspec
+from msgspec.structs import replace
+
+from ....errors import HistoryError
+from ...column_functions import distinct, picked, rows_with
+from ...columns import NO_TIME, Columns
+from ...history import History
+from ...operation import Value, is_of_lock
+from ...reading import Options, Reading
+from ...value import to_value
+from ..inference.field_names import HARMLESS, NUMBERED_SPACES, SPACES, stem, suggested
+from ..jepsen.forms import key_of, text_of, value_of
+from ..jepsen.nemesis import Nemesis
+from ..jepsen.ops import faults, op
+from ..jepsen.value_conventions import understood
+from ..notations import edn
+from ..notations.lines import connect_errors
+from ..notations.times import SECOND, unit_between
+from ..vocabulary import READING, UNITS, operation
+from . import plain
+from .processes import split_warnings
+
+with suppress(ImportError):  # then plain.NATIVE is false
+    from ..._native import _reader
+
+_JEPSEN: Final = {"client": "process", "type": "type", "f": "f", "key": "key", "value": "value"}
+_PAIRED: Final = {"client": "client", "f": "op", "input": "in", "output": "out", "call": "call", "return": "return"}
+_FIELDS: Final = {
+    "paired": _PAIRED | {"key": "key"},
+    "etcd": _PAIRED | {"unknown": "unknown"},
+    "events": _JEPSEN | {"time": "t"},
+}
+_NODE, _FIELD = 2, 8
+"""Where a text stands in a file: see `Place` in foreign.hpp."""
+
+
+def constant(format: str, records: int, unused: Iterable[str] = ()) -> Reading:
+    """The reading of a format that is known exactly."""
+    fields = {meaning: (name,) for meaning, name in _FIELDS.get(format, _JEPSEN | {"time": "time"}).items()}
+    return Reading(format, {**fields, "none": tuple(unused)}, records=records)
+
+
+def names_fields(options: Options) -> bool:
+    """Whether the user has given a meaning to a field, so that no constant reading applies."""
+    return any(flag == "fields" for flag, _ in options)
+
+
+def is_complete(history: History, format: str, unused: Iterable[str]) -> bool:
+    """Whether the constant reading explains the whole history: no other field can matter, and inputs are plain."""
+    columns = history.columns
+    values, kinds = columns.values, {f: operation(str(columns.values[f])) for f in distinct(columns.f)}
+    if unknown := [each for each in unused if stem(each) not in HARMLESS | {"exception" if format == "jepsen" else ""}]:
+        has_keys = any(columns.key) or not {"txn", "transfer"}.isdisjoint(kinds.values())
+        is_named = any(suggested(each) or stem(each) in SPACES | NUMBERED_SPACES for each in unknown)
+        if format != "jepsen" or is_named or not (has_keys and any(columns.input) and any(columns.output)):
+            return False
+    for f, kind in kinds.items():
+        if kind in ("cas", "transfer", "read", "get", "dequeue"):
+            inputs = [values[each] for each in distinct(picked(columns.input, rows_with(columns.f, {f}))) if each]
+            if kind in READING:
+                are_keys = all(len(each) == 1 if type(each) is tuple else each and type(each) is str for each in inputs)
+                if inputs and format != "jepsen" and (are_keys or (format == "paired" and inputs != [""])):
+                    return False
+            elif not inputs or any(type(each) is not tuple or all(map(_is_field, each)) for each in inputs):
+                return False
+    return True
+
+
+def _is_field(value: Value) -> bool:
+    return type(value) is tuple and len(value) == 2 and type(value[0]) is str
+
+
+def read_natively(data: bytes, format: str) -> History | None:
+    """The history in a file of this format; None if it is not plain, or if anything in it is wrong."""
+    found = getattr(_reader, f"read_{format}")(data, 0) if plain.NATIVE and format not in ("records", "etcd") else ()
+    with suppress(HistoryError, msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        history = (_of_jepsen if format in ("jepsen", "elle") else _of_lines)(found, data, format) if found else None
+        if history and history.reading and is_complete(history, format, history.reading.fields["none"]):
+            return history
+    return None
+
+
+def _of_lines(found: Any, data: bytes, format: str) -> History | None:
+    raw, places, after_unknown, while_open, unconnected, coarse = found
+    values = plain.to_values(raw[-1])
+    if values is None:
+        return None
+    placed = [*compress(zip(places, values, strict=False), places)]
+    columns = _with_texts(plain.to_columns(raw, values))
+    if not all(isinstance(value, str | None) or place == _NODE for place, value in placed) or not columns.invoked:
+        return None
+    if (after_unknown[0] and any(map(is_of_lock, columns.functions))) or not all(
+        values[f] for f in distinct(columns.f)
+    ):
+        return None
+    events, unit = 2 * len(columns) - columns.completed.count(NO_TIME), 1
+    if columns.invoked[0] >= SECOND:  # the first is the least
+        unit = UNITS[unit_between(columns.invoked[0], max(columns.invoked[-1], max(columns.completed)), events)]
+    if unit > 1:
+        ends = array("q", [time if time == NO_TIME else time * unit for time in columns.completed])
+        columns = replace(columns, invoked=array("q", map(unit.__mul__, columns.invoked)), completed=ends)
+    warnings = [*split_warnings(after_unknown, while_open), *connect_errors(unconnected)]
+    others = plain.others(data, raw)
+    unused = [str(value) for place, value in placed if place & _FIELD]
+    if others:  # the fields of the nemesis do not count
+        unused = [each for each in unused if data.count(name := f'"{each}"'.encode()) != b"".join(others).count(name)]
+    if format == "paired":
+        history = History.from_columns(columns, (), warnings, coarse=bool(coarse))
+        return (
+            history.with_reading(constant(format, len(columns), unused))
+            if columns.outcomes != {2} or not unused
+            else None
+        )
+    lines, nemesis = [msgspec.json.decode(line, type=_Fault) for line in others], Nemesis(once=True)
+    done = [
+        event for each in lines for event in nemesis.events(each.f or each.type, value_of(each.value), each.t * unit)
+    ]
+    history = understood(columns, bytes(len(columns)), True, done, warnings)
+    return history.with_reading(constant(format, events + len(lines) + unconnected, unused))
+
+
+class _Fault(msgspec.Struct):
+    process: str
+    type: str
+    t: int
+    f: str | None = None
+    value: Any = None
+
+
+def _of_jepsen(found: Any, data: bytes, format: str) -> History | None:
+    raw, after_unknown, while_open, outright, untold, others, flags = found
+    has_times, has_keys = bool(flags & 1), bool(flags & 2)
+    columns = _with_texts(plain.to_columns(raw, _values(data, raw[-1], plain.to_array("q", untold))))
+    if not len(columns) or (after_unknown[0] and any(map(is_of_lock, columns.functions))):
+        return None
+    if format == "elle" and has_times and min(columns.invoked) >= SECOND:  # they may be since 1970, in any unit
+        return None
+    places, lines = plain.to_array("q", raw[-2]), []
+    for begin, end, position in zip(places[::3], places[1::3], places[2::3], strict=True):
+        if format == "elle":
+            lines.append(op({f":{name}": value for name, value in msgspec.json.decode(data[begin:end]).items()}))
+        else:
+            lines.append(op(edn.read("", 1, data[begin:end].decode())[0]))
+        if has_times and lines[-1].time is None:
+            return None
+        lines[-1].time = lines[-1].time if has_times else position
+    records = 2 * len(columns) - columns.completed.count(NO_TIME) + len(lines)
+    history = understood(columns, outright, has_keys, faults(lines), split_warnings(after_unknown, while_open))
+    return history.with_reading(constant(format, records, (name.lstrip(":") for name in others.split())))
+
+
+def _values(data: bytes, in_json: bytes, places: Sequence[int]) -> list[Value]:
+    """The value of each number. Native code gives most in JSON, and of the rest the places in the file."""
+    values = [*map(to_value, msgspec.json.decode(in_json))]
+    texts = [data[begin:end].decode() for begin, end in zip(places[1::3], places[2::3], strict=True)]
+    for number, form in zip(places[::3], edn.read("", 1, "\n".join(texts)), strict=True):
+        values[number] = to_value(value_of(form))
+    return values
+
+
+def _with_texts(columns: Columns) -> Columns:
+    """The columns with texts for all nodes and errors, and with valid keys."""
+    values = list(columns.values)
+
+    def converted(column: "array[int]", convert: Callable[[Value], Value]) -> "array[int]":
+        changed: dict[int, int] = {}
+        for number in distinct(column) - {0}:
+            if (value := convert(values[number])) is not values[number]:
+                changed[number] = len(values)
+                values.append(value)
+        return array("i", map(changed.get, column, column)) if changed else column
+
+    node, error = (converted(column, text_of) for column in (columns.node, columns.error))
+    return replace(columns, key=converted(columns.key, key_of), node=node, error=error, values=values)

@@ -1,0 +1,90 @@
+"""Records as a table: a column for each field, nested ones too."""
+
+from collections.abc import Callable, Collection, Iterable, Sequence
+from itertools import chain
+from typing import Any, Final, TypeVar
+
+from ....errors import HistoryError
+from ...value import SCALARS
+from ..jepsen.forms import value_of
+from ..notations.lines import Source
+from ..vocabulary import is_blank
+
+T = TypeVar("T")
+_WIDEST: Final = 60
+_DEEPEST: Final = 6
+"""A map with more names, or inside more maps, is a value and no part of the record."""
+
+
+class Table:
+    """The records of a file. `raw` has a column for each field, under a name such as `args.value`."""
+
+    def __init__(self, source: Source, records: Iterable[dict[str, Any]], format: str = "records") -> None:
+        self.source, self.format = source, format
+        self.lines: list[int] = []
+        self.records: list[dict[str, Any]] = []
+        for record in records:
+            self.lines.append(source.number)
+            self.records.append(record)
+        self.raw: dict[str, list[Any]] = {}
+        self.types: dict[str, set[type]] = {}
+        self._kept: dict[str, Any] = {}
+        self._spread("", self.records)
+
+    def _spread(self, prefix: str, records: Sequence[dict[str, Any]]) -> None:
+        names = dict.fromkeys(chain.from_iterable(records))
+        for name in names if not prefix or (len(names) <= _WIDEST and prefix.count(".") < _DEEPEST) else ():
+            field = f"{prefix}{value_of(name)}"
+            column = self.raw[field] = [record.get(name) for record in records]
+            self.types[field] = {*map(type, column)} - {type(None)}
+            if dict in self.types[field]:
+                self._spread(f"{field}.", [each if type(each) is dict else {} for each in column])
+
+    def __contains__(self, field: str) -> bool:
+        outer, _, place = field.rpartition(".")
+        return field in self.raw or (place.isdecimal() and outer in self.raw)
+
+    def column(self, field: str, used: Collection[str] = ()) -> list[Any]:
+        """The values of a field; `args.0` is the first of a list. A map is null if a field in it is `used`."""
+        if field not in self.raw:
+            outer, _, place = field.rpartition(".")
+            lists = (each if type(each) is tuple else (each,) for each in self.column(outer))
+            return [each[int(place)] if int(place) < len(each) else None for each in lists]
+        column = self.raw[field]
+        if self.types[field] <= SCALARS:
+            return column
+        if inner := {each[len(field) + 1 :].partition(".")[0] for each in used if each.startswith(f"{field}.")}:
+            parts = (type(each) is dict and (not each or inner & {str(value_of(n)) for n in each}) for each in column)
+            return [None if is_part else value_of(each) for each, is_part in zip(column, parts, strict=True)]
+        return self.kept(field, lambda: [*map(value_of, column)])
+
+    def first(self, fields: Sequence[str], used: Collection[str] = ()) -> list[Any]:
+        """For each record, the value of the first of the fields that has one."""
+        found = self.column(fields[0], used) if fields else [None] * len(self.lines)
+        for field in fields[1:]:
+            both = zip(found, self.column(field, used), strict=True)
+            found = [other if other is not None and is_blank(each) else each for each, other in both]
+        return found
+
+    def joined(self, fields: Sequence[str]) -> list[Any]:
+        """For each record, the values of all the fields: a tuple if there are several."""
+        if len(fields) <= 1:
+            return self.first(fields)
+        rows = (tuple(each for each in row if each is not None) for row in zip(*map(self.column, fields), strict=True))
+        return [row if len(row) > 1 else next(iter(row), None) for row in rows]
+
+    def kept(self, key: object, compute: Callable[[], T]) -> T:
+        """A result that is computed once for each key, because inference and application both need it."""
+        if repr(key) not in self._kept:
+            self._kept[repr(key)] = compute()
+        found: T = self._kept[repr(key)]
+        return found
+
+    def blame(self, row: int, reason: str) -> HistoryError:
+        """An error that names the line of this record."""
+        return HistoryError(reason, self.source.path, self.lines[row])
+
+
+def picked(column: Sequence[Any], rows: Iterable[int | None]) -> list[Any]:
+    """The values in these rows; null where there is no row."""
+    return [None if row is None else column[row] for row in rows]

@@ -1,0 +1,137 @@
+"""Known names of operations, and known words for outcomes and for nothing."""
+
+import re
+from functools import lru_cache
+from typing import Final
+from unicodedata import normalize
+
+from ..operation import ACQUIRES, RELEASES
+
+
+def words(text: str) -> frozenset[str]:
+    """The words of the text."""
+    return frozenset(text.split())
+
+
+NEMESIS: Final = "nemesis"
+CONNECT_ERROR: Final = "connect-error"
+
+OPERATIONS: Final = {
+    "read": "r smembers members load fetch query lookup",
+    "write": "w set store update",
+    "delete": "del remove",
+    "cas": "compareandset compareandswap compareandexchange compareexchange cmpxchg",
+    "exchange": "getset getandset getandput xchg",
+    "add": "sadd",
+    "inc": "increment incr incrby incrementby incrementandget addandget",
+    "decr": "decrement dec decrby decrementby decrementandget",
+    "fetch-add": "fetchadd fetchandadd getandadd getandincrement faa",
+    "enqueue": "enq offer rpush send",
+    "dequeue": "deq poll lpop receive recv",
+    "acquire": ACQUIRES,
+    "release": RELEASES,
+    "txn": "transaction tx",
+    "transfer": "move pay",
+    "get": "getnowait",
+    "put": "putnowait",
+    **dict.fromkeys(("append", "drain", "generate", "push", "pop", "insert", "compare-exchange"), ""),
+}
+"""For each operation of our models, other names for it."""
+
+READING: Final = words("read get dequeue drain pop peek take list scan size contains range generate")
+WRITING: Final = words("write put append add enqueue insert push exchange")
+COUNTING: Final = words("inc decr fetch-add")
+COMPARING: Final = words("cas compare-exchange")
+REFUSABLE: Final = words("cas acquire release transfer")
+CHANGING: Final = WRITING | COUNTING | COMPARING | REFUSABLE | {"delete"}
+"""Groups of operations. Reading ones need an answer, writing ones an input; a correct system may refuse some."""
+
+UNITS: Final = {"ns": 1, "us": 10**3, "ms": 10**6, "s": 10**9}
+_UNITS: Final = {
+    **dict.fromkeys(words("ns nsec nano nanos nanosecond nanoseconds"), "ns"),
+    **dict.fromkeys(words("us μs usec micro micros microseconds"), "us"),
+    **dict.fromkeys(words("ms msec milli millis milliseconds"), "ms"),
+    **dict.fromkeys(words("s sec secs seconds"), "s"),
+}
+
+INVOKE: Final = words(
+    "invoke invoked invocation call called calling start started starting begin begun request requested req send sent "
+    "issue issued submit submitted schedule scheduled dispatch dispatched enter entered initiated inv"
+)
+TAKEN: Final = words(
+    "busy locked held taken occupied denied notacquired notlocked wouldblock alreadylocked alreadyheld inuse"
+)
+"""Answers to an acquire that did not get the lock."""
+
+_WORDS: Final = {
+    "ok": "ok okay success succeeded successful return returned returns ret response resp reply complete completed "
+    "completion done end ended finish finished ack acked acknowledged committed commit applied stop stopped exit "
+    "exited executed accepted stored swapped true yes y found hit created updated written deleted acquired granted "
+    "released noerror noerr",
+    "fail": "rejected reject refused aborted abort notapplied notstored rollback rolledback fail failed failure "
+    "conflict mismatch preconditionfailed invalidargument failedprecondition alreadyexists permissiondenied "
+    "unauthenticated outofrange version versionmismatch versionconflict wrongversion staleversion badversion "
+    "insufficientfunds casfailed casmismatch",
+    "info": "info unknown indeterminate ambiguous maybe pending open crash crashed lost err errored cancelled canceled "
+    "disconnected interrupted notfinished inflight running false no n deadlineexceeded eof",
+    "absent": "nokey notfound keynotfound nosuchkey keydoesnotexist missingkey keymissing keyerror empty queueempty "
+    "emptyqueue miss missing absent",
+    "null": "nil null none undefined nothing na nan",
+}
+_MEANINGS: Final = {word: meaning for meaning, text in _WORDS.items() for word in text.split()}
+_OURS: Final = {other: ours for ours, others in OPERATIONS.items() for other in (ours, *others.split())}
+_AFFIX: Final = r"^(?:op|k|err)(?=..)|(?<=...)(?:op|operation|request|req|command|cmd)$"
+
+FAILURE: Final = (
+    r"(?i)\b(?:fail(?:ed|ure)?|\w*timed?[ _-]?out|\w*error|\w*exception|rejected|refused|aborted|unavailable|deadline"
+    r"|gave up|no (?:answer|reply|response)|connection (?:reset|closed|lost)|broken pipe|^err)\b"
+)
+"""The part of a sentence which reports that something went wrong."""
+
+
+@lru_cache(4096)
+def normal(name: str) -> tuple[str, str]:
+    """The name in small letters, without punctuation and namespace, and the unit of time that ended it."""
+    parts = re.findall(r"[A-Z]+(?![a-z])|[A-Z]?[^\W\d_A-Z]+|[0-9]+", normalize("NFKC", name).rpartition("/")[2])
+    unit = _UNITS.get(parts[-1].lower(), "") if len(parts) > 1 else ""
+    return "".join(parts[:-1] if unit else parts).lower(), unit
+
+
+def stems(text: str) -> tuple[str, str]:
+    """The normal name of a constant such as `OpType.READ_OP`, with and without its affixes."""
+    constant = re.fullmatch(r"<?(?:[A-Za-z_]\w*(?:\.|::))+(\w+)(?:: [^>]*>)?", text)
+    name = normal(constant[1] if constant else text.replace("/", ""))[0]
+    return name, re.sub(_AFFIX, "", name)
+
+
+@lru_cache(4096)
+def operation(f: str) -> str:
+    """The name that models have for the operation, such as `write` for `SET`. An unknown name stays."""
+    return f if f in OPERATIONS else next(filter(None, map(_OURS.get, stems(f.rpartition("/")[2]))), f)
+
+
+@lru_cache(4096, typed=True)
+def known_meaning(value: object) -> str | None:
+    """The usual meaning of a word, a truth or an HTTP status (see `reading.MEANINGS`); None if it is not known."""
+    if value is None or value in ("", "-"):
+        return "null"
+    if isinstance(value, bool):
+        return "ok" if value else "info"
+    if isinstance(value, int) and 200 <= value < 600:
+        refused = 400 <= value < 452 and value not in (408, 425)
+        return "ok" if value < 300 else "absent" if value in (404, 410) else "fail" if refused else "info"
+    if not isinstance(value, str):
+        return None
+    if status := re.fullmatch(r"(?:HTTP\S* )?([2-5]\d\d)(?: [A-Za-z -]+)?", value):
+        return known_meaning(int(status[1]))
+    head = re.search(r"\bcode = (\w+)", value) or re.match(r"([^(:]+)(?:\(|: )", value)
+    found = filter(None, map(_MEANINGS.get, (*stems(value), *(stems(head[1]) if head else ()))))
+    return next(found, "info" if re.search(FAILURE, value) else None)
+
+
+def is_blank(value: object) -> bool:
+    """Whether the value is null, or a known word for null."""
+    return value is None or (type(value) is str and value.lower().strip("<>()") in _BLANK)
+
+
+_BLANK: Final = words(_WORDS["null"]) | {"", "-", "n/a"}

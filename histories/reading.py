@@ -1,0 +1,157 @@
+"""How a file of another recorder was read, and the options with which the user can say it."""
+
+import re
+from collections.abc import Iterable, Mapping
+from typing import Final, TypeAlias
+
+import msgspec
+from msgspec import Struct
+
+from ..errors import UsageError
+
+Options: TypeAlias = Mapping[tuple[str, str], str]
+"""Entries of `--fields`, `--answers` and `--f`: `--fields key=term` is `{("fields", "key"): "term"}`.
+
+Several fields may have no meaning, so `--fields none=term` is `{("none", "term"): ""}`.
+"""
+
+NO_OPTIONS: Final[Options] = {}
+
+Spelled: TypeAlias = "str | Mapping[str, str] | Iterable[str] | None"
+"""An option as the user gives it: `client=worker,input=args.value`, or from Python `{"client": "worker"}`."""
+
+Words: TypeAlias = Mapping[str, Mapping[str, str]]
+"""For each recorded name of an operation, the meaning of each word."""
+
+MEANINGS: Final = {
+    "ok": "done",
+    "fail": "certainly not done",
+    "info": "outcome unknown",
+    "null": "nothing",
+    "absent": "not found",
+    "value": "a value",
+    "invoke": "an invocation",
+    "decoded": "written values in another spelling",
+}
+"""The meanings that a word can have. An answer may also stand for a value in JSON, such as `false` or `0`."""
+
+ECHO: Final = "<input>"
+ALL: Final = "<all>"
+"""Words that stand for an answer equal to the input, and for all answers."""
+
+
+class Question(Struct, frozen=True):
+    """Something that the file leaves open. Each choice has a label and its options; the first one was taken."""
+
+    subject: str
+    choices: Mapping[str, Options]
+
+    def __str__(self) -> str:
+        taken, *others = map(command_line, self.choices.values())
+        return f"the file does not say {self.subject}: it was read with {taken}, and may need {' or '.join(others)}"
+
+
+class Reading(Struct, frozen=True):
+    """The meaning of the fields and words of one file. As a text, it is the options that give the same reading."""
+
+    format: str = "records"
+    fields: Mapping[str, tuple[str, ...]] = {}
+    """The fields that have each meaning; under `none`, those without one."""
+    units: Mapping[str, str] = {}
+    """The unit of `time`, `call`, `return` and `duration`."""
+    invocations: tuple[str, ...] = ()
+    """The types of records that begin an operation."""
+    outcomes: Words = {}
+    answers: Words = {}
+    names: Mapping[str, str] = {}
+    """The name that models have for each recorded name of an operation."""
+    questions: tuple[Question, ...] = ()
+    records: int = 0
+
+    @property
+    def options(self) -> Options:
+        """The options that give this reading."""
+        found = {} if self.format == "records" else {("format", ""): self.format}
+        for meaning, names in self.fields.items():
+            if self.format != "records" and meaning != "none":
+                continue
+            unit = self.units.get(meaning, "")
+            found |= field_option(meaning, *names, unit=unit if unit != "ns" or "duration" in self.fields else "")
+        found |= {("answers", each): "invoke" for each in self.invocations if each != "invoke"}
+        outcomes, answers = (
+            [(f, *entry) for f, entries in words.items() for entry in entries.items()]
+            for words in (self.outcomes, self.answers)
+        )
+        meanings: dict[str, set[str]] = {}
+        for _, said, meaning in (*outcomes, *answers):
+            meanings.setdefault(said, set()).add(meaning)
+        for entries in (outcomes, answers):
+            for f, said, meaning in entries:
+                if len(meanings[said]) > 1 or (entries is answers and re.fullmatch(f"{_LITERAL}|{ECHO}", said)):
+                    found["answers", f"{word(f)}:{said}"] = meaning
+                elif said != meaning:
+                    found["answers", said] = meaning
+        return found | {("f", f): ours for f, ours in self.names.items() if f != ours}
+
+    def __str__(self) -> str:
+        return command_line(self.options)
+
+
+def field_option(meaning: str, *names: str, unit: str = "") -> Options:
+    """The option that gives the meaning to these fields."""
+    if meaning == "none":
+        return {("none", name): "" for name in names}
+    return {("fields", meaning): "+".join(names) + (f":{unit}" if unit and names else "")}
+
+
+def word(value: object) -> str:
+    """The value as `--answers` names it: a text as it is, unless it could be mistaken; anything else in JSON."""
+    if isinstance(value, str):
+        if re.fullmatch(r'(?! )[^,:="]+(?<! )', value) and value.isprintable() and not re.fullmatch(_LITERAL, value):
+            return value
+        value = value.encode(errors="replace").decode()
+    return msgspec.json.encode(value, enc_hook=str).decode()
+
+
+def command_line(options: Options) -> str:
+    """The options as they are typed in a shell."""
+    from shlex import quote
+
+    flags: dict[str, list[str]] = {"format": [], "fields": [], "answers": [], "f": []}
+    for (flag, name), meaning in options.items():
+        if flag != "none":
+            flags[flag].append(f"{name}={meaning}" if name else meaning)
+    if unused := [name for flag, name in options if flag == "none"]:
+        flags["fields"].append(f"none={'+'.join(unused)}")
+    return " ".join(f"--{flag} {quote(','.join(entries))}" for flag, entries in flags.items() if entries)
+
+
+def parse(fields: Spelled = "", answers: Spelled = "") -> Options:
+    """Parse `--fields` and `--answers`. Raises `UsageError` if that is not possible."""
+    found: dict[tuple[str, str], str] = {}
+    for entry in _entries(fields):
+        from .formats.inference.field_names import RANKS  # slow to load
+
+        name, equals, names = map(str.strip, entry.partition("="))
+        meaning = name if name in (*RANKS, "none") else next((each for each in RANKS if name in RANKS[each]), None)
+        if not equals or meaning is None:
+            known = ", ".join((*RANKS, "none"))
+            raise UsageError(f"{entry!r} does not say what a field means: write MEANING=NAME, of {known}")
+        found |= field_option(meaning, *names.split("+"))
+    for entry in _entries(answers):
+        name, equals, meaning = map(str.strip, entry.rpartition("="))
+        meaning = "info" if meaning == "unknown" else meaning
+        if not equals or not (meaning in MEANINGS or re.fullmatch(_LITERAL, meaning)):
+            raise UsageError(f"{entry!r} does not say what a word means: write WORD=MEANING, of {', '.join(MEANINGS)}")
+        found["answers", name or '""'] = meaning
+    return found
+
+
+_LITERAL: Final = r"null|true|false|\[\]|-?(?:0|[1-9][0-9]*)"
+
+
+def _entries(spelled: Spelled) -> list[str]:
+    if isinstance(spelled, Mapping):
+        return [f"{name}={'null' if meaning is None else meaning}" for name, meaning in spelled.items()]
+    text = spelled if isinstance(spelled, str) else ",".join(map(str, spelled or ()))
+    return [each.strip() for each in re.findall(r'(?:"(?:[^"\\]|\\.)*"|[^,])+', text) if each.strip()] if text else []
