@@ -24,6 +24,7 @@ from .hosts import Remote
 from .probe import Probe
 from .registry import OWN, WORKLOADS
 from .workloads.workload import Workload
+from .worlds.simulated.moves import parse
 
 
 class Option(Struct, frozen=True):
@@ -139,6 +140,13 @@ def requests(_: str, given: object) -> tuple[Request, ...]:
     """Requests, or what became of them in a file."""
     each = given if isinstance(given, Iterable) and not isinstance(given, str | Mapping) else (given,)
     return tuple(chosen(position, request) for position, request in enumerate(each))
+
+
+def trace(_: str, given: object) -> tuple[str, ...]:
+    """The moves of a trace, one text for each."""
+    if isinstance(given, str) or not isinstance(given, Iterable):
+        raise mistaken("a trace is a list of texts, as `splitbrain explore --emit-test` writes it", given)
+    return tuple(map(str, parse(given)))
 
 
 def remote(_: str, given: object) -> Remote | None:

@@ -24,7 +24,7 @@ def command(test: Test) -> str:
 
     Of what only Python can say, such as a system in a notebook, it is a line of Python, to be pasted there.
     """
-    if test.system.startswith("__main__:") or (test.schedule and not is_plan(test.faults)):
+    if test.system.startswith("__main__:") or test.trace or (test.schedule and not is_plan(test.faults)):
         return f"from splitbrain import *; run({test!r})"
     if test.world == RUNNING:
         return shlex.join(_on_cluster(test))

@@ -115,7 +115,7 @@ def system(name: str) -> System:
 
         return system_of(name)
     known = OWN if bundled(name) or ":" in name else system_names()  # which looks through all packages
-    return _load(canonical(name), known, "system", System)
+    return load(canonical(name), known, "system", System)
 
 
 def bundled(name: str) -> bool:
@@ -130,7 +130,7 @@ def canonical(name: str) -> str:
 
 def workload(name: str) -> Workload:
     """The workload of that name, or at `module:attribute`. Raises UsageError if there is none."""
-    return _load(name, WORKLOADS, "workload", Workload)
+    return load(name, WORKLOADS, "workload", Workload)
 
 
 def bug(tested: System, name: str) -> Bug:
@@ -160,7 +160,8 @@ def served(tested: System) -> tuple[str, ...]:
     return tuple(dict.fromkeys((*tested.workloads, *included)))
 
 
-def _load(name: str, names: Mapping[str, str], what: str, kind: type[T]) -> T:
+def load(name: str, names: Mapping[str, str], what: str, kind: type[T]) -> T:
+    """The object with one of these names, or at `module:attribute`. Raises UsageError if there is none."""
     if ":" not in name and name not in names:
         raise UsageError(_unknown(f"no {what} named", name, names) + ", or give module:attribute")
     module_name, _, attribute = names.get(name, name).partition(":")

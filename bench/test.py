@@ -69,6 +69,7 @@ class Arguments(TypedDict, total=False):
     remote: Remote | Sequence[str] | None
     requests: "Request | Iterable[Request]"
     probe: Probe | None
+    trace: Iterable[str]
 
 
 class Test(msgspec.Struct, frozen=True, kw_only=True):
@@ -91,6 +92,8 @@ class Test(msgspec.Struct, frozen=True, kw_only=True):
 
     `system` may also be the URL or the file of a cluster that already runs. `probe` is then a command that takes the
     place of the faults.
+
+    `trace` fixes the order of the first events of a simulated run, as `splitbrain explore` found it.
 
     Objects may stand for their names (`system=my_system`), lists and mappings for texts (`faults=["kill", "pause"]`,
     `options={"reads": "serializable"}`). Raises UsageError for what cannot be meant, such as a time of 20: times are
@@ -217,6 +220,7 @@ class Test(msgspec.Struct, frozen=True, kw_only=True):
             usual="varied",
         ),
     ] = "varied"
+    trace: Annotated[tuple[str, ...], Option(arguments.trace, usual=())] = ()
 
     if TYPE_CHECKING:
 
@@ -233,6 +237,8 @@ class Test(msgspec.Struct, frozen=True, kw_only=True):
         force_setattr(self, "workload", own_name(self.system, self.workload))
         if self.network == AUTO:
             force_setattr(self, "network", best_network(self.world))
+        if self.trace and self.world != "simulated":
+            raise UsageError(f"the {self.world} world cannot follow a trace: use the simulated world")
         require_possible(self.requests, self.clients, self.time)
 
     def _convert(self, names: Iterable[str]) -> None:
@@ -270,9 +276,10 @@ _OPTIONAL: Final = tuple(field.name for field in msgspec.structs.fields(Test) if
 
 
 def as_data(test: Test) -> dict[str, Any]:
-    """The test as it is stored: without `requests`, `probe` and `upgrade` unless it has them."""
+    """The test as it is stored: without `requests`, `probe`, `upgrade` and `trace` unless it has them."""
     data: dict[str, Any] = msgspec.to_builtins(test)
-    return {name: value for name, value in data.items() if value or name not in ("requests", "probe", "upgrade")}
+    optional = ("requests", "probe", "upgrade", "trace")
+    return {name: value for name, value in data.items() if value or name not in optional}
 
 
 _ALWAYS_IN_ID: Final = ("bug", "beyond_tolerance", "schedule")

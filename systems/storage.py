@@ -21,6 +21,22 @@ class Disk:
         self._chosen: dict[int, Collection[str]] = {}
         """The keys that syncs make durable which are for some only, by their marks."""
 
+    def __repr__(self) -> str:
+        """The durable values and the unsynced writes, equal for disks with the same content."""
+        return f"<Disk: {sorted(self._durable.items())}, then {[*self._unsynced.values()]}>"
+
+    def copy(self) -> "Disk":
+        """A disk with the same content, which can be changed without changing this one."""
+        other = Disk()
+        other.visible, other._durable, other._last = dict(self.visible), dict(self._durable), self._last
+        other._unsynced, other._chosen = dict(self._unsynced), dict(self._chosen)
+        return other
+
+    @property
+    def writes(self) -> int:
+        """The number of the last write."""
+        return self._last
+
     def put(self, key: str, value: object) -> None:
         """Write a value."""
         self.visible[key] = value

@@ -25,6 +25,7 @@ COMMANDS: Final = {
     "run": "Run a system under a workload while faults are injected, and judge what happened.",
     "probe": "Judge a cluster that already runs while a command of yours disturbs it.",
     "campaign": "Run many tests on all cores, and sort their failures by cause.",
+    "explore": "Try all orders of messages, timers and restarts, and show a shortest failing trace.",
     "check": "Judge recorded histories.",
     "replay": "Run a recorded test again, and compare the two runs.",
     "shrink": "Find the fewest faults and operations with which a run still fails.",

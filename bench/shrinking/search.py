@@ -136,6 +136,8 @@ def shrink(
     The same run gives the same test, unless `over` ends the search before its time. `tell` is given each result that is
     smaller than those before.
     """
+    if result.test.trace:
+        return Shrunk(None, 0, False)  # The search that found the trace has shortened it.
     cost = result.events + TRY
     search = Search(cause, cause(result), EVENTS * cost, over, tell)
     for steps, noise in ROUNDS:

@@ -65,4 +65,5 @@ def _world(prepared: Prepared, *, observed: bool) -> Simulation:
         trace=observed,
         beyond_tolerance=test.beyond_tolerance,
         observed=observed,
+        moves=test.trace,
     )

@@ -5,6 +5,7 @@ from itertools import count
 
 from ...checkers.checker import Budget
 from ...checkers.findings import about
+from ...checkers.models.model import Model
 from ...checkers.verdict import Validity, Verdict
 from ...histories.history import History
 from ..generators import Repeat, Request
@@ -16,6 +17,8 @@ class Echo:
     """Every ok answer equals its request."""
 
     name = "echo"
+    as_model = Model("echo", {"ping"}, None, lambda state, operation: ((operation.input, state),))
+    """The same rule as a model, for `splitbrain explore`."""
 
     def check(self, history: History, budget: Budget) -> Verdict:
         answered = [operation for operation in history.operations if operation.outcome == "ok"]

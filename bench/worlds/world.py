@@ -88,6 +88,7 @@ def world_of(
             model=system.fault_model,
             monitors=system.monitors,
             trace=trace,
+            moves=test.trace,
             beyond_tolerance=test.beyond_tolerance,
         )
     from .local.world import LocalWorld

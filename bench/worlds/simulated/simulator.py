@@ -53,9 +53,8 @@ class Simulator(Loop):
 
         Families of disk faults take the disk, or keep any of the unsynced writes, the last one perhaps in part.
         """
-        draw = partial(chance, host.key, host.epoch, self._root)
         unsynced = host.disk.unsynced
-        host.disk = after_kill(host.disk, family, draw)
+        self._damage(host, family)
         self._stop(host, family)
         self._note("kill", host, unsynced)
 
@@ -121,6 +120,9 @@ class Simulator(Loop):
             method(*arguments)
             if host.blocked and len(host.backlog) == waiting:
                 host.backlog.rotate(1)  # Paused again before it was handled: it is still the first.
+
+    def _damage(self, host: Host, family: Family) -> None:
+        host.disk = after_kill(host.disk, family, partial(chance, host.key, host.epoch, self._root))
 
     def _stop(self, host: Host, family: Family) -> None:
         """Take a node's memory. If it was a program, its machine says so to those who have asked it."""

@@ -20,9 +20,11 @@ from ..nodes.guard import Guard, hold, release
 from ..nodes.host import Host, nested
 from ..nodes.links import Link, NetworkProfile
 from .log import EventLog
+from .moves import parse
 from .observer import ObservedSimulator, steps_of
 from .shared_state import Shared
 from .simulator import Simulator
+from .steering import Steering
 
 _NEVER = 1 << 63
 _OURS = __name__.partition(".")[0]
@@ -31,13 +33,17 @@ _OURS = __name__.partition(".")[0]
 _DEFAULT = NetworkProfile()
 
 
+class _ObservedSteering(ObservedSimulator, Steering):
+    """Follows a trace, and records the effects of each handler."""
+
+
 class Simulation(BaseWorld[Simulator]):
     """A deployment and its clients c0, c1, …, run in virtual time from one seed.
 
     `model` bounds the faults, unless `beyond_tolerance`; `monitors` watch the servers. `codec` sends every message
     through bytes and back, `pickle_nodes` does the same to a node's memory after each handler: both find nodes that
     share what they may not. `trace` keeps the events for people; they are hashed in any case. With `observed`, `steps`
-    tells what each handler did, which takes several times as long.
+    tells what each handler did, which takes several times as long. The run begins with the trace `moves`.
 
     `perform` acts at once, `advance` lets time pass. Both raise ContractError, naming node, handler and time, for
     what a handler does or raises that it may not.
@@ -57,6 +63,7 @@ class Simulation(BaseWorld[Simulator]):
         beyond_tolerance: bool = False,
         pickle_nodes: bool = False,
         observed: bool = False,
+        moves: Sequence[str] = (),
     ) -> None:
         self._log = EventLog(trace, inf if observed else MOST)
         self._platform = deployment.platform
@@ -64,7 +71,8 @@ class Simulation(BaseWorld[Simulator]):
         self._guard: AbstractContextManager[object] = self._platform or Guard()
         self._collections = rare_collections()
         self._hosts: dict[str, Host] = {}
-        self._controls = (ObservedSimulator if observed else Simulator)(
+        kinds = (Steering, _ObservedSteering) if moves else (Simulator, ObservedSimulator)
+        self._controls = kinds[observed](
             self._hosts,
             derive(seed, "network"),
             network=network,
@@ -91,6 +99,8 @@ class Simulation(BaseWorld[Simulator]):
         if codec:
             self._controls.codec = Codec({type(node) for make in makers.values() for _, node in nested("", make())})
         self._boot()
+        if isinstance(self._controls, Steering):
+            self._controls.follow(parse(moves))
         nodes = [part.instance for host in self._hosts.values() for part in host.parts.values()]
         self._shared = Shared(makers.values(), nodes, trusted=[_OURS])
         self._unseen = 0
@@ -146,10 +156,6 @@ class Simulation(BaseWorld[Simulator]):
             host.random.seed(derive(seed, "node", host.name))
 
     @property
-    def warnings(self) -> Sequence[str]:
-        return self._remarks.warnings
-
-    @property
     def unseeded(self) -> Sequence[str]:
         return self._remarks.unseeded
 
@@ -157,6 +163,14 @@ class Simulation(BaseWorld[Simulator]):
     def logs(self) -> dict[str, list[str]]:
         """The lines that each node logged."""
         return {name: host.lines for name, host in self._hosts.items()}
+
+    @property
+    def warnings(self) -> Sequence[str]:
+        """The platform's warnings, and one if the nodes could not follow the trace."""
+        skipped = self._controls.skipped if isinstance(self._controls, Steering) else ()
+        reason = "because the nodes now send other messages or set other timers"
+        lost = [f"step {step} of the trace could not be taken, {reason}" for step in skipped[:1]]
+        return (*self._remarks.warnings, *lost)
 
     @property
     def nodes(self) -> dict[str, Node]:

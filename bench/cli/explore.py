@@ -1,0 +1,157 @@
+"""`splitbrain explore`"""
+
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any, Final, TypeVar
+
+import click
+from msgspec.structs import replace
+
+from ...checkers.checker import Budget
+from ...errors import UsageError
+from ...histories import output_file
+from ...histories.units import SECOND
+from ...reports.summary import Line
+from .. import registry
+from ..directories.directory import link_latest, place
+from ..driver import Progress
+from ..exits import INVALID, NOT_A_PASS, VALID
+from ..exploring.exploration import Plan, explore
+from ..exploring.problem import Bounds, Problem
+from ..exploring.traces import as_test, described
+from ..run import Recording
+from ..shrinking.emit import emitted
+from ..test import Test
+from .common_options import runs_dir
+from .option_types import length, number, size
+from .terminal import reporter, run_and_show, show, shown_path
+
+F = TypeVar("F", bound=Callable[..., Any])
+
+CAMPAIGN: Final = "explored"
+LARGEST: Final = 1_000_000
+"""The largest bound."""
+
+
+def search_options(command: F) -> F:
+    """The options of a search, which `explore_and_show` takes."""
+
+    def bound(name: str, help: str) -> Callable[[F], F]:
+        return click.option(name, type=click.IntRange(0, LARGEST), metavar="N", help=help)
+
+    options: list[Callable[[F], F]] = [
+        bound("--operations", "Bound: operations that clients invoke. [default: 1]"),
+        bound("--timers", "Bound: timers that fire. [default: 1]"),
+        bound("--kills", "Bound: servers that are killed and restart. [default: 0]"),
+        click.option("--duplicates", metavar="N|any", help="Bound: messages that arrive again. [default: 0]"),
+        bound("--waits", "Bound: times that all clocks advance by --wait. [default: 0]"),
+        length("--wait", default="100ms", help="Length of a wait."),
+        click.option(
+            "--goal",
+            "goals",
+            multiple=True,
+            metavar="NAME",
+            help="Property to check: linearizable, invariants, or the name of one invariant; repeatable. "
+            "[default: all]",
+        ),
+        click.option(
+            "--first",
+            multiple=True,
+            metavar="GOAL",
+            help="Staged goal to reach first: a role such as leader, answered=N, or module:function; repeatable.",
+        ),
+        click.option("--only", metavar="NAMES", help="Kinds of operations to invoke, as in read,write. [default: all]"),
+        click.option(
+            "--search",
+            type=click.Choice(["breadth", "walks", "both"]),
+            help="Breadth first, random walks, or both. [default: breadth if a bound is given, else both]",
+        ),
+        number("--servers", help="Number of servers. [default: at most 3; in some walks the system's number]"),
+        number("--clients", help="Number of clients. [default: 3, but no more than operations]"),
+        number("--keys", default=1, help="Number of keys."),
+        length("--for", help="Maximum processor time of the search. [default: 60s; with a bound 10m]"),
+        size("--memory", default="4G", help="Maximum memory for the states."),
+        number("--seed", low=0, default=0, help="Seed of the walks and of the operations' arguments."),
+        click.option(
+            "--emit-test",
+            type=click.Path(dir_okay=False, path_type=Path),
+            metavar="FILE",
+            help="Write a test for pytest that follows the failing trace, and passes once the bug is fixed.",
+        ),
+        runs_dir,
+    ]
+    for option in reversed(options):
+        command = option(command)
+    return command
+
+
+@click.command()
+@click.argument("system")
+@click.option("--bug", metavar="NAME", help="Plant a bug of `splitbrain list bugs`.")
+@click.option("--workload", metavar="NAME", help="Operations that clients request. [default: the system's first]")
+@search_options
+def command(system: str, bug: str | None, workload: str | None, **options: Any) -> int:
+    """Try the orders of messages, timers and restarts of SYSTEM, and show a shortest trace that fails.
+
+    With a bound, all traces within the bounds are checked. Without, the bounds grow for a while, and random walks
+    follow. Exit codes: 0 exhausted, 1 found, 2 vacuous, out of time or out of memory.
+    """
+    return explore_and_show(Test(system=system, bug=bug, workload=workload, seed=options["seed"]), options)
+
+
+def explore_and_show(usual: Test, options: dict[str, Any]) -> int:
+    """Explore a test as the options of `search_options` demand, show the result, and return the exit code."""
+    file, runs = options["emit_test"], options["runs_dir"]
+    if file is not None and (file.exists() or not file.parent.is_dir()):
+        raise UsageError(f"--emit-test {file}: choose a new file in a folder that exists")
+    problem, plan = _planned(usual, options)
+    with reporter(f"exploring {registry.system(usual.system).name}") as progress:
+        progress(Progress("searching", 0, 0))
+        explored = explore(problem, plan, lambda words: progress(Progress("searching", 0, 0, words)))
+    show(list(described(problem, explored)))
+    if explored.failed is None:
+        return VALID if explored.verdict == "exhausted" else NOT_A_PASS
+    show([Line("")])
+    test = as_test(explored.failed)
+    where = place(runs, CAMPAIGN, test)
+    recording = Recording(test.schedule, f"splitbrain replay {shown_path(where)}")
+    result = run_and_show(test, where, "running the trace", budget=Budget(), recording=recording)
+    link_latest(runs, result.directory)
+    if not result.found_by:
+        show([Line("The run of the trace did not confirm the violation.", "unsure")])
+        return NOT_A_PASS
+    if file is not None:
+        output_file.write(file, [emitted(result).encode()])
+        show([Line(f"Test: {shown_path(file)}", "dim")])
+    return INVALID
+
+
+def _planned(usual: Test, options: dict[str, Any]) -> tuple[Problem, Plan]:
+    given = {name: options[name] for name in vars(Bounds()) if options[name] is not None}
+    if "duplicates" in given:
+        given["duplicates"] = _duplicates(given["duplicates"])
+    bounds = Bounds(**given) if given else None
+    clients = max(1, min(3, bounds.operations)) if bounds and not options["first"] else 3
+    servers = options["servers"] or min(usual.servers, 3)
+    test = replace(usual, servers=servers, clients=options["clients"] or clients, keys=options["keys"])
+    goals, kinds = options["goals"], options["only"].split(",") if options["only"] else ()
+    problem = Problem(test, goals, kinds)
+    has_more = not options["servers"] and usual.servers > servers
+    search = options["search"] or ("breadth" if bounds else "both")
+    return problem, Plan(
+        bounds=bounds,
+        breadth=search != "walks",
+        walks=0 if search == "breadth" else None,
+        first=options["first"],
+        seconds=options["for"] / SECOND if options["for"] else 600 if bounds and search == "breadth" else 60,
+        memory=options["memory"],
+        wait=options["wait"],
+        seed=options["seed"],
+        larger=Problem(replace(test, servers=usual.servers), goals, kinds) if has_more else None,
+    )
+
+
+def _duplicates(text: str) -> int | None:
+    if text != "any" and not (text.isdecimal() and int(text) <= LARGEST):
+        raise UsageError(f"--duplicates is {text!r}: give a number up to {LARGEST:,}, or any")
+    return None if text == "any" else int(text)

@@ -1,0 +1,136 @@
+// The containers of the search: the visited states, the queue of states, and the answers of Python.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <vector>
+
+using Number = std::uint32_t;
+using Hash = std::uint64_t;
+using Row = std::vector<Number>;
+
+// A hash of 64 bits that is never 0.
+inline Hash hash_of(const Number* numbers, std::size_t count) {
+    const auto mix = [](Hash hash, Hash word) {
+        const __uint128_t product = static_cast<__uint128_t>(hash ^ word) * 0x9e3779b97f4a7c15u;
+        return static_cast<Hash>(product) ^ static_cast<Hash>(product >> 64);
+    };
+    Hash hash = mix(0xe7037ed1a0b428dbu, count);
+    for (; count > 1; count -= 2, numbers += 2) hash = mix(hash, Hash{numbers[0]} << 32 | numbers[1]);
+    hash = mix(hash, count ? numbers[0] : 0);
+    return hash ? hash : 1;
+}
+
+// A set of hashes. It has many parts that grow one by one, so that growing needs little extra memory.
+class Visited {
+public:
+    void prefetch(Hash hash) const {
+        const auto& slots = parts_[hash >> 56].slots;
+        __builtin_prefetch(&slots[hash & (slots.size() - 1)]);
+    }
+
+    // Returns whether the hash is new.
+    bool add(Hash hash) {
+        Part& part = parts_[hash >> 56];
+        Hash& slot = find(part.slots, hash);
+        if (slot) return false;
+        slot = hash;
+        if (++part.count * 4 > part.slots.size() * 3) {
+            std::vector<Hash> larger(2 * part.slots.size());
+            for (const Hash each : part.slots)
+                if (each) find(larger, each) = each;
+            bytes_ += part.slots.size() * sizeof(Hash);
+            part.slots.swap(larger);
+        }
+        return true;
+    }
+
+    std::size_t bytes() const { return bytes_; }
+
+private:
+    struct Part {
+        std::vector<Hash> slots = std::vector<Hash>(4);
+        std::size_t count = 0;
+    };
+
+    static Hash& find(std::vector<Hash>& slots, Hash hash) {
+        std::size_t at = hash & (slots.size() - 1);
+        while (slots[at] && slots[at] != hash) at = (at + 1) & (slots.size() - 1);
+        return slots[at];
+    }
+
+    std::array<Part, 256> parts_;
+    std::size_t bytes_ = 0;
+};
+
+// Rows, first in and first out, with seven bits of a number in each byte.
+class Queue {
+public:
+    void push(const Row& row) {
+        put(static_cast<Number>(row.size()));
+        for (const Number number : row) put(number);
+    }
+
+    void pop(Row& row) {
+        row.resize(take());
+        for (Number& number : row) number = take();
+    }
+
+    std::size_t bytes() const { return bytes_.size(); }
+
+private:
+    void put(Number number) {
+        for (; number > 127; number >>= 7) bytes_.push_back(static_cast<std::uint8_t>(number | 128));
+        bytes_.push_back(static_cast<std::uint8_t>(number));
+    }
+
+    Number take() {
+        for (Number number = 0, shift = 0;; shift += 7) {
+            const Number byte = bytes_.front();
+            bytes_.pop_front();
+            number |= (byte & 127) << shift;
+            if (byte < 128) return number;
+        }
+    }
+
+    std::deque<std::uint8_t> bytes_;
+};
+
+// Remembers a value for each hash.
+template <class Value>
+class Memo {
+public:
+    template <class Compute>
+    Value get(const Number* key, std::size_t count, Compute&& compute) {
+        const Hash hash = hash_of(key, count);
+        if (const Slot& slot = find(slots_, hash); slot.hash) return slot.value;
+        const Value value = compute();
+        find(slots_, hash) = {hash, value};
+        if (++count_ * 2 > slots_.size()) {
+            std::vector<Slot> larger(2 * slots_.size());
+            for (const Slot& each : slots_)
+                if (each.hash) find(larger, each.hash) = each;
+            slots_.swap(larger);
+        }
+        return value;
+    }
+
+    std::size_t bytes() const { return slots_.size() * sizeof(Slot); }
+
+private:
+    struct Slot {
+        Hash hash;
+        Value value;
+    };
+
+    static Slot& find(std::vector<Slot>& slots, Hash hash) {
+        std::size_t at = hash & (slots.size() - 1);
+        while (slots[at].hash && slots[at].hash != hash) at = (at + 1) & (slots.size() - 1);
+        return slots[at];
+    }
+
+    std::vector<Slot> slots_ = std::vector<Slot>(64);
+    std::size_t count_ = 0;
+};

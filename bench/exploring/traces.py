@@ -1,0 +1,116 @@
+"""Turns a failing execution into an ordinary test, and describes an exploration for the terminal."""
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from msgspec import structs
+
+from ...checkers.models.values import show
+from ...histories.units import MILLISECOND, SECOND
+from ...nemesis.fault import Fault
+from ...reports.summary import Line
+from ..test import Test
+from ..worlds.simulated.moves import times
+from .breadth_first import EXHAUSTED, STOPPED
+from .execution import CRASH, Execution, Step
+from .exploration import Explored
+from .problem import LINEARIZABLE, Problem
+
+
+def as_test(execution: Execution) -> Test:
+    """A test that follows the trace. If the nodes survive the trace, they must then serve one more operation."""
+    problem, steps = execution.problem, execution.steps
+    *due, end = times([step.move for step in steps])
+    timed = list(zip(due, steps, strict=True))
+    requests = [replace(step.request, thread=int(step.move.node[1:]), at=at) for at, step in timed if step.request]
+    restarts = [(at, step.move.node) for at, step in timed if step.move.verb == "restarts"]
+    clients = [int(step.move.node[1:]) for step in steps if step.move.node not in problem.servers]
+    addressed = [int(each.link.dst[1:]) for each in execution.simulator.sent if each.link.dst not in problem.servers]
+    return structs.replace(
+        problem.test,
+        trace=tuple(str(step.move) for step in steps),
+        requests=(*requests, *problem.choices(len(requests))[:1]),
+        schedule=tuple(
+            Fault(unit=unit, family="kill", at=at, lasts=MILLISECOND // 2, on=name)
+            for unit, (at, name) in enumerate(restarts)
+        ),
+        faults="none",
+        clients=max((0, *clients, *addressed)) + 1,
+        time=end + MILLISECOND,
+        timeout=end + 5 * SECOND,
+        stop_on_violation=problem.stops,
+    )
+
+
+def described(problem: Problem, explored: Explored) -> Iterator[Line]:
+    """The verdict with the extent of the search, or with the failing trace."""
+    if explored.failed is not None:
+        yield from _found(explored.failed, explored)
+        return
+    verdict = explored.verdict
+    sentence = {
+        "exhausted": "no trace within the bounds breaks a goal",
+        "vacuous": "no operation is answered within the bounds, so the search proves nothing: raise --timers or "
+        "--operations",
+    }.get(verdict, "no violation was found, but the search is not complete")
+    if explored.unreached:
+        sentence = f"the staged goal {explored.unreached!r} was not reached: give a role, answered=N or module:function"
+    yield Line(f"{verdict.upper()}  {sentence}", "good" if verdict == "exhausted" else "unsure")
+    yield Line(f"  goals       {', '.join(problem.checked)}")
+    yield Line(
+        f"  nodes       {' '.join(problem.names)}; operations: {', '.join(each.f for each in problem.choices(0))}"
+    )
+    if explored.staged:
+        yield Line(f"  first       {explored.staged} steps to reach the staged goals")
+    done = [bounds for bounds, searched in explored.searches if searched.end == EXHAUSTED]
+    for bounds, searched in explored.searches:
+        figures = f"{searched.states:,} states, {_counted(searched.answered, 'operation')} answered"
+        if searched.end == STOPPED:
+            yield Line(f"  unfinished  {bounds}: {figures}, complete up to {searched.depth} steps")
+        elif not any(other != bounds and other.includes(bounds) for other in done):
+            yield Line(f"  {'exhausted' if searched.answered else 'vacuous':10}  {bounds}: {figures}")
+    if explored.walks:
+        yield Line(
+            f"  walks       {explored.walks:,} with {explored.steps:,} steps, {explored.answered:,} operations answered"
+        )
+    yield Line(f"  time        {explored.seconds:.1f} s of the processor", "dim")
+
+
+def _found(failed: Execution, explored: Explored) -> Iterator[Line]:
+    effect = {LINEARIZABLE: "ends in an answer that is not linearizable", CRASH: "ends in an exception"}
+    broken = effect.get(failed.failure, f"breaks the invariant {failed.failure}")
+    yield Line(f"FOUND  a trace of {_counted(len(failed.steps), 'step')} {broken}", "bad")
+    after = f" after the first {explored.staged} steps" if explored.staged else ""
+    bounds = explored.shortest
+    yield Line(f"No shorter trace fails with {bounds}{after}." if bounds else "A shorter trace may exist.", "dim")
+    if not failed.punctual:
+        yield Line(
+            "A timer fires early in this trace. If the system relies on its clocks, use --search walks.", "unsure"
+        )
+    clock, delivered = 0, set()
+    for number, step in enumerate(failed.steps, 1):
+        text = _sentence(step) + (" again" if step.envelope and step.envelope in delivered else "")
+        if answer := failed.answers.get(number):
+            text += f", and answers {show(answer.output) if answer.outcome == 'ok' else answer.outcome}"
+        text += ", but its sync does not finish" * step.move.stalls
+        text += f" (clock: {step.move.clock // MILLISECOND:,} ms)" * (step.move.clock != clock)
+        clock = step.move.clock
+        delivered.add(step.envelope)
+        yield Line(f"{number:4}. {text}")
+
+
+def _sentence(step: Step) -> str:
+    move, request, envelope = step
+    if envelope is not None:
+        message = repr(envelope.message)
+        return f"{move.node} receives from {move.src}: {message if len(message) <= 150 else message[:149] + '…'}"
+    if request is not None:
+        arguments = ", ".join(show(each) for each in (request.key, request.input) if each is not None)
+        return f"{move.node} invokes {request.f}({arguments})"
+    if move.verb == "fires":
+        return f"{move.node}: the timer {move.subject} fires"
+    return f"{move.node} is killed and restarts" + f" with {_counted(move.keeps, 'unsynced write')}" * bool(move.keeps)
+
+
+def _counted(number: int, noun: str) -> str:
+    return f"{number:,} {noun}{'s' * (number != 1)}"

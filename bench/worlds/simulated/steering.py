@@ -1,0 +1,239 @@
+"""A simulator in which a trace, or a search, decides which message arrives and which timer fires next."""
+
+import heapq
+import random
+from collections import defaultdict
+from collections.abc import Callable, Sequence
+from typing import Any, Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ....errors import UsageError
+from ....histories.event import Invocation
+from ....nemesis.family import Family
+from ....systems.node import Message
+from ..nodes.host import SEND, SET, Handler, Host, Outputs
+from ..nodes.links import Link
+from .loop import TIMER
+from .moves import Move, times
+from .simulator import Simulator
+
+FRACTIONS: Final = 1024
+"""The number of different results of `ctx.random.random()`."""
+MOST_DRAWS: Final = 8
+"""The number of draws of one handler that can be steered. Further draws come from a fixed seed."""
+
+
+class Envelope(Struct, eq=False):
+    """A message that was sent in a step, as the `nth` of its class on the link in that step."""
+
+    link: Link
+    path: str
+    message: Message
+    step: int
+    nth: int
+    time: int
+    delivered: bool = False
+
+
+class SteeredClock:
+    """The clock of all nodes. `read` records that a handler has looked at it."""
+
+    shows = 0
+    read = False
+
+    @property
+    def now(self) -> int:
+        self.read = True
+        return self.shows
+
+
+class Draws(random.Random):
+    """`ctx.random` with given results. After these, `choose(n)` gives a number below n. `taken` records (result, n)."""
+
+    def __init__(self) -> None:
+        super().__init__(0)
+        self.given: Sequence[int] = ()
+        self.taken: list[tuple[int, int]] = []
+        self.choose: Callable[[int], int] = lambda _: 0
+        self._further = random.Random(0)
+
+    def _randbelow(self, n: int) -> int:
+        count = len(self.taken)
+        if count == MOST_DRAWS:
+            return self._further.randrange(n)
+        result = self.given[count] % n if count < len(self.given) else self.choose(n)
+        self.taken.append((result, n))
+        if count + 1 == MOST_DRAWS:
+            self._further.seed(0)
+        return result
+
+    def getrandbits(self, k: int, /) -> int:
+        return self._randbelow(1 << k)
+
+    def random(self) -> float:
+        return (self._randbelow(FRACTIONS) + 0.5) / FRACTIONS
+
+
+class Steering(Simulator):
+    """Keeps messages and timers until a move selects them. A sync finishes with its handler, unless the move stalls.
+
+    `sent` has all messages in the order of sending, `skipped` the steps of a trace that could not be taken.
+    """
+
+    _native = False
+
+    def __init__(self, *arguments: Any, **options: Any) -> None:
+        super().__init__(*arguments, **options)
+        self._armed = []
+        self.clock = SteeredClock()
+        self.draws = Draws()
+        self.step = 0
+        self.sent: list[Envelope] = []
+        self.skipped: list[int] = []
+        self.stalled: set[str] = set()
+        self.alarms: dict[tuple[str, str], tuple[int, int]] = {}
+        """The delay and the deadline of each timer, by node and name."""
+        self._by_origin: defaultdict[tuple[int, str, str, str], list[Envelope]] = defaultdict(list)
+        self._move = Move("", "invokes")
+        self._steered = True
+
+    def take_over(self) -> None:
+        """Control the clocks and the randomness of all nodes, which have started."""
+        for host in self._hosts.values():
+            host.clock, host.random = self.clock, self.draws
+
+    def follow(self, moves: Sequence[Move]) -> None:
+        """Take the moves at their times, then go on as an ordinary simulator. The runner invokes and restarts."""
+        self.take_over()
+        *due, end = times(moves)
+        for time, move in zip(due, moves, strict=True):
+            if move.node not in self._hosts:
+                raise UsageError(f"the trace names the node {move.node}, but there are only {', '.join(self._hosts)}")
+            self.call(time, self._follow, move)
+        self.call(end, self._hand_back)
+
+    def begin(self, move: Move) -> None:
+        """Begin the next step. Handlers now see the clock and the draws of this move."""
+        self.step += 1
+        self._move = move
+        self.clock.shows, self.clock.read = move.clock, False
+        self.draws.given, self.draws.taken = move.draws, []
+
+    def forget(self) -> None:
+        """Drop the record of all messages and events so far."""
+        for record in (self.sent, self._by_origin, self._pending, self.reports, self.stalled):
+            record.clear()
+
+    def envelope_of(self, move: Move) -> Envelope | None:
+        """The message that the move names, if it was sent and its link can deliver it now."""
+        sent = self._by_origin.get((move.sent, move.src, move.node, move.subject), [])
+        return sent[move.nth] if move.nth < len(sent) and self.may_arrive(sent[move.nth]) else None
+
+    def may_arrive(self, envelope: Envelope) -> bool:
+        """Whether the link would keep its promises (order, no loss, no duplicates) if the message arrived now."""
+        link = envelope.link
+        if not link.ordered:
+            return not (link.reliable and envelope.delivered)
+        queue = [each for each in self.sent if each.link is link]
+        place = queue.index(envelope)
+        overtakes = link.reliable and place > 0 and not queue[place - 1].delivered
+        return not overtakes and not any(each.delivered for each in queue[place:])
+
+    def may_fire(self, host: Host) -> list[str]:
+        """The timers that can be the node's next. A timer waits for those that were set earlier and are not longer."""
+        names: list[str] = []
+        for name in sorted(host.timers, key=lambda name: host.timers[name][0]):
+            if not names or self.alarms[host.name, name][0] < self.alarms[host.name, names[-1]][0]:
+                names.append(name)
+        return names
+
+    def receive(self, envelope: Envelope) -> None:
+        """Deliver a message."""
+        envelope.delivered = True
+        link = envelope.link
+        self._deliver(self._hosts[link.dst], link.src, envelope.message, envelope.path, envelope.time)
+
+    def fire(self, host: Host, name: str) -> None:
+        """Fire a timer."""
+        self._expire(host, name, host.timers[name][0])
+
+    def kill(self, host: Host, family: Family = "kill") -> None:
+        """Kill a node. The move decides which unsynced writes survive."""
+        self.stalled.discard(host.name)
+        super().kill(host, family)
+
+    def _damage(self, host: Host, family: Family) -> None:
+        if self._steered:
+            host.disk.crash(self._move.keeps)
+        else:
+            super()._damage(host, family)
+
+    def _handle(self, host: Host, function: Handler, *arguments: Any) -> None:
+        *others, last = arguments
+        if self._steered and type(last) is Invocation:
+            last = replace(last, time=0, process=int(host.name[1:]))  # A search has neither times nor new processes.
+        super()._handle(host, function, *others, last)
+
+    def _emit(self, host: Host, outputs: Outputs) -> None:
+        if not self._steered:
+            super()._emit(host, outputs)
+            return
+        for output in outputs:
+            if output[0] == SEND:
+                _, link, message, path, _ = output
+                alike = self._by_origin[self.step, link.src, link.dst, type(message).__name__]
+                alike.append(Envelope(link, path, message, self.step, len(alike), self.now))
+                self.sent.append(alike[-1])
+            elif output[0] == SET:
+                self.alarms[host.name, output[1]] = (output[3], self.clock.shows + output[3])
+            else:
+                self._answer(host, *output[1:])
+        outputs.clear()
+
+    def _hold(self, host: Host, event: object) -> None:
+        if not self._steered or host.mark is None:
+            super()._hold(host, event)
+        elif self._move.stalls:
+            self.stalled.add(host.name)
+        else:
+            self._finish_sync(host)
+
+    def _finish_sync(self, host: Host) -> None:
+        mark, host.mark = host.mark, None
+        assert mark is not None
+        host.disk.finish(mark)
+        self._note("sync", host, mark)
+        self._emit(host, host.outputs)
+
+    def _follow(self, move: Move) -> None:
+        self.begin(move)
+        host = self._hosts[move.node]
+        if move.verb in ("invokes", "restarts"):
+            return
+        if host.name in self.stalled:
+            self.skipped.append(self.step)
+        elif move.verb == "fires" and move.subject in self.may_fire(host):
+            self.fire(host, move.subject)
+        elif move.verb == "receives" and (envelope := self.envelope_of(move)):
+            self.receive(envelope)
+        else:
+            self.skipped.append(self.step)
+
+    def _hand_back(self) -> None:
+        """End the trace. The messages that it has left arrive now, and timers run by themselves."""
+        for name in sorted(self.stalled):
+            self._finish_sync(self._hosts[name])
+        self._steered = False
+        for envelope in self.sent:
+            if not envelope.delivered and self.may_arrive(envelope):
+                envelope.delivered = True
+                self._push(envelope.link, envelope.message, envelope.path, self.now, envelope.time)
+        for host in self._hosts.values():
+            host.clock = self
+            del host.random
+            for name, (ticket, *_) in host.timers.items():
+                self._sequence += 1
+                due = self.now + self.alarms[host.name, name][0]
+                heapq.heappush(self._heap, (due, self._sequence, TIMER, host, name, ticket))

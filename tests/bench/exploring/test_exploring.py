@@ -1,0 +1,230 @@
+"""The search agrees with its twin, with plain enumeration and with the checker, and its traces fail as runs."""
+
+import runpy
+from collections.abc import Iterator
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from splitbrain import Completion, History, Invocation, Test, UsageError, Validity, cas_register, check, run
+from splitbrain.bench.actions import Completed
+from splitbrain.bench.cli import main
+from splitbrain.bench.exploring.breadth_first import NATIVE, search
+from splitbrain.bench.exploring.configurations import Configurations
+from splitbrain.bench.exploring.execution import Execution, Step
+from splitbrain.bench.exploring.exploration import Explored, Plan, explore
+from splitbrain.bench.exploring.fingerprints import fingerprint
+from splitbrain.bench.exploring.problem import Bounds, Problem
+from splitbrain.bench.exploring.space import Space
+from splitbrain.bench.exploring.traces import as_test
+from splitbrain.bench.worlds.simulated.moves import Move, parse
+
+
+def problem(system: str, bug: str | None = None, servers: int | None = None, clients: int = 1) -> Problem:
+    return Problem(Test(system=system, bug=bug, seed=0, servers=servers, clients=clients, keys=1))
+
+
+def breadth(given: Problem, bounds: Bounds, **more: Any) -> Explored:
+    return explore(given, Plan(bounds, walks=0, seconds=600, **more))
+
+
+@pytest.mark.skipif(not NATIVE, reason="native code was not built")
+@pytest.mark.parametrize(
+    ("system", "bug", "servers", "bounds"),
+    [
+        ("ping_pong", None, 2, Bounds(2, 1, 1, 1)),
+        ("exactly_once", "two-writes", 1, Bounds(2, 1, 1)),
+        ("primary_backup", None, 1, Bounds(1, 1, 0, None, 1)),
+        ("paxos", None, 1, Bounds(1, 1, 1)),
+        ("explored_systems:lossy", None, 1, Bounds(2)),
+        ("explored_systems:ordered", None, 1, Bounds(3)),
+    ],
+)
+def test_both_searches_give_the_same_counts_and_traces(system: str, bug: str, servers: int, bounds: Bounds) -> None:
+    given = problem(system, bug, servers, clients=2)
+    native, twin = (breadth(given, bounds, native=each).searches[0][1]._replace(size=0) for each in (True, False))
+    assert native == twin
+    assert native.states > 20
+
+
+def reachable(given: Problem, *counters: int, lasting: bool = False, reduced: bool = False) -> tuple[set[Any], int]:
+    """The combinations of node states that the search meets, and its number of states."""
+    space, seen = Space(given, 1), set()
+    space.lasting, space.reduced = lasting, reduced
+
+    def record(nodes: Any, _: int) -> bool:
+        seen.add(tuple(map(fingerprint, nodes.values())))
+        return False
+
+    space.milestone = record
+    record({name: host.node for name, host in Execution(given).hosts.items()}, 0)
+    return seen, search(space, (*counters, *space.first()[len(counters) :]), lambda *_: True).states
+
+
+def test_the_search_meets_the_node_states_that_plain_enumeration_meets() -> None:
+    given = Problem(Test(system="exactly_once", bug="small-table", seed=0, clients=1, keys=1), kinds=["append", "get"])
+
+    def enumerated(steps: list[Step]) -> Iterator[tuple[bytes, ...]]:
+        now = Execution(given).repeat(enumerate(steps, 1), punctual=False)
+        if len(now.steps) < len(steps):
+            return
+        yield tuple(fingerprint(host.node) for host in now.hosts.values())
+        following = [
+            Step(Move(each.link.dst, "receives", type(each.message).__name__, each.link.src, each.step, each.nth))
+            for each in now.simulator.sent
+            if not each.delivered
+        ]
+        following += [Step(Move("c0", "invokes"), each) for each in given.choices(now.invoked) if now.invoked < 2]
+        following += [Step(Move("c0", "fires", "retry"))] * all(step.move.verb != "fires" for step in steps)
+        for step in following:
+            yield from enumerated([*steps, step])
+
+    assert set(enumerated([])) == reachable(given, 2, 1)[0]
+
+
+def test_the_reduction_leaves_out_orders_but_no_states_of_nodes() -> None:
+    given = problem("primary_backup", servers=2)
+    (full, more), (reduced, fewer) = (reachable(given, 1, 1, lasting=True, reduced=each) for each in (False, True))
+    assert full == reduced >= reachable(given, 1, 1, 0, 1)[0]
+    assert fewer < more
+
+
+def test_configurations_agree_with_the_checker() -> None:
+    random, model, verdicts = Random(1), cas_register(), []
+    for _ in range(150):
+        events: list[Any] = []
+        waiting: list[Invocation] = []
+        configurations, allowed, number = Configurations(), True, 0
+        for time in range(12):
+            if waiting and random.random() < 0.6:
+                op = waiting.pop(random.randrange(len(waiting)))
+                outcome: Any = random.choice(["ok"] * 5 + ["fail", "info"])
+                outputs: Any = {"read": [None, 1, 2], "write": [None], "cas": [True, False]}[op.f]
+                output = random.choice(outputs) if outcome == "ok" else None
+                events.append(
+                    Completion(operation=op.operation, process=op.process, outcome=outcome, output=output, time=time)
+                )
+                allowed &= configurations.allows(model, Completed(op.operation, outcome, output))
+            else:
+                f, given = random.choice([("read", None), ("write", 1), ("write", 2), ("cas", (1, 2))])
+                waiting.append(
+                    Invocation(operation=number, process=number, f=f, key=random.choice("xxy"), input=given, time=time)
+                )
+                events.append(waiting[-1])
+                configurations.allows(model, waiting[-1])
+                number += 1
+        assert allowed == (check(History.from_events(events), model).validity is not Validity.INVALID), events
+        verdicts.append(allowed)
+    assert 30 < sum(verdicts) < 120
+
+
+def test_fingerprints_keep_every_difference_that_a_node_can_see() -> None:
+    shared: list[int] = []
+    different: list[object] = [
+        1,
+        True,
+        1.0,
+        "1",
+        {1: 0, 2: 0},
+        {2: 0, 1: 0},
+        [shared, shared],
+        [[], []],
+        (1,),
+        [1],
+        {1},
+    ]
+    assert len(set(map(fingerprint, different))) == len(different)
+    assert fingerprint({0, 8}) == fingerprint({8, 0})
+
+
+@pytest.mark.parametrize(
+    ("name", "bounds", "failure"),
+    [
+        ("unordered", Bounds(), "linearizable"),
+        ("ordered", Bounds(3), None),
+        ("unlucky", Bounds(), "crash"),
+        ("late", Bounds(), None),
+        ("late", Bounds(waits=1), "linearizable"),
+        ("nonces", Bounds(3), None),
+    ],
+)
+def test_links_draws_and_clocks(name: str, bounds: Bounds, failure: str | None) -> None:
+    explored = breadth(problem(f"explored_systems:{name}"), bounds)
+    assert (explored.failed and explored.failed.failure) == failure
+    assert run(as_test(explored.failed)).found_by if explored.failed else explored.verdict == "exhausted"
+
+
+@pytest.mark.parametrize("system", ["explored_systems:ordered", "two_phase_commit", "primary_backup", "paxos", "raft"])
+def test_walks_find_nothing_in_correct_systems(system: str) -> None:
+    explored = explore(problem(system, clients=3), Plan(breadth=False, walks=11))
+    assert explored.failed is None
+    assert explored.answered > 0
+
+
+@pytest.mark.parametrize(("system", "bug"), [("raft", "lazy-log"), ("primary_backup", "no-dedup")])
+def test_a_walk_fails_as_a_run_and_passes_without_the_bug(system: str, bug: str) -> None:
+    failed = explore(problem(system, bug, 3, 3), Plan(breadth=False, walks=500)).failed
+    assert failed is not None
+    assert failed.punctual
+    assert len(failed.steps) < 30
+    assert failed.failure in run(as_test(failed)).found_by
+    assert run(replace(as_test(failed), bug=None))
+
+
+def test_a_staged_goal_does_not_use_up_the_bounds() -> None:
+    raft = problem("raft", servers=2)
+    assert breadth(raft, Bounds(timers=0)).verdict == "vacuous"
+    assert breadth(raft, Bounds(timers=0), first=["leader"]).verdict == "exhausted"
+    staged = breadth(problem("explored_systems:ordered"), Bounds(), first=["explored_systems:contacted", "answered=2"])
+    assert (staged.staged, staged.searches[0][1].answered) == (8, 3)
+
+
+def test_moves_are_read_as_they_are_written() -> None:
+    moves = (
+        Move("s1", "receives", "A", "c0", 3, 1, 0, 7, (0, 2), True),
+        Move("s1", "restarts", keeps=2),
+        Move("a", "fires", "b/c"),
+    )
+    assert parse(map(str, moves)) == moves
+    with pytest.raises(UsageError, match="step 2 of the trace"):
+        Test(system="raft", seed=0, trace=["c0 invokes", "s1 receives"])
+
+
+@pytest.mark.parametrize(
+    ("arguments", "code", "words"),
+    [
+        ("exactly_once --operations 2", 0, "2 operations answered"),
+        ("raft --timers 0", 2, "VACUOUS"),
+        ("raft --timers 9 --memory 100K", 2, "OUT OF MEMORY"),
+        ("raft --timers 9 --for 1ns", 2, "OUT OF TIME"),
+        ("raft --first king --for 1ns", 2, "'king' was not reached"),
+        ("raft --goal fast", 254, "choose from linearizable, invariants, one-leader"),
+        ("raft --only jump", 254, "choose from read, write, cas"),
+        ("raft --duplicates some", 254, "or any"),
+        ("explored_systems:ordered --kills 1", 254, "--kills 0"),
+        ("etcd", 254, "splitbrain run"),
+    ],
+)
+def test_the_command_tells_its_results_apart(
+    arguments: str, code: int, words: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert main.run(["explore", *arguments.split()]) == code
+    assert words in "".join(capsys.readouterr())
+
+
+def test_a_finding_is_a_run_like_any_other(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    assert main.run(["explore", "exactly_once", "--bug", "two-writes", "--kills", "1", "--emit-test", "found.py"]) == 1
+    assert "a trace of 6 steps" in capsys.readouterr().out
+    assert Path("runs/latest/report.html").exists()
+    assert main.run(["replay", "latest"]) == 1
+    assert "Same as recorded" in capsys.readouterr().out
+    with pytest.raises(AssertionError, match="duplicate append"):
+        runpy.run_path("found.py")["test_duplicate_append"]()
+    Path("fixed.py").write_text(Path("found.py").read_text().replace('bug="two-writes",', ""))
+    runpy.run_path("fixed.py")["test_duplicate_append"]()
