@@ -14,3 +14,25 @@ jobs:
         with:
           python-version: ${{ matrix.python }}
       - run: bash .ci/run
+  services:
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    strategy:
+      fail-fast: false
+      matrix:
+        python: ["3.11", "3.14"]
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        id: python
+        with:
+          python-version: ${{ matrix.python }}
+      - name: Get the tests of this Python
+        uses: actions/checkout@v4
+        with:
+          repository: python/cpython
+          ref: v${{ steps.python.outputs.python-version }}
+          path: cpython
+          sparse-checkout: /Lib/test/
+          sparse-checkout-cone-mode: false
+      - run: PYTHONPATH="$PWD/cpython/Lib" bash .ci/services
