@@ -36,6 +36,7 @@ _OTHERS = re.compile(r"node:|node_modules|site-packages|/lib/python|/src/runtime
 
 _BENCH = str(Path(__file__).parent)
 _PACKAGE = str(Path(_BENCH).parent)
+_KERNEL = str(Path(_PACKAGE, "systems", "services"))
 _LIBRARIES = tuple({sysconfig.get_path(name) for name in ("stdlib", "platstdlib", "purelib", "platlib")})
 
 
@@ -49,7 +50,9 @@ def line_of(error: BaseException) -> str:
         first = first.__cause__
         seen.add(id(first))
     frames = [
-        frame for frame in traceback.extract_tb(first.__traceback__) if not frame.filename.startswith((_BENCH, "<"))
+        frame
+        for frame in traceback.extract_tb(first.__traceback__)
+        if not frame.filename.startswith((_BENCH, _KERNEL, "<"))
     ]
     own = [frame for frame in frames if not frame.filename.startswith(_LIBRARIES)]
     theirs = [frame for frame in own if not frame.filename.startswith(_PACKAGE)]

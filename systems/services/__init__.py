@@ -1,5 +1,6 @@
-"""Asyncio services that know nothing of Splitbrain, as nodes: simulated, or as processes of this machine.
+"""Runs unmodified asyncio services, on a simulated kernel or as processes of this machine.
 
-`declare.py` makes a system of a service. In the simulated world each server is a `Node` (nodes.py) whose handlers feed
-an event loop (loop.py). Connections are messages (tcp.py), and Python's modules answer for the node (stand_ins.py).
+`declare.py` makes a system of a service. Each simulated server is a `Node` (nodes.py). Its handlers pass segments to
+its sockets (network/), and run its threads until they wait (scheduler.py). The program reaches the kernel through
+stand-ins for Python's functions (stand_ins/).
 """

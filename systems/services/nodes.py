@@ -3,7 +3,6 @@
 import asyncio
 import contextvars
 from collections.abc import Callable
-from concurrent.futures.thread import _threads_queues
 from inspect import iscoroutine
 from pathlib import Path
 from typing import Any, cast
@@ -21,6 +20,7 @@ from .scheduler import Scheduler
 from .segments import Data, Datagram, Fin, Rst, Syn, SynAck, Unreachable, WindowUpdate
 from .session import Session, asked, ended, opened, unready
 from .stand_ins.hashes import number_objects
+from .threads import POOL_THREADS
 
 REST = 0.05
 """Seconds for which a client rests that has found nobody, so that it does not use up the operations of the others."""
@@ -122,9 +122,7 @@ class ServerNode(Service):
 
     def _has_no_threads(self) -> bool:
         """Whether Python would exit. It does not wait for daemon threads, and it ends those of pools."""
-        return all(
-            each.ended or each.thread.daemon or each.thread in _threads_queues for each in self.scheduler.started
-        )
+        return all(each.ended or each.thread.daemon or each.thread in POOL_THREADS for each in self.scheduler.started)
 
     def _end(self, what: str, error: BaseException | None = None) -> None:
         failure = ContractError(f"{self.cluster.service.main} {what}")

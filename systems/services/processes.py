@@ -6,8 +6,10 @@ import socket
 import sys
 import threading
 from collections.abc import Awaitable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextvars import copy_context
 from dataclasses import replace
-from typing import Final, TypeVar
+from typing import Any, Final, TypeVar
 
 import msgspec
 
@@ -56,6 +58,7 @@ class Connection:
 
     def __init__(self, kind: type[Session], site: Site) -> None:
         self._runner = asyncio.Runner()
+        self._runner.get_loop().set_default_executor(_Executor())
         self._site = site
         self._running = threading.Lock()
         self._given_up = False
@@ -94,6 +97,13 @@ class Connection:
     def _cancel(self) -> None:
         for task in asyncio.all_tasks():
             task.cancel()
+
+
+class _Executor(ThreadPoolExecutor):
+    """Runs functions in the context of their caller, which decides the network that they connect from."""
+
+    def submit(self, /, *args: Any, **kwargs: Any) -> Any:
+        return super().submit(copy_context().run, *args, **kwargs)
 
 
 async def _with_names(site: Site, step: Awaitable[T]) -> T:

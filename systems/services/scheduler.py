@@ -16,7 +16,7 @@ from ...histories.units import SECOND
 from .loop import abandon
 from .machine.machine import Kernel, Machine, PowerCut, here
 from .machine.refusal import line_of
-from .threads import MainThread, StartedThread, Thread, never
+from .threads import POOL_THREADS, MainThread, StartedThread, Thread, never
 
 WAKE: Final = "wake"
 """The name of the node's only timer."""
@@ -101,6 +101,8 @@ class Scheduler:
                 if not thread.ended:
                     self._power_cuts = POWER_CUTS
                     self._resume(thread)
+            for thread in self.started:
+                POOL_THREADS.pop(thread.thread, None)
         finally:
             here.machine = None
 

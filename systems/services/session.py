@@ -46,6 +46,9 @@ async def unready(ready: Ready, kind: type[Session], site: Site) -> str:
             answer = await ready(site)
     except expected as error:
         return f"`ready` raised {error!r}"
+    except Exception as error:
+        hint = "if that means that the server is not ready yet, catch it and return False"
+        raise ContractError(f"`ready` raised {error!r}; {hint}") from error
     return "" if answer else f"`ready` returned {answer!r}"
 
 

@@ -8,6 +8,7 @@ import ctypes
 import sys
 import threading
 from collections.abc import Callable
+from concurrent.futures.thread import _threads_queues
 from types import FrameType
 from typing import Any, Final
 
@@ -17,6 +18,8 @@ from .machine.machine import PowerCut, here, outside
 
 ACQUIRE: Final = type(threading.Lock()).acquire
 """The real method. Its stand-in waits in simulated time."""
+POOL_THREADS: Final[Any] = _threads_queues
+"""The threads of all pools. Python stops and joins them when it exits."""
 
 
 def never() -> bool:

@@ -54,6 +54,14 @@ class Session:
         self.writer.close()
 
 
+class ThreadSession(Session):
+    """Connects in a thread, as clients do that wrap a blocking library."""
+
+    async def open(self, site: Site) -> None:
+        end = await asyncio.get_running_loop().run_in_executor(None, socket.create_connection, ("s1", PORT))
+        self.reader, self.writer = await asyncio.open_connection(sock=end)
+
+
 async def atomic(*_: Any) -> None:
     await serve(atomically)
 
@@ -134,7 +142,7 @@ ONE: dict[str, Any] = {"servers": 1, "workloads": "register", "tolerance": Toler
 correct = service("correct", atomic, Session, **ONE)
 race = service("race", racy, Session, **ONE)
 threads = service("threads", threaded, Session, **ONE)
-late = service("late", electing, Session, ready=has_leader, **ONE)
+late = service("late", electing, ThreadSession, ready=has_leader, **ONE)
 unreachable = service("unreachable", private, Session, ready=has_leader, **ONE)
 spinning = service("spinning", ignores_end_of_file, Session, liveness=10**9, **ONE)
 udp = service("udp", datagrams, DatagramSession, **ONE)

@@ -11,6 +11,7 @@ import threading
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from contextvars import ContextVar
 from dataclasses import dataclass
 from errno import EHOSTUNREACH
 from typing import Any, Final
@@ -26,12 +27,13 @@ class Inside:
 
 
 class _Thread(threading.local):
-    """Where this thread is, None if nowhere in a network, and whether the socket that it connects is there already."""
+    """Whether the socket that this thread connects is in the right network already."""
 
-    inside: Inside | None = None
     dials = False
 
 
+_inside: Final = ContextVar[Inside | None]("inside", default=None)
+"""Where the running code is, None if it is in no network. Threads that copy the context are there too."""
 _thread: Final = _Thread()
 _servers: Final[Counter[str]] = Counter()
 """For each address of a server, how many threads are in its network."""
@@ -42,13 +44,13 @@ _lock: Final = threading.Lock()
 @contextmanager
 def being(inside: Inside) -> Iterator[None]:
     """Have this thread ask from where a node is: what it connects to a server starts in that node's network."""
-    before, _thread.inside = _thread.inside, inside
+    before = _inside.set(inside)
     _guard(inside.servers, 1)
     try:
         yield
     finally:
         _guard(inside.servers, -1)
-        _thread.inside = before
+        _inside.reset(before)
 
 
 @contextmanager
@@ -79,7 +81,7 @@ def _guard(servers: tuple[str, ...], more: int) -> None:
 
 def _new(end: socket.socket, family: int = -1, type: int = -1, proto: int = -1, fileno: int | None = None) -> None:
     """A UDP socket can send without connecting, so it is made in the thread's network from the start."""
-    inside = _thread.inside
+    inside = _inside.get()
     if inside and inside.servers and fileno is None and family in (-1, socket.AF_INET) and type == socket.SOCK_DGRAM:
         fileno = inside.make(type).detach()
     _NEW(end, family, type, proto, fileno)
@@ -99,9 +101,10 @@ def _move(end: socket.socket, address: Any) -> None:
     """Put a socket that is to be connected to a server where this thread is. Raises OSError if that is nowhere."""
     if _thread.dials or not isinstance(address, tuple) or address[0] not in _servers:
         return
-    if _thread.inside is None or end.type not in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
+    inside = _inside.get()
+    if inside is None or end.type not in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
         what = "only the thread of a client gets there, by TCP or UDP: use site.connect(port), or --network loopback"
         raise OSError(EHOSTUNREACH, what, f"{address[0]}:{address[1]}")
-    with _thread.inside.make(end.type) as made:
+    with inside.make(end.type) as made:
         made.settimeout(end.gettimeout())
         os.dup2(made.fileno(), end.fileno(), inheritable=False)

@@ -1,1 +1,1 @@
-"""What answers to the code of a simulated service in place of Python's own functions."""
+"""Replacements for Python's functions that a simulated node calls. Each gets the node's machine as first argument."""
