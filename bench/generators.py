@@ -295,7 +295,7 @@ class PerKey:
             key = candidates.pop(log_uniform(self._random, len(candidates)))
             step = self._generators[key].next(context)
             if isinstance(step, Request):
-                return replace(step, key=key)
+                return Request(step.f, key, step.input, step.thread, step.at)
             if isinstance(step, Wait):
                 waits.append(step)
             else:

@@ -4,6 +4,7 @@ It reads a job from each line of its standard input, and answers it with a line 
 parent does, however that happens.
 """
 
+import gc
 import os
 import signal
 import sys
@@ -12,6 +13,7 @@ from collections.abc import Mapping
 import msgspec
 
 from ...errors import SplitbrainError
+from ...histories.collector import OBJECTS
 from ..interrupts import unblocked
 from ..lines import as_json
 from ..worlds.processes.workspace import die_with
@@ -31,6 +33,8 @@ def main(parent: int, variables: Mapping[str, str | None]) -> None:
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)  # systems under test read nothing of ours,
     os.dup2(2, 1)  # and print nothing into it
     decoder = msgspec.json.Decoder(Job)
+    gc.freeze()  # The modules stay until the end.
+    gc.set_threshold(OBJECTS)
     for line in jobs:
         answers.write(as_json(_row(decoder.decode(line))) + b"\n")
         answers.flush()

@@ -125,6 +125,8 @@ class Faults(Generic[T]):
     ) -> None:
         self.effects: dict[int, Effect] = {}
         self.armed: list[Armed] = []
+        self.moments: set[Moment] = set()
+        """The moments that the triggers in `armed` wait for. The simulator reports no others, except roles."""
         self._active: dict[int, Unit] = {}
         """The units in force."""
         self._waiting: set[int] = set()
@@ -163,7 +165,7 @@ class Faults(Generic[T]):
 
     def undo(self, number: int) -> bool:
         """Disarm or end a unit; False if it was not in force, or never ends."""
-        self.armed[:] = [one for one in self.armed if one.fault.unit != number]
+        self._keep_armed([one for one in self.armed if one.fault.unit != number])
         self._waiting.discard(number)
         unit = self._active.get(number)
         if unit is None or (unit.fault.family == "crash" and unit.nodes):
@@ -185,7 +187,7 @@ class Faults(Generic[T]):
 
     def heal(self) -> None:
         """Disarm every trigger and end every unit that ends."""
-        self.armed.clear()
+        self._keep_armed([])
         self._waiting.clear()
         for number in list(self._active):
             self.undo(number)
@@ -242,11 +244,16 @@ class Faults(Generic[T]):
 
     # Triggers
 
+    def _keep_armed(self, armed: list[Armed]) -> None:
+        self.armed[:] = armed
+        self.moments.clear()
+        self.moments.update([one.trigger.moment for one in armed])
+
     def _await(self, one: Armed) -> None:
         if one.trigger.moment == "role":
             for host in self._servers():
                 host.role = host.believes()
-        self.armed.append(one)
+        self._keep_armed([*self.armed, one])
         before = self.effects.get(-1 if one.trigger.follows is None else one.trigger.follows)
         if before is not None and (one.trigger.moment == "start" or (one.trigger.moment == "stop" and before.stopped)):
             self._go(one, None)
@@ -260,7 +267,7 @@ class Faults(Generic[T]):
     def _go(self, one: Armed, node: str | None) -> None:
         if one not in self.armed:
             return  # what another one did was its end
-        self.armed.remove(one)
+        self._keep_armed([other for other in self.armed if other is not one])
         if one.ends or one.trigger.wait:
             # A unit ends between two events, since nodes that go on would do so in the middle of another's handler.
             self._waiting.add(one.fault.unit)

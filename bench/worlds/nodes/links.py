@@ -94,7 +94,9 @@ class Link:
         self.cuts.pop(unit, None)
         self.rules.pop(unit, None)
         self.faulty = bool(self.cuts or self.rules)
-        parcels = sorted(self.kept.pop(unit, ()), key=itemgetter(0))
+        if unit not in self.kept:
+            return []
+        parcels = sorted(self.kept.pop(unit), key=itemgetter(0))
         return [parcel for parcel in parcels if not self._held(parcel)]
 
     def _held(self, parcel: "Parcel") -> bool:

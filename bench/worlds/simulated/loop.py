@@ -33,6 +33,9 @@ TIMER: Final = 1
 SYNC: Final = 2
 CALL: Final = 3
 
+AT_OUTPUTS: Final = ("before_send", "after_send", "complete")
+"""The moments at which a trigger can stop a node between two outputs of one handler."""
+
 
 class Loop:
     """Handles the events of some hosts, in order. `now` is the time in nanoseconds, `reports` what happened that the
@@ -79,6 +82,7 @@ class Loop:
         """Tell `faults` of the moments that triggers wait for."""
         self._faults = faults
         self._armed = faults.armed
+        self._moments = faults.moments
         clients = sum(host.is_client for host in self._hosts.values())
         self._pace = Pace(len(self._hosts) - clients, clients)
 
@@ -172,9 +176,12 @@ class Loop:
         """After a handler: let its outputs go, or hold them."""
         if self._watched or self._armed:
             self._watch(host, event)
+        self._pass_on(host, event)
+
+    def _pass_on(self, host: Host, event: object) -> None:
         if host.mark is not None or host.held or host.blocked:
             self._hold(host, event)
-        elif self._armed:
+        elif not self._moments.isdisjoint(AT_OUTPUTS):
             self._release(host, host.outputs)
         elif host.outputs:
             self._emit(host, host.outputs)
@@ -187,7 +194,11 @@ class Loop:
         if host.is_client:
             return
         self._monitors.look(host, event)
-        if self._armed and (role := host.believes()) != host.role:
+        if self._armed:
+            self._see_role(host)
+
+    def _see_role(self, host: Host) -> None:
+        if (role := host.believes()) != host.role:
             host.role = role
             self._faults.fire("role", role, host)
 
@@ -324,7 +335,8 @@ class Loop:
             self._emit(host, [(SEND, link, answer, path, key)])
 
     def _fire(self, moment: Moment, event: object, host: Host) -> None:
-        self._faults.fire(moment, _type_of(event), host)
+        if moment in self._moments:
+            self._faults.fire(moment, _type_of(event), host)
 
     def _note(self, kind: str, host: Host, subject: object) -> None:
         self._pending.append((self.now, kind, host.name, None, subject, self.now))

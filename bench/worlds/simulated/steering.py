@@ -87,6 +87,7 @@ class Steering(Simulator):
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
         self._armed = []
+        self._moments = set()
         self.clock = SteeredClock()
         self.draws = Draws()
         self.step = 0

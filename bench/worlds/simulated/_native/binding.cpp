@@ -15,7 +15,8 @@ struct Names {
         NAME(handlers), NAME(held), NAME(instance), NAME(is_client), NAME(key), NAME(last_sync), NAME(mark),
         NAME(name), NAME(now), NAME(observe), NAME(ordered), NAME(outputs), NAME(parts), NAME(popleft),
         NAME(reports), NAME(src), NAME(state), NAME(sync), NAME(sync_done), NAME(syncs), NAME(takes), NAME(timer),
-        NAME(timers), NAME(update), NAME(waiting), NAME(wrong), NAME(latest);
+        NAME(timers), NAME(update), NAME(waiting), NAME(wrong), NAME(_moments), NAME(_pass_on), NAME(_see_role),
+        NAME(before_send), NAME(after_send), NAME(complete), NAME(sync_start), NAME(latest);
 #undef NAME
     PyObject* const whole = PyUnicode_InternFromString("");  // the path of a node itself among its parts
 };
@@ -105,6 +106,7 @@ public:
     void run(PyObject* until) {
         const long long end = moment(until);
         const Ref hosts = get(self_, names->_hosts), reports = get(self_, names->reports);
+        moments_ = get(self_, names->_moments);
         pickles_ = has(self_, names->_pickle_nodes);
         monitors_ = get(self_, names->_monitors);
         watches_ = get(monitors_, names->_watches);
@@ -192,7 +194,7 @@ private:
         PyObject* const part = found(parts, path);
         const Ref handlers = part ? get(part, names->handlers) : Ref();
         PyObject* const handler = part ? found(handlers, reinterpret_cast<PyObject*>(Py_TYPE(message))) : nullptr;
-        if (!handler || PyList_Size(armed_) || has(host, names->blocked)) {
+        if (!handler || awaits(names->deliver) || has(host, names->blocked)) {
             call(self_, names->_deliver, host, src, message, path, sent);
             return;
         }
@@ -208,7 +210,7 @@ private:
         const Ref timers = get(host, names->timers);
         const Ref timer = Ref::to(found(timers, name) ? found(timers, name) : Py_None);
         if (timer == Py_None || number(item(timer, 0)) != number(ticket)) return;
-        if (PyList_Size(armed_) || has(host, names->blocked)) {
+        if (has(host, names->blocked)) {
             call(self_, names->_expire, host, name, ticket);
             return;
         }
@@ -243,13 +245,19 @@ private:
     }
 
     void settle(PyObject* host, PyObject* event) {
-        if (PyList_Size(armed_) || pickles_) {
+        if (pickles_ || has(host, names->blocked)) {
             call(self_, names->_settle, host, event);
             return;
         }
-        // No fault waited for a moment when the handler began, so nothing has stopped the node since.
         PyObject* const watches = found(watches_, reinterpret_cast<PyObject*>(Py_TYPE(event)));
         if (watches && !has(host, names->is_client)) look(Ref::to(watches), host, event);
+        if (PyList_Size(armed_)) {
+            if (!has(host, names->is_client)) call(self_, names->_see_role, host);
+            if (has(host, names->blocked) || awaits(names->sync_start) || awaits_outputs()) {
+                call(self_, names->_pass_on, host, event);
+                return;
+            }
+        }
         const Ref outputs = get(host, names->outputs);
         if (get(host, names->mark) != Py_None || has(host, names->held))
             hold(host, event);
@@ -300,12 +308,12 @@ private:
         while (!has(entry(held, place), names->waiting)) ++place;
         const Ref done = entry(held, place);
         set(done, names->waiting, Py_False);
-        if (PyList_Size(armed_)) call(self_, names->_fire, names->sync_done, get(done, names->event), host);
+        if (awaits(names->sync_done)) call(self_, names->_fire, names->sync_done, get(done, names->event), host);
         drain(host, held);
     }
 
     void drain(PyObject* host, PyObject* held) {
-        if (PyList_Size(armed_)) {
+        if (awaits_outputs()) {
             call(self_, names->_drain, host);
             return;
         }
@@ -314,6 +322,10 @@ private:
             emit(host, get(first, names->outputs));
         }
     }
+
+    // Whether a trigger waits for this moment.
+    bool awaits(PyObject* moment) const { return PyList_Size(armed_) && PySet_Contains(moments_, moment) == 1; }
+    bool awaits_outputs() const { return awaits(names->before_send) || awaits(names->after_send) || awaits(names->complete); }
 
     static Ref entry(PyObject* held, Py_ssize_t place) { return Ref(PySequence_GetItem(held, place)); }
 
@@ -333,7 +345,7 @@ private:
     Ref events_;
     Heap heap_;
     Ref armed_, pending_, now_, root_, delays_, codec_;
-    Ref monitors_, watches_;  // while it runs
+    Ref moments_, monitors_, watches_;  // while it runs
     bool pickles_ = false;
 };
 
