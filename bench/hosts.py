@@ -28,11 +28,17 @@ class Remote(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Host(msgspec.Struct, frozen=True):
-    """One host. Without a user, SSH's own rules say who it is."""
+    """One host. The user and the port come from `~/.ssh/config` unless they were given."""
 
     user: str | None
     name: str
     port: int
+    says_22: bool = False
+
+    @property
+    def has_port(self) -> bool:
+        """Whether the port was given."""
+        return self.says_22 or self.port != SSH
 
     def __str__(self) -> str:
         user = "" if self.user is None else f"{self.user}@"
@@ -48,7 +54,7 @@ def parse_host(text: str) -> Host:
     number = int(port) if port.isascii() and port.isdigit() else 0
     if not name or (at and not user) or not 0 < number < 1 << 16 or set(text) & set(" \t/[],") or ":" in name:
         raise UsageError(f"{text!r} is no host: give user@host:port, of which user and port may be left out")
-    return Host(user or None, name, number)
+    return Host(user or None, name, number, says_22=bool(colon) and number == SSH)
 
 
 def read_hosts(path: Path) -> tuple[str, ...]:

@@ -132,6 +132,13 @@ class Connection(Protocol):
         ...
 
 
+def dial(host: str, port: int, timeout: float) -> socket.socket:
+    """Connect to a server. Its name is resolved each time, so that a failover by DNS is followed."""
+    end = socket.create_connection((host, port), timeout)
+    end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    return end
+
+
 def end(connection: Connection) -> None:
     """Close the connection, if it can be closed."""
     getattr(connection, "close", lambda: None)()
@@ -169,10 +176,11 @@ class Database:
     `programs` are what it needs, by name, or only their names. A server is made of one process or several, which are
     killed, stopped and started together. `starts_within` is how long servers have to become ready, in seconds.
     `longest_silence` is for how many seconds a client may ask nothing on its connection, which servers may end then:
-    after that it gets another one.
+    after that it gets another one. `ports` must be free on a remote host; the first is the one for clients.
     """
 
     programs: Mapping[str, Program] | Sequence[str] = {}
+    ports: Sequence[int] = ()
     starts_within: float = 120.0
     longest_silence: float = math.inf
 

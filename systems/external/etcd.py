@@ -26,6 +26,7 @@ says so of operations that it has proposed, too."""
 class Etcd(Database):
     """Servers of etcd, each a member of the one cluster."""
 
+    ports = (CLIENTS, PEERS)
     programs = MappingProxyType(
         {
             "etcd": Program(

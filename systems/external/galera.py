@@ -54,6 +54,7 @@ what it has, and may take it for as much as the others have."""
 class Galera(Database):
     """Nodes of one cluster."""
 
+    ports = (PORT, GROUP)
     programs = {
         "mariadbd": Program(install=INSTALL, places=("/usr/sbin/mariadbd",)),
         "mariadb-install-db": Program(install=INSTALL, version=()),
@@ -61,9 +62,10 @@ class Galera(Database):
     }
 
     def prepare(self, site: Site) -> None:
-        """Make the first node's tables, which the others copy."""
+        """Make the first node's tables, which the others copy if they are on the same machine."""
         data = site.directory / "data"
-        if site.first:
+        first = site.directory.parent / next(iter(site.addresses)) / "data"
+        if not first.exists():
             how = ("--no-defaults", "--auth-root-authentication-method=normal", "--skip-test-db")
             run(
                 [
@@ -75,7 +77,7 @@ class Galera(Database):
                 ]
             )
         else:
-            shutil.copytree(site.directory.parent / next(iter(site.addresses)) / "data", data)
+            shutil.copytree(first, data)
 
     def commands(self, site: Site) -> Sequence[Sequence[str]]:
         data = site.directory / "data"

@@ -28,6 +28,7 @@ to the same subject is under way (since 2.11)."""
 class Nats(Database):
     """Servers of one cluster, with JetStream."""
 
+    ports = (CLIENTS, MONITOR, PEERS)
     programs = MappingProxyType(
         {
             "nats-server": Program(

@@ -37,6 +37,7 @@ CLEAR = {"op": "delete", "table": "tick", "where": []}
 class Ovsdb(Database):
     """Servers of one clustered database. Any of them answers reads from what it has."""
 
+    ports = (CLIENTS, PEERS)
     programs = MappingProxyType(
         {
             "ovsdb-server": Program(install=INSTALL, places=("/usr/sbin/ovsdb-server",)),

@@ -22,6 +22,7 @@ Patroni takes no smaller ones."""
 class Patroni(Database):
     """Servers of PostgreSQL, each with a Patroni and a member of etcd beside it."""
 
+    ports = (PORT, REST, *Etcd.ports)
     programs = {
         **Etcd.programs,
         "postgres": program("postgres"),

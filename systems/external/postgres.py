@@ -47,6 +47,7 @@ def program(name: str) -> Program:
 class Postgres(Database):
     """One server of PostgreSQL."""
 
+    ports = (PORT,)
     programs = {name: program(name) for name in ("postgres", "initdb")}
 
     def prepare(self, site: Site) -> None:

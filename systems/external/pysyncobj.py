@@ -25,6 +25,8 @@ class PySyncObj(Database):
 
     programs: Mapping[str, Program] = MappingProxyType({})
 
+    ports = (CLIENTS, PEERS)
+
     def prepare(self, site: Site) -> None:
         if importlib.util.find_spec("pysyncobj") is None:
             raise UsageError("there is no pysyncobj here: pip install pysyncobj")

@@ -22,6 +22,7 @@ EARLIER = 0.8
 class RabbitMQ(Database):
     """Nodes of one cluster."""
 
+    ports = (PORT,)
     programs = {
         "rabbitmq": Program(  # the program on the PATH of Debian changes the user, and cannot be started twice
             install="install RabbitMQ (Debian: rabbitmq-server)",

@@ -57,6 +57,7 @@ sentinel parallel-syncs {name} 1
 class Redis(Database):
     """Servers of Redis, of which the first begins as the primary."""
 
+    ports = (PORT, SENTINEL)
     programs = MappingProxyType(
         {
             "redis-server": Program(

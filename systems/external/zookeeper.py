@@ -33,6 +33,7 @@ admin.enableServer=false
 class ZooKeeper(Database):
     """Servers of ZooKeeper, each a member of the one ensemble."""
 
+    ports = (PORT, PEERS, ELECTION)
     programs = MappingProxyType(
         {
             "java": Program(install="install a Java runtime (Debian: default-jre-headless)", version=("-version",)),

@@ -1,7 +1,6 @@
 """The description of a cluster that already runs."""
 
 import re
-import socket
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
@@ -11,7 +10,7 @@ import msgspec
 
 from ...errors import UsageError
 from ...histories.units import SECOND
-from ..database import Site
+from ..database import Site, dial
 from .clients import client_named
 from .clients.client import ClusterClient
 from .names import is_secret
@@ -107,10 +106,3 @@ def address_of(text: str, port: int) -> Address:
     except ValueError:
         pass
     raise UsageError("an address must be host:port, as in 127.0.0.1:2379")
-
-
-def dial(host: str, port: int, timeout: float) -> socket.socket:
-    """Connect to a server. Its name is resolved each time, so that a failover by DNS is followed."""
-    end = socket.create_connection((host, port), timeout)
-    end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    return end

@@ -41,9 +41,10 @@ PATIENCE = 10.0
 
 
 class Child:
-    """A server's process, and its end of the line."""
+    """A server's process, and its end of the line. One that `tidies` ends its own children when the line ends."""
 
-    def __init__(self, process: subprocess.Popen[bytes], line: socket.socket) -> None:
+    def __init__(self, process: subprocess.Popen[bytes], line: socket.socket, tidies: bool) -> None:
+        self.tidies = tidies
         self.process = process
         self.line = line
         self.unsent = bytearray()
@@ -75,6 +76,10 @@ class Agent:
     def close(self) -> None:
         """End all that was started."""
         for child in self.children.values():
+            if child.tidies:
+                child.line.close()
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    child.process.wait(PATIENCE)
             end(child.process)
         if self.firewall is not None:
             self.firewall.close()
@@ -133,7 +138,7 @@ class Agent:
     def do_clock(self) -> int:
         return time.monotonic_ns()
 
-    def do_spawn(self, id: str, module: str, log: str) -> None:
+    def do_spawn(self, id: str, module: str, log: str, tidies: bool = False) -> None:
         mine, its = socket.socketpair()
         os.makedirs("logs", exist_ok=True)
         environment = dict(os.environ, PYTHONPATH=os.path.abspath(CODE))
@@ -148,7 +153,7 @@ class Agent:
                 env=environment,
             )
         mine.setblocking(False)
-        self.children[id] = Child(process, mine)
+        self.children[id] = Child(process, mine, tidies)
         self.selector.register(mine, selectors.EVENT_READ, id)
 
     def do_data(self, id: str, data: str) -> None:
@@ -193,8 +198,14 @@ class Firewall:
         self.ssh = ssh
         self.table = f"inet splitbrain{os.getpid()}"
         self.arrived = bytearray()
+        nft = shutil.which("nft", path=os.environ.get("PATH", "") + ":/usr/sbin:/sbin")
+        if nft is None:
+            raise OSError("nft is not installed (Debian: nftables)")
+        sudo = [] if os.geteuid() == 0 else ["sudo", "-n"]
+        if sudo and (not shutil.which("sudo") or subprocess.run([*sudo, nft, "-v"], capture_output=True).returncode):
+            raise OSError(f"the user is not root, and `sudo -n {nft}` is refused: allow it with NOPASSWD in sudoers")
         self.nft = subprocess.Popen(
-            ["nft", "-j", "-i"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+            [*sudo, nft, "-j", "-i"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
         )
         self.say(f"add table {self.table} {{ flags owner; }}")
         self.say(f"add chain {self.table} cuts {{ type filter hook input priority -10; policy accept; }}")
@@ -238,8 +249,8 @@ class Firewall:
 
     def close(self) -> None:
         """Remove the rules."""
-        self.nft.kill()
-        self.nft.wait()
+        with contextlib.suppress(OSError, subprocess.TimeoutExpired):
+            self.nft.communicate(timeout=PATIENCE)  # it ends with its input; under sudo it cannot be killed
 
 
 def end(process: subprocess.Popen[bytes]) -> int:
@@ -304,8 +315,8 @@ def main() -> None:
         with zipfile.ZipFile(ARCHIVE) as archive:
             archive.extractall(CODE)
         os.unlink(ARCHIVE)
-        address = os.environ.get("SSH_CONNECTION", "").split()
-        say({"pid": os.getpid(), "address": address[2] if len(address) == 4 else ""})
+        address = os.environ.get("SSH_CONNECTION", "").split()[2:] or ["", "0"]
+        say({"pid": os.getpid(), "address": address[0], "port": int(address[-1])})
         agent.run()
     except BrokenPipeError:
         pass  # the bench is gone

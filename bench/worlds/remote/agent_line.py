@@ -18,11 +18,13 @@ import msgspec
 import paramiko
 
 from ....errors import UsageError
+from ....systems.database import dial
 from ...hosts import Host, Remote
 from ..networks.channel import GarbledError, LostError
 from . import agent
 from .line import Line
 from .ssh import CONNECT, connect
+from .tunnel import tunnel
 
 ANSWER: Final = 30.0
 """Seconds that an agent may take to start, or to answer."""
@@ -41,12 +43,13 @@ PLACE: Final = "/tmp/splitbrain-agent-"
 class Said(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """A line of an agent.
 
-    The first has `pid` and `address`, or what it `lacks`. Others are answers, the `value` of number `n`, or the `data`
-    or the `code` of the process `id`.
+    The first has `pid` and the `address` and `port` of SSH, or what it `lacks`. Others are answers, the `value` of
+    number `n`, or the `data` or the `code` of the process `id`.
     """
 
     pid: int = 0
     address: str = ""
+    port: int = 0
     lacks: str = ""
     n: int | None = None
     value: Any = None
@@ -79,8 +82,10 @@ class RemoteAgent:
         try:
             transport = self._transport = self._client.get_transport()
             assert transport is not None
-            assert isinstance(transport.sock, socket.socket)
-            self.address, self.seen_from = transport.sock.getpeername()[0], transport.sock.getsockname()[0]
+            self.address = self.seen_from = ""
+            """The host's address and this machine's, if SSH reaches the host directly."""
+            if isinstance(transport.sock, socket.socket):
+                self.address, self.seen_from = transport.sock.getpeername()[0], transport.sock.getsockname()[0]
             self.directory = PLACE + secrets.token_hex(8)
             self._upload(archive)
             self._channel = transport.open_session(timeout=CONNECT)
@@ -113,6 +118,19 @@ class RemoteAgent:
     def pid(self) -> int:
         """The number of the agent's process on its host."""
         return self.told.pid
+
+    def dial(self, port: int, timeout: float) -> socket.socket:
+        """Connect to a port of the host; through SSH if it is behind a jump host or a translated address."""
+        if self.address == self.listens:
+            return dial(self.address, port, timeout)
+        assert self._transport is not None
+        return tunnel(self._transport, self.listens, port, timeout)
+
+    def find_direct_route(self) -> None:
+        """Find the addresses of a host that SSH reaches through another. Raises OSError if there is no direct route."""
+        if not self.address:
+            with dial(self.listens, self.told.port, CONNECT) as end:
+                self.address, self.seen_from = self.listens, end.getsockname()[0]
 
     def ask(self, verb: str, kind: Any = Any, **more: object) -> Any:
         """Have the agent do something, and wait until it has; returns its answer, of that kind.

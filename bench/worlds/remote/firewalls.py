@@ -1,9 +1,9 @@
 """The network between the hosts of a remote world. Partitions are made with the hosts' firewalls."""
 
 import socket
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
-from ....errors import UsageError, WorldError
+from ....errors import WorldError
 from ....nemesis.family import Family
 from ....nemesis.fault import Fault
 from ..networks.channel import LostError
@@ -14,19 +14,23 @@ _ANSWER = dict[str, int | str] | None
 
 
 class Between:
-    """The network that the hosts are in, as it is. Faults between nodes act in the nodes, on messages."""
+    """The network that the hosts are in, as it is. Faults between nodes act in the nodes, on messages.
+
+    With `inner`, servers use the addresses that their hosts have, and not those at which the bench reaches them.
+    """
 
     wire: frozenset[Family] = frozenset()
 
-    def __init__(self, agents: Mapping[str, RemoteAgent], own: str) -> None:
+    def __init__(self, agents: Mapping[str, RemoteAgent], own: str, inner: bool = False) -> None:
         self._agents = agents
         self._own = own
+        self._addresses = {node: agent.listens if inner else agent.address for node, agent in agents.items()}
 
     def prefix(self, node: str) -> Sequence[str]:
         return ()
 
     def address(self, node: str) -> str:
-        return self._agents[node].address if node in self._agents else self._own
+        return self._addresses.get(node, self._own)
 
     def new_socket(self, node: str, kind: int = socket.SOCK_STREAM) -> socket.socket:
         return new_socket(kind)
@@ -53,34 +57,38 @@ class Between:
         pass
 
 
+def firewall_problems(agents: Sequence[RemoteAgent], advice: str) -> Iterator[str]:
+    """Start nftables on the hosts. Yields a sentence for each host on which that fails."""
+    for agent in agents:
+        try:
+            if error := (agent.ask("firewall", _ANSWER) or {}).get("error"):
+                yield f"{agent.host}: has no nftables for partitions: {error}, or {advice}"
+        except LostError as lost:
+            yield str(lost)
+
+
 class Firewalls(Between):
     """The hosts' network, in which rules of nftables make partitions, on the hosts that are not to hear.
 
-    Raises UsageError if a host cannot do that, or is not a server's alone.
+    `firewall_problems` must have prepared the hosts. Links of clients cannot be cut.
     """
 
     wire: frozenset[Family] = frozenset({"partition"})
 
-    def __init__(self, agents: Mapping[str, RemoteAgent], own: str) -> None:
-        super().__init__(agents, own)
+    def __init__(self, agents: Mapping[str, RemoteAgent], own: str, inner: bool = False) -> None:
+        super().__init__(agents, own, inner)
         self._cuts: dict[str, list[tuple[int, str]]] = {server: [] for server in agents}
         self._counted: dict[tuple[str, str], int] = {}
         self._used: set[str] = set()
-        places = [agent.address for agent in agents.values()]
-        for server, agent in agents.items():
-            if agent.address == own or places.count(agent.address) > 1:
-                why = "the bench is there too" if agent.address == own else "it has several servers"
-                raise UsageError(f"{agent.host}: cannot be cut off by nftables: {why}: leave out --network nftables")
-            if error := (agent.ask("firewall", _ANSWER) or {}).get("error"):
-                raise UsageError(f"{agent.host}: has no nftables for {server}: {error}: leave out --network nftables")
 
     def carries(self, src: str, dst: str) -> bool:
         return src in self._agents and dst in self._agents
 
     def cut(self, src: str, dst: str, unit: int) -> None:
-        self._cuts[dst].append((unit, src))
-        self._used.add(dst)
-        self._tell(dst)
+        if self.carries(src, dst):
+            self._cuts[dst].append((unit, src))
+            self._used.add(dst)
+            self._tell(dst)
 
     def mend(self, src: str, dst: str, unit: int) -> None:
         if (unit, src) in self._cuts.get(dst, ()):
@@ -100,7 +108,7 @@ class Firewalls(Between):
         return counts
 
     def _tell(self, server: str) -> None:
-        rules = [[str(unit), self._agents[src].address] for unit, src in self._cuts[server]]
+        rules = [[str(unit), self.address(src)] for unit, src in self._cuts[server]]
         self._ask(server, "cut", cuts=rules)
 
     def _ask(self, server: str, verb: str, **more: object) -> Mapping[str, int]:

@@ -2,7 +2,7 @@
 
 import shutil
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
@@ -14,14 +14,42 @@ from ..local.machines import PROGRAM, log_name
 from ..networks.channel import End, LostError
 from ..networks.network import Network
 from .agent_line import RemoteAgent
-from .firewalls import Between, Firewalls
+from .firewalls import Between, Firewalls, firewall_problems
 from .upload import archive
+
+
+def reach(hosts: Sequence[Host], remote: Remote, code: bytes) -> tuple[list[RemoteAgent], list[str]]:
+    """Start an agent on all hosts at once. Returns the agents that run, and the problems of the other hosts."""
+
+    def start(host: Host) -> RemoteAgent | str:
+        try:
+            return RemoteAgent(host, remote, code)
+        except UsageError as error:
+            return str(error)
+
+    with ThreadPoolExecutor(len(hosts)) as pool:
+        started = list(pool.map(start, hosts))
+    return [each for each in started if not isinstance(each, str)], [each for each in started if isinstance(each, str)]
+
+
+def require_none(problems: Sequence[str]) -> None:
+    """Raise UsageError with all problems, each of the form `host: reason`. Hosts with one reason are named together."""
+    hosts: dict[str, list[str]] = {}
+    for problem in dict.fromkeys(problems):
+        host, _, reason = problem.partition(": ")
+        hosts.setdefault(reason, []).append(host)
+    found = [f"{', '.join(names)}: {reason}" for reason, names in hosts.items()]
+    if len(found) > 1:
+        numbered = " ".join(f"({number}) {text}." for number, text in enumerate(found, 1))
+        raise UsageError(f"the hosts have {len(found)} problems. {numbered}")
+    if found:
+        raise UsageError(found[0])
 
 
 class Hosts:
     """Servers on hosts, one after the other and again from the first, reached over one connection to each.
 
-    Raises UsageError, in one line, for the first host that cannot be used.
+    Raises UsageError with the problems of all hosts.
     """
 
     elsewhere = True
@@ -34,13 +62,13 @@ class Hosts:
         self.agents: list[RemoteAgent] = []
         self._temporary = None if logs is not None else Path(tempfile.mkdtemp(prefix="splitbrain-logs-"))
         self._logs = logs or self._temporary or Path()
-        with ThreadPoolExecutor(len(hosts)) as pool:
-            started = [pool.submit(RemoteAgent, host, remote, code) for host in hosts]
         try:
-            errors = [error for each in started if (error := each.exception()) is not None]
-            self.agents = [each.result() for each in started if each.exception() is None]
-            if errors:
-                raise errors[0]
+            self.agents, problems = reach(hosts, remote, code)
+            problems += self._unreachable()
+            if network == "nftables":
+                problems += self._shared(len(servers) - len(hosts))
+                problems += firewall_problems(self.agents, "leave out --network nftables")
+            require_none(problems)
             self._of = {server: self.agents[number % len(hosts)] for number, server in enumerate(servers)}
             self._numbers = {server: number for number, server in enumerate(servers)}
             self._lives = dict.fromkeys(servers, 0)
@@ -82,6 +110,25 @@ class Hosts:
         with suppress(LostError):
             agent.fetch({log_name(server): self.log(server) for server in servers})
         agent.close()
+
+    def _unreachable(self) -> Iterator[str]:
+        for agent in self.agents:
+            try:
+                agent.find_direct_route()
+            except OSError:
+                yield (
+                    f"{agent.host}: is reached only through a jump host, but the nodes of this system connect to the "
+                    "bench directly: run the bench in the hosts' network"
+                )
+
+    def _shared(self, surplus: int) -> Iterator[str]:
+        """The hosts that a firewall cannot cut off. There are `surplus` more servers than hosts."""
+        places = [agent.address for agent in self.agents]
+        for number, agent in enumerate(self.agents):
+            here = agent.address == agent.seen_from
+            if agent.address and (here or number < surplus or places.count(agent.address) > 1):
+                why = "the bench is there too" if here else "it has several servers"
+                yield f"{agent.host}: cannot be cut off by nftables: {why}: leave out --network nftables"
 
     def _own_address(self) -> str:
         """The address of this machine that all hosts can be given."""

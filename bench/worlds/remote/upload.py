@@ -12,15 +12,14 @@ PACKAGE: Final = __package__.partition(".")[0]
 PARTS: Final = ("histories", "checkers", "systems", "nemesis", "bench", "reports")
 
 
-def archive(tested: System) -> bytes:
-    """A ZIP file of all modules that a server of the system is made of."""
+def archive(tested: System, *further: str) -> bytes:
+    """A ZIP file of all modules that a server of the system is made of, and the packages of `further` modules."""
     buffer = io.BytesIO()
     with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as made:
         _add(made, PACKAGE, links=False)
         for part in PARTS:
             _add(made, f"{PACKAGE}.{part}")
-        module = tested.deploy.__module__.partition(".")[0]
-        if module != PACKAGE:
+        for module in sorted({name.partition(".")[0] for name in (tested.deploy.__module__, *further)} - {PACKAGE, ""}):
             _add(made, module)
     return buffer.getvalue()
 

@@ -1,5 +1,6 @@
 """Looks at all servers of a running cluster before anything is written, and reports every problem at once."""
 
+import time
 from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
@@ -9,16 +10,16 @@ from typing import Final, TypeVar
 import msgspec
 
 from ....errors import UsageError
-from ....systems.database import Refused, Site, Unknown
+from ....systems.database import Refused, Site, Unknown, dial
 from ....systems.running.clients.client import LEADER, ClusterClient, Status
-from ....systems.running.cluster import Address, RunningCluster, address_of, dial
+from ....systems.running.cluster import Address, RunningCluster, address_of
 from .ledger import abandoned
 from .observers import reason_of
 
 T = TypeVar("T")
 R = TypeVar("R")
 PATIENCE: Final = 5.0
-"""Seconds that a server has for each step of its first answer."""
+"""Seconds that a server has for its first answer, since it may have been started a moment ago."""
 LOGIN_WORDS: Final = ("password", "auth", "access", "user name", "permi", "wrongpass")
 
 
@@ -39,6 +40,7 @@ def survey(cluster: RunningCluster, client: ClusterClient, prefix: str, problems
     others = sorted({address for some in found for address in some} - {*cluster.nodes.values()}, key=str)
     errors = dict(zip(others, _at_once(_unreachable, others), strict=True))
     warnings = [*cluster.notes, *leftovers]
+    warnings += [f"at the start, {name} {status.trouble}" for name, status in statuses.items() if status.trouble]
     if unreachable := ", ".join(f"{address} ({error})" for address, error in errors.items() if error):
         warnings.append(f"the cluster announces addresses that cannot be reached from here: {unreachable}")
     if client.needs_announced(statuses):
@@ -56,7 +58,7 @@ def survey(cluster: RunningCluster, client: ClusterClient, prefix: str, problems
 def explained(cluster: RunningCluster, error: Exception) -> str:
     """The reason of an error at the start, with a hint at its usual cause."""
     reason = cluster.masked(reason_of(error))
-    if any(word in reason.lower() for word in LOGIN_WORDS) and not cluster.secrets:
+    if _is_login(error) and not cluster.secrets:
         return f"{reason} (no password is given: set SPLITBRAIN_PASSWORD)"
     if isinstance(error, ConnectionResetError | TimeoutError):
         return f"{reason} (is it up, and does it need tls=on?)" if cluster.settings["tls"] == "off" else reason
@@ -67,11 +69,17 @@ def _statuses(
     cluster: RunningCluster, client: ClusterClient, prefix: str, problems: Sequence[str], hints: Sequence[str]
 ) -> dict[str, Status]:
     def look(site: Site) -> Status | str:
-        try:
-            with closing(client.watch(site)) as statuses:
-                return next(statuses)
-        except Exception as error:  # another kind of server can cause any error
-            return explained(cluster, error)
+        end = time.monotonic() + PATIENCE
+        while True:
+            try:
+                with closing(client.watch(site)) as statuses:
+                    status = next(statuses)
+                if not status.trouble or time.monotonic() > end:
+                    return status
+            except Exception as error:  # another kind of server can cause any error
+                if _is_login(error) or time.monotonic() > end:  # wrong passwords are not repeated
+                    return explained(cluster, error)
+            time.sleep(0.5)
 
     found = dict(zip(cluster.nodes, _at_once(look, cluster.sites(prefix, PATIENCE, {})), strict=True))
     by_reason: dict[str, list[str]] = {}
@@ -83,6 +91,10 @@ def _statuses(
     if problems:
         raise UsageError(f"the cluster cannot be tested: {'; '.join((*problems, *hints))}")
     return {name: status for name, status in found.items() if isinstance(status, Status)}
+
+
+def _is_login(error: Exception) -> bool:
+    return any(word in str(error).lower() for word in LOGIN_WORDS)
 
 
 def _announced(client: ClusterClient, site: Site) -> list[Address]:

@@ -1,0 +1,242 @@
+"""A real etcd cluster that the bench did not start: verdicts, the team's data, and benches that are killed."""
+
+import json
+import os
+import shlex
+import signal
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+from compose_project import Project, example, project, until
+
+from splitbrain import Invocation, UsageError
+from splitbrain.bench.cli.main import run
+from splitbrain.bench.directories.directory import read_record, read_recorded
+from splitbrain.bench.worlds.external.programs import find
+from splitbrain.bench.worlds.running.ledger import abandoned
+from splitbrain.reports.record import RunRecord
+from splitbrain.systems.database import Refused, Unknown
+from splitbrain.systems.external.etcd import Etcd, Gateway
+from splitbrain.systems.running.description import cluster_of
+
+pytestmark = pytest.mark.slow
+LATEST = Path("runs/latest")
+
+
+def all_keys(made: Project, *, write: bool = False) -> object:
+    """Every key with its value and revisions; None unless all members serve."""
+    try:
+        for site in cluster_of(str(made.directory / "cluster.toml")).sites("", 2.0, {}):
+            with closing(Gateway(site)) as gateway:
+                if write:
+                    gateway.invoke(Invocation(operation=0, process=0, f="write", key="x", input=42, time=0))
+                found = gateway.ask("kv/range", {"key": "AA==", "range_end": "AA=="})["kvs"]
+    except (OSError, Refused, Unknown):
+        return None
+    return found
+
+
+@pytest.fixture(scope="module")
+def started(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Project]:
+    try:
+        etcd = find(Etcd.programs, {})["etcd"]
+    except UsageError as error:
+        pytest.skip(str(error))
+    with project(tmp_path_factory.mktemp("project"), etcd) as made:
+        until(lambda: all_keys(made, write=True))
+        yield made
+
+
+@pytest.fixture
+def team(started: Project, monkeypatch: pytest.MonkeyPatch) -> Iterator[Project]:
+    """The cluster. Every test must leave it without faults, and with exactly the keys that it had."""
+    monkeypatch.chdir(started.directory)
+    for name in ("PATH", "SERVICES"):
+        monkeypatch.setenv(name, started.environment[name])
+    before = all_keys(started)
+    yield started
+    assert started.faults() == set()
+    until(lambda: all_keys(started))
+    assert all_keys(started) == before
+    assert abandoned() == []
+
+
+def splitbrain(line: str) -> tuple[int, RunRecord]:
+    code = run(shlex.split(line.removeprefix("splitbrain ")))
+    record = read_record(LATEST)
+    assert record is not None
+    return code, record
+
+
+def variant(recipe: str) -> str:
+    text = Path("cluster.toml").read_text().replace('recipe = "docker compose"', f'fault_time = "1s"\n{recipe}')
+    Path("variant.toml").write_text(text)
+    return "variant.toml"
+
+
+def follow_the_manual() -> None:
+    up, first, second = example("sh").splitlines()
+    subprocess.run(up.split(), check=True)
+    code, record = splitbrain(first)
+    assert code == 0, record.sentence
+    (leader,) = record.effects[0].targets
+    assert record.effects[0].done == f"{leader} did not answer"
+    servers = json.loads((LATEST / "servers.json").read_text())
+    assert {*servers["asked"].values()} == {line["server"] for line in servers["logs"]} == {"etcd1", "etcd2", "etcd3"}
+    assert {span["server"] for span in servers["roles"] if span["role"] == "leader"} > {leader}
+    code, record = splitbrain(second)
+    assert code == 0, record.sentence
+    assert "etcd1" in record.effects[0].targets
+
+
+def test_the_example_of_the_manual(team: Project) -> None:
+    follow_the_manual()
+
+
+def test_the_example_of_the_manual_with_real_docker(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("COMPOSE_PROJECT_NAME", f"splitbrain-test-{os.getpid()}")
+    Path("compose.yaml").write_text(example("yaml"))
+    if subprocess.run("docker compose version && docker compose pull", shell=True, capture_output=True).returncode:
+        pytest.skip("there is no Docker with Compose that can pull the image")
+    try:
+        follow_the_manual()
+    finally:
+        subprocess.run(["docker", "compose", "down", "--volumes"], check=True)
+
+
+@pytest.mark.parametrize(
+    ("recipe", "fault", "effect"),
+    [
+        ('recipe = "kubectl -n shop"', "kill", "did not answer, then restarted by itself"),
+        ('recipe = "systemctl"', "pause", "did not answer"),
+        ('recipe = "pid files"\ntarget = "services/{node}.pid"', "pause", "did not answer"),
+    ],
+)
+def test_recipes(team: Project, recipe: str, fault: str, effect: str) -> None:
+    _, record = splitbrain(f"run {variant(recipe)} --faults {fault} --time 3s --rate 10")
+    assert record.effects[0].done.endswith(effect)
+
+
+@pytest.mark.parametrize(
+    ("variable", "verb", "grade", "words"),
+    [
+        ("LIE", "kill", "inert", "had no effect"),
+        ("LIE", "pause", "inert", "had no effect"),
+        ("FAIL", "kill", "unknown", "failed with code 1: cannot kill: permission denied"),
+    ],
+)
+def test_a_command_that_fails_or_has_no_effect_is_named(
+    team: Project, monkeypatch: pytest.MonkeyPatch, variable: str, verb: str, grade: str, words: str
+) -> None:
+    monkeypatch.setenv(variable, verb)
+    code, record = splitbrain(f"run cluster.toml --faults {verb} --time 2s --rate 20")
+    assert (code, record.grade) == (2, grade)
+    assert record.sentence.startswith(f"`docker compose {verb} etcd")
+    assert words in record.sentence
+
+
+def test_a_probe_without_effect_is_inert_and_the_printed_command_repeats_it(team: Project) -> None:
+    code, record = splitbrain("probe compose.yaml --before 1s --after 200ms --rate 10 --undo 'echo a b' -- true")
+    assert (code, record.grade) == (2, "inert")
+    first, test = LATEST.resolve(), read_recorded(LATEST).test
+    assert splitbrain(record.command)[0] == 2
+    assert LATEST.resolve() != first
+    assert read_recorded(LATEST).test == test
+
+
+def test_an_isolated_member_gives_stale_serializable_reads(team: Project) -> None:
+    isolate = "for n in etcd1 etcd2; do ./{0}.sh etcd3 $n; ./{0}.sh $n etcd3; done"
+    code, record = splitbrain(
+        "probe cluster.toml -o reads=serializable --workload readers --before 1s --after 8s --rate 40 "
+        f"--undo '{isolate.format('mend')}' -- sh -c '{isolate.format('cut')}'"
+    )
+    assert code == 1, record.sentence
+    assert "etcd3" in record.effects[0].targets
+
+
+def test_an_undo_that_fails_is_left_to_clean(team: Project, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("FAIL", "start")
+    file = variant('recipe = "docker"\nrecovery_time = "5s"')
+    code, record = splitbrain(f"run {file} --faults kill --time 2s --rate 10")
+    assert (code, record.grade, team.faults()) == (2, "unknown", {"kill"})
+    assert any("run `splitbrain clean`" in warning for warning in record.warnings)
+    monkeypatch.delenv("FAIL")
+    until(lambda: run(["clean"]) == 0)  # the member may take longer than this recovery time
+
+
+def bench_during(team: Project, fault: str) -> subprocess.Popen[bytes]:
+    """A bench whose fault is in force, and would be for an hour."""
+    plan = {"unit": 0, "family": fault, "at": 5 * 10**8, "lasts": 3600 * 10**9, "on": "role:follower"}
+    Path("plan.json").write_text(json.dumps([plan | ({"shape": "isolate"} if fault == "partition" else {})]))
+    command = [sys.executable, "-m", "splitbrain", "run", "cluster.toml", "--faults", "plan.json", "--time", "1h"]
+    bench = subprocess.Popen(command, start_new_session=True)
+    until(lambda: fault in team.faults() or bench.poll() is not None)
+    assert bench.poll() is None
+    return bench
+
+
+def guardian_of(bench: subprocess.Popen[bytes]) -> int:
+    return int(subprocess.check_output(["pgrep", "-P", str(bench.pid), "-f", "guardian"]))
+
+
+@pytest.mark.parametrize("fault", ["kill", "pause", "partition"])
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
+def test_everything_is_undone_when_the_bench_gets_a_signal(team: Project, fault: str, number: int) -> None:
+    with bench_during(team, fault) as bench:
+        os.killpg(bench.pid, number)
+    assert bench.returncode == (-number if number == signal.SIGKILL else 2)
+    until(lambda: not any(ledger.is_held("guardian") for ledger in abandoned()))
+
+
+def test_the_bench_restores_the_cluster_if_the_guardian_is_killed(team: Project) -> None:
+    with bench_during(team, "pause") as bench:
+        os.kill(guardian_of(bench), signal.SIGKILL)
+    assert bench.returncode == 2
+
+
+def test_clean_restores_the_cluster_if_both_are_killed(team: Project, monkeypatch: pytest.MonkeyPatch) -> None:
+    with bench_during(team, "kill") as bench:
+        assert run(["clean"]) == 0
+        bench.send_signal(signal.SIGSTOP)
+        os.kill(guardian_of(bench), signal.SIGKILL)
+        bench.kill()
+    assert team.faults() == {"kill"}, "clean must leave a run alone that is still going on"
+    monkeypatch.chdir("/")
+    assert run(["clean"]) == 0
+
+
+OWN = """
+import base64, dataclasses
+from splitbrain.systems.external.etcd import Gateway
+
+class Store:
+    def connect(self, site):
+        return Gateway(dataclasses.replace(site, prefix=""))
+
+    def remove(self, site):
+        gateway = self.connect(site)
+        for key in site.keys:
+            gateway.ask("kv/deleterange", {"key": base64.b64encode(key.encode()).decode()})
+"""
+
+
+def test_a_client_that_knows_no_prefix_leaves_the_key_x_alone(team: Project) -> None:
+    Path("own_store.py").write_text(OWN)
+    Path("own.toml").write_text(Path("cluster.toml").read_text().replace('"etcd"', '"own_store:Store"'))
+    assert splitbrain("run own.toml --faults none --operations 60")[0] == 0
+
+
+def test_all_problems_are_listed_before_anything_runs(team: Project, capsys: pytest.CaptureFixture[str]) -> None:
+    text = Path("cluster.toml").read_text().replace("mend.sh", "absent.sh").replace(":23792", ":23799")
+    Path("broken.toml").write_text(text)
+    asked = (team.services / "asked").read_text()
+    assert run(["run", "broken.toml"]) == 254
+    error = capsys.readouterr().err
+    assert "./absent.sh is not an executable file" in error
+    assert ":23799: Connection refused" in error
+    assert (team.services / "asked").read_text() == asked
