@@ -43,7 +43,7 @@ def defaults_of(system: str, workload: str | None = None, world: str | None = No
             **GENERAL,
             "workload": tested.workloads[0] if tested.workloads else None,
             "world": RUNNING if tested.cluster else "local" if foreign else GENERAL["world"],
-            "network": AUTO if tested.database else GENERAL["network"],
+            "network": ("nftables" if world == "remote" else AUTO) if tested.database else GENERAL["network"],
             "servers": tested.servers,
             **(REAL_TIME if world not in (None, "simulated") else {}),
             **tested.defaults,

@@ -48,6 +48,8 @@ def prepare(test: Test, faults: tuple[Fault, ...] | None, *, pcap: bool, keep_da
     system, workload = resolve(test)
     if keep_data and not (system.database or system.program):
         raise UsageError(f"--keep-data is for servers that are programs: those of {test.system} have no directories")
+    if keep_data and test.remote is not None:
+        raise UsageError("--keep-data is for servers on this machine: leave it out")
     deployment = deploy(system, test)
     if faults is None:
         test = scheduled(test, deployment)
@@ -161,6 +163,8 @@ def recorded_now(test: Test, system: System) -> Recorded:
     if system.processes is not None:
         return Recorded(test=test, provenance=provenance(system.deploy.__module__, {}, KERNEL))
     programs = {} if system.database is None else programs_of(system.database)
+    if test.remote is not None:  # the programs are on the hosts, and the result has their versions
+        return Recorded(test=test, provenance=provenance(system.deploy.__module__, {}))
     chosen, newer = chosen_programs(programs, dict(test.binaries), test.upgrade)
     said = versions(programs, find(programs, chosen))
     for name, version in versions({name: programs[name] for name in newer}, newer).items():

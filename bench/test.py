@@ -136,7 +136,7 @@ class Test(msgspec.Struct, frozen=True, kw_only=True):
         str,
         Option(
             arguments.unchanged,
-            "Network between the servers of the local world. [default: loopback; databases: auto]",
+            "Network between the servers. [default: loopback; databases: auto, on hosts nftables]",
             choices=(*NETWORKS, AUTO),
             usual="loopback",
         ),
@@ -229,6 +229,8 @@ class Test(msgspec.Struct, frozen=True, kw_only=True):
     def __post_init__(self) -> None:
         left_out = [name for name in _OPTIONAL if getattr(self, name) is None]
         self._convert(name for name in self.__struct_fields__ if name not in left_out)
+        if self.remote is not None and "world" in left_out:
+            force_setattr(self, "world", "remote")
         if self.requests:
             force_setattr(self, "operations", len(self.requests))
         if self.workload is None or left_out:

@@ -8,6 +8,8 @@ from typing import Final
 from ..errors import UsageError
 from ..nemesis.family import DISKS, FAMILIES, PACKETS, PROCESSES
 from ..nemesis.handwritten import is_plan
+from ..nemesis.partitions import SHAPES
+from ..nemesis.schedule import SHAPE_WEIGHTS
 from ..nemesis.selection import NONE, SWARM, parse
 from ..systems.system import System
 from .test import Test
@@ -31,6 +33,8 @@ def within(system: System, test: Test) -> System:
         return _running(system, test)
     if test.world == RUNNING or test.probe is not None:
         raise UsageError(f"{system.name} is not a cluster that already runs: give its URL or its file")
+    if test.world == "remote" and system.database is not None:
+        return _on_hosts(system, test)
     if test.world != "simulated" and system.processes is not None:
         system = system.processes
     if system.database is None and not system.program:
@@ -92,6 +96,18 @@ def refuse(test: Test, families: Iterable[str], capture: bool, foreign: bool = F
         raise UsageError(f"faults: {', '.join(disks)} is for databases: use families of disk.* here")
     if capture and not (test.world == "local" and test.network in CAPTURING):
         raise UsageError(f"--pcap: {where} has no packets: use --world local --network {' or '.join(CAPTURING)}")
+
+
+def _on_hosts(system: System, test: Test) -> System:
+    """A database on remote hosts. It has kills and pauses, and partitions between servers where nftables is used."""
+    cuts, model = test.network == "nftables", system.fault_model
+    able = ("kill", "pause", *(NEED_CUTS if cuts else ()))
+    asked = parse(test.faults, model, beyond_tolerance=True) if _named(test) else [f.family for f in test.schedule]
+    if others := ", ".join(sorted({*asked} - {*able})):
+        hint = "" if cuts else "; partitions need --network nftables"
+        raise UsageError(f"faults: a database on hosts cannot have {others}: choose among {', '.join(able)}{hint}")
+    shapes = {name: SHAPE_WEIGHTS.get(name, 1) for name, shape in SHAPES.items() if not shape.clients}
+    return replace(system, fault_model=replace(model, swarm=able, shapes=shapes, holds=False))
 
 
 def _running(system: System, test: Test) -> System:

@@ -80,7 +80,7 @@ def hosts(command: F) -> F:
             "--host",
             multiple=True,
             metavar="USER@HOST:PORT",
-            help="Host to run servers on, with --world remote; repeatable.",
+            help="Host to run servers on, or its alias in ~/.ssh/config; repeatable.",
         ),
         click.option(
             "--hosts", type=click.Path(path_type=Path), metavar="FILE", help="File that lists the hosts, one a line."

@@ -70,6 +70,10 @@ def world_of(
         from .running.world import RunningWorld
 
         return RunningWorld(test, system, logs, say)
+    if system.database is not None and test.remote is not None:
+        from .remote.database_world import RemoteDatabaseWorld
+
+        return RemoteDatabaseWorld(test, deployment, system, logs, say)
     if system.database is not None:
         from .external.world import ExternalWorld
 

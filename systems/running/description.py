@@ -13,7 +13,7 @@ import msgspec
 from ...errors import UsageError
 from ...histories.units import SECOND, nanoseconds
 from ..node import ClientNode, Node
-from ..system import Deployment, FaultModel, System, Tolerance, one_or_minority
+from ..system import TRANSACTIONAL, Deployment, FaultModel, System, Tolerance, one_or_minority
 from .clients import ALIASES, CLIENTS, client_named
 from .clients.client import ClusterClient
 from .cluster import Address, RunningCluster, address_of
@@ -23,6 +23,8 @@ from .recipes import commands_of
 from .settings import COMMON, read_text, settings_of
 
 DEFAULTS: Final = {"time": 60 * SECOND, "rate": 100}
+WORKLOADS: Final = ("register", "readers", "set", "bank", "queue", *TRANSACTIONAL)
+"""The workloads that touch nothing outside the run's own data. Compaction, for example, would."""
 ENCRYPTED: Final = ("rediss", "valkeys", "amqps", "etcds")
 PORTS: Final = {"amqps": 5671, "sentinel": 26379}
 
@@ -63,6 +65,7 @@ def system_of(name: str) -> System:
             interval=cluster.fault_time,
         ),
         servers=len(cluster.nodes),
+        workloads=tuple(workload for workload in client.system.workloads if workload in WORKLOADS),
         database=None,
         options=options,
         defaults={**client.system.defaults, **DEFAULTS, "clients": max(6, 2 * len(cluster.nodes))},

@@ -12,7 +12,7 @@ from ....histories.units import SECOND
 from ....nemesis.family import DISKS, Family
 from ....nemesis.fault import Effect, Fault
 from ....systems.database import READS
-from ...actions import Completed, Crashed, Report
+from ...actions import Completed, Crashed, Lost, Report
 from ...crash import ending, tail_of
 from ..faults import AGAIN, Faults, Wire
 from ..networks.network import Network
@@ -150,6 +150,10 @@ class DatabaseControls:
         """Report servers that have ended by themselves. Where a fault excuses it, they are started again after a while,
         as whoever looks after them would do it, else when everything is healed."""
         for server in self._servers.values():
+            if server.unreachable and not server.lost:
+                server.lost = True
+                self.kill(server, "kill")
+                self.reports.append(Lost(server.name, server.unreachable))
             code = server.ended
             if code is None:
                 continue

@@ -70,7 +70,8 @@ def _server(setup: Setup) -> tuple[Server, Answer]:
     """The server, with the versions of its programs and everything that keeps it from running here."""
     database = registry.system(setup.system).database
     assert database is not None
-    programs, binaries, problems = programs_of(database), {}, []
+    programs, problems = programs_of(database), []
+    binaries: dict[str, str] = {}
     for name, program in programs.items():
         try:
             binaries |= find({name: program}, {key: path for key, path in setup.binaries.items() if key == name})

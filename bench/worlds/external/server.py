@@ -23,6 +23,7 @@ from ..shims.preload import together
 from .commands import commands_of
 from .inside import Inside, being
 from .listening import listening, reaches
+from .programs import misplaced
 
 LOOK: Final = 0.1
 """Seconds between two looks at a server: whether it is ready, and what it believes to be."""
@@ -79,6 +80,23 @@ class Server:
     def believes(self) -> str:
         """The role that it was last seen in."""
         return self.role
+
+    @property
+    def unreachable(self) -> str:
+        """Why the server's machine cannot be reached any more; "" while it can."""
+        return ""
+
+    def listens_at(self) -> list[str]:
+        """The addresses at which its processes accept connections."""
+        return listening(process.pid for process in self.processes())
+
+    def hints(self) -> list[str]:
+        """Possible mistakes in its commands, for a server that does not start."""
+        return [*filter(None, [misplaced(commands_of(self._database, self.site), self.site.directory)])]
+
+    def prepare(self) -> None:
+        """Create its files, before the first start."""
+        self._database.prepare(self.site)
 
     def start(self) -> list[int]:
         """Start its processes, and give their numbers."""
@@ -178,7 +196,7 @@ class Server:
     def _listens(self) -> bool:
         """Whether it can be reached, where nobody says what else makes it ready: not every client connects at once."""
         said = type(self._database).ready is not Database.ready
-        return said or any(reaches(self.site.address, found) for found in listening(p.pid for p in self.processes()))
+        return said or any(reaches(self.site.address, found) for found in self.listens_at())
 
 
 def _words(error: BaseException) -> str:

@@ -3,7 +3,7 @@
 import os
 import socket
 import time
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
 from errno import ETIMEDOUT
 from functools import partial
@@ -39,8 +39,7 @@ from .controls import DatabaseControls
 from .facts import settings_and_limits
 from .faults import DatabaseFaults
 from .inside import Inside, being, dialling
-from .listening import listening
-from .programs import chosen_programs, find, misplaced
+from .programs import chosen_programs, find
 from .server import LOOK, Server
 
 PATIENCE = 120.0
@@ -78,8 +77,7 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
         clean()
         self._database = database
         self._facts = settings_and_limits(system, test)
-        chosen, newer = chosen_programs(programs_of(database), dict(test.binaries), test.upgrade)
-        binaries = find(programs_of(database), chosen)
+        binaries, newer = self._programs(test)
         self._workspace = Workspace(data)
         self._logs = logs
         self._say = say
@@ -200,6 +198,11 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
         self._network.close()
         self._workspace.close()
 
+    def _programs(self, test: Test) -> tuple[Mapping[str, str], Mapping[str, str]]:
+        """The paths of the database's programs, and of those that an upgrade installs."""
+        chosen, newer = chosen_programs(programs_of(self._database), dict(test.binaries), test.upgrade)
+        return find(programs_of(self._database), chosen), newer
+
     def _connect(self, test: Test, nodes: tuple[str, ...], capture: Path | None) -> Network:
         try:
             return network_of(test.network, nodes, self._workspace.own, derive(test.seed, "network"), capture)
@@ -282,7 +285,7 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
     def _start(self) -> None:
         """Start the servers, and begin when all are ready."""
         for server in self._servers.values():
-            self._database.prepare(server.site)
+            server.prepare()
         for server in self._servers.values():
             self._controls.start(server)
         for server in self._servers.values():
@@ -302,7 +305,9 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
             for server in waiting:
                 if server.error is not None:
                     raise server.error
-                if server.ended is not None:
+                if server.unreachable:
+                    self._missing(server, server.unreachable)
+                elif server.ended is not None:
                     self._missing(
                         server, f"{server.name} ended by itself, {ending(server.ended)}: {self._written(server)}"
                     )
@@ -313,7 +318,7 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
 
     def _missing(self, server: Server, what: str) -> None:
         """A server does not start. Only after a fault that excuses it the run goes on without it."""
-        if not (self._healing and self._faults.excuse(server.name)):
+        if not (self._healing and (server.unreachable or self._faults.excuse(server.name))):
             raise ContractError(what)
         server.kill()
         server.lost = True
@@ -321,7 +326,7 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
 
     def _why(self, server: Server) -> str:
         """Why a server is not ready, where it can be reached instead, and what it has written."""
-        found = " and ".join(listening(process.pid for process in server.processes())) or "no port"
+        found = " and ".join(server.listens_at()) or "no port"
         waits = server.waits or "it gave no answer"
         return f"{waits}. It listens at {found}; its address is {server.site.address}. {self._written(server)}"
 
@@ -330,8 +335,7 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
         text = "It has written nothing"
         if server.log.exists() and server.log.stat().st_size:
             text = tail_of(server.log) + (f" (from {server.log})" if self._logs else "")
-        hint = misplaced(commands_of(self._database, server.site), server.site.directory)
-        return f"{hint}. {text}" if hint else text
+        return ". ".join((*server.hints(), text))
 
 
 def _wanted(test: Test, families: Collection[Family]) -> set[Family]:

@@ -214,8 +214,10 @@ class Firewall:
     def cut(self, cuts: list[list[str]]) -> None:
         """Drop what these units drop, each from an address, and nothing else."""
         commands = [f"add counter {self.table} u{unit}" for unit, _ in cuts] + [f"flush chain {self.table} cuts"]
+        # Two rules, because nft 1.0.6 merges `dport != 22 sport != 22` into one comparison, which SSH matches too.
+        commands += [f"add rule {self.table} cuts tcp {end} {self.ssh} accept" for end in ("dport", "sport")]
         for unit, address in cuts:
-            match = f"ip saddr {address} tcp dport != {self.ssh} tcp sport != {self.ssh}"
+            match = f"ip saddr {address} meta l4proto tcp"
             commands.append(f"add rule {self.table} cuts {match} counter name u{unit} drop")
         self.say("; ".join(commands))
         self.counts()

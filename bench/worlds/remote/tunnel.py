@@ -6,6 +6,7 @@ import threading
 from contextlib import closing, suppress
 
 import paramiko
+from paramiko.common import OPEN_FAILED_ADMINISTRATIVELY_PROHIBITED
 
 
 def tunnel(transport: paramiko.Transport, address: str, port: int, timeout: float) -> socket.socket:
@@ -13,7 +14,7 @@ def tunnel(transport: paramiko.Transport, address: str, port: int, timeout: floa
     try:
         channel = transport.open_channel("direct-tcpip", (address, port), ("127.0.0.1", 0), timeout=timeout)
     except (paramiko.SSHException, EOFError) as error:
-        if getattr(error, "code", None) == paramiko.OPEN_FAILED_ADMINISTRATIVELY_PROHIBITED:
+        if getattr(error, "code", None) == OPEN_FAILED_ADMINISTRATIVELY_PROHIBITED:
             raise PermissionError("its SSH server forbids forwarding (AllowTcpForwarding)") from None
         raise ConnectionRefusedError(f"{address}:{port} cannot be reached through SSH") from None
     near, far = socket.socketpair()

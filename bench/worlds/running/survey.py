@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
 from dataclasses import dataclass
+from ssl import SSLCertVerificationError
 from typing import Final, TypeVar
 
 import msgspec
@@ -77,7 +78,7 @@ def _statuses(
                 if not status.trouble or time.monotonic() > end:
                     return status
             except Exception as error:  # another kind of server can cause any error
-                if _is_login(error) or time.monotonic() > end:  # wrong passwords are not repeated
+                if _is_login(error) or isinstance(error, SSLCertVerificationError) or time.monotonic() > end:
                     return explained(cluster, error)
             time.sleep(0.5)
 

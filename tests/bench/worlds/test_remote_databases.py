@@ -1,0 +1,96 @@
+"""Databases on real SSH servers, which are reached as `~/.ssh/config` says."""
+
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+import sshd
+from compose_project import until
+
+from splitbrain import Fault, Test, Trigger, UsageError, run
+from splitbrain.bench.hosts import Remote, parse_host
+from splitbrain.bench.run import Progress
+from splitbrain.bench.worlds.external.programs import find
+from splitbrain.bench.worlds.remote.ssh import connect
+from splitbrain.histories.units import SECOND
+from splitbrain.systems.external.etcd import Etcd
+
+pytestmark = pytest.mark.slow
+ALIASES = Remote(hosts=("db1", "db2", "db3"), python=sys.executable)
+
+if reason := sshd.missing():
+    pytest.skip(f"no hosts to reach over SSH: {reason}", allow_module_level=True)
+
+
+@pytest.fixture
+def made(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[sshd.Hosts]:
+    """Three hosts with aliases. The third is behind the first two, as jump hosts."""
+    try:
+        find(Etcd.programs, {})
+    except UsageError as error:
+        pytest.skip(str(error))
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setattr("splitbrain.bench.worlds.remote.agent_line.PLACE", f"{tmp_path}/agent-")
+    monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
+    with sshd.hosts(tmp_path, 3) as started:
+        (tmp_path / ".ssh").mkdir()
+        entries = [f"Host db{n}\n HostName {host.address}\n" for n, host in enumerate(started.hosts, 1)]
+        (tmp_path / ".ssh" / "hosts.conf").write_text("".join(entries) + " ProxyJump db1,db2\n")
+        common = "Include *.conf\nUser root\nIdentityFile ~/id\nUserKnownHostsFile ~/known_hosts\n"
+        (tmp_path / ".ssh" / "config").write_text(common)
+        yield started
+        until(lambda: all(not host.processes() for host in started.hosts if host.process.poll() is None))
+
+
+def test_etcd_is_cut_paused_and_killed(made: sshd.Hosts, tmp_path: Path) -> None:
+    schedule = [
+        Fault(unit=0, family="partition", at=SECOND // 2, lasts=SECOND // 2, on="n3", shape="isolate"),
+        Fault(unit=1, family="pause", at=Trigger(moment="stop", follows=0), lasts=SECOND // 2, on="n2"),
+        Fault(unit=2, family="kill", at=Trigger(moment="stop", follows=1), lasts=SECOND // 2, on="n3"),
+    ]
+    test = Test(system="etcd", seed=1, remote=ALIASES, schedule=schedule, time=8 * SECOND, rate=30)
+    record = run(test, tmp_path / "run").record
+    assert record.grade == "valid", record.sentence
+    assert [effect.family for effect in record.effects if effect.count] == ["partition", "pause", "kill"]
+    assert (tmp_path / "run" / "nodes" / "n3.log").read_text().count("starting an etcd server") == 2
+    assert f"from {made.hosts[1].address}" in made.hosts[2].sessions.read_text(), "it came through the jump host"
+    assert [host.rules() for host in made.hosts] == ["", "", ""]
+
+
+def test_the_run_goes_on_without_a_host_that_dies(made: sshd.Hosts) -> None:
+    def strike(progress: Progress) -> None:
+        if progress.operations == 10:
+            made.hosts[2].die()
+
+    test = Test(system="etcd", seed=1, remote=ALIASES, faults="none", time=3 * SECOND, rate=30, clients=2)
+    record = run(test, progress=strike).record
+    assert record.grade == "valid", record.sentence
+    assert any("n3 was lost" in warning for warning in record.warnings)
+
+
+def test_the_problems_of_all_hosts_are_listed_at_once(made: sshd.Hosts) -> None:
+    listen = "import socket, sys; s = socket.create_server(('', 2379)); print(flush=True); sys.stdin.read()"
+    inside = ["nsenter", "--net", f"--target={made.hosts[0].process.pid}", sys.executable, "-c", listen]
+    remote = Remote(hosts=("db1", "db2:2", "stranger@db3"), python=sys.executable)
+    with subprocess.Popen(inside, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as other:
+        assert other.stdout is not None
+        other.stdout.readline()
+        with pytest.raises(UsageError, match="the hosts have 4 problems") as raised:
+            run(Test(system="etcd", seed=1, remote=remote, binaries={"etcd": "/absent"}))
+    for words in ("db1: port 2379 is in use", "/absent", "db2:2: cannot be reached", "refuses all keys for stranger"):
+        assert words in str(raised.value)
+
+
+def test_a_key_that_only_ssh_agent_has(made: sshd.Hosts, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("SSH_AUTH_SOCK", "agent")
+    with subprocess.Popen(["ssh-agent", "-D", "-a", "agent"], stdout=subprocess.DEVNULL) as agent:
+        try:
+            until(lambda: subprocess.run(["ssh-add", "id"], capture_output=True).returncode == 0)
+            made.identity.unlink()
+            with connect(parse_host("db3"), ALIASES) as client:
+                assert client.exec_command("id -un")[1].read() == b"root\n"
+        finally:
+            agent.kill()
