@@ -12,7 +12,16 @@ from setuptools import Extension, setup
 
 ROOT = Path(__file__).resolve().parent
 LAYERS = ("histories", "checkers", "systems", "nemesis", "reports", "bench")
-DATA = ["README.md", "*.c", "*.h", "static/*", "templates/*", "templates/*/*.py"]
+DATA = [
+    "README.md",
+    "*.c",
+    "*.h",
+    "static/*",
+    "templates/*",
+    "templates/*/*.py",
+    "templates/labs/*.md",
+    "templates/labs/*/*.*",
+]
 
 
 def package(folder: Path) -> str:

@@ -95,6 +95,8 @@ def drive(
     started = world.now if test.world == "simulated" else 0
     runner.begin(started)
     try:
+        if runner.script is not None:
+            runner.script(runner, world, test)
         while not runner.done and not (watch and watch.stopped):
             for action in runner.next(world.now):
                 world.perform(action)

@@ -110,12 +110,21 @@ ENTRY_POINTS: Final = "splitbrain.systems"
 
 def system(name: str) -> System:
     """The system of that name, at `module:attribute`, or at a URL or in a file. Raises UsageError if there is none."""
+    if is_solution(name):
+        from .labs import solutions  # seldom needed
+
+        return solutions.system_of(name)
     if is_cluster(name):
         from ..systems.running.description import system_of  # seldom needed
 
         return system_of(name)
     known = OWN if bundled(name) or ":" in name else system_names()  # which looks through all packages
     return load(canonical(name), known, "system", System)
+
+
+def is_solution(name: str) -> bool:
+    """Whether the name is that of a solution of a lab, such as `raft@my/folder`."""
+    return "@" in name and name.partition("@")[0].removeprefix("unconfined:").isidentifier()
 
 
 def bundled(name: str) -> bool:

@@ -200,7 +200,8 @@ def _drive(prepared: Prepared, keeper: Keeper, say: Callable[[Progress], None], 
     with PRESSES.held():
         history = History.from_events(events.events)
         summary = replace_data(runner.summary, findings=(*runner.summary.findings, *findings))
-        faults = _come_to(prepared.faults, summary, test)
+        scripted = tuple(unit.fault for unit in summary.units)
+        faults = scripted if workload.script else _come_to(prepared.faults, summary, test)
         played = Played(history, summary, faults, world, event_log_of(world), interrupted)
         warnings = (
             *unpromised(system, prepared.deployment),

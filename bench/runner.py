@@ -124,6 +124,7 @@ class Runner:
         self._clients = test.clients
         self._workload = test.workload
         self._journal = journal
+        self.script = workload.script
         calls = workload.calls(test, stream(test.seed, "workload", "calls"))
         if not isinstance(calls, Calls):
             raise ContractError(f"the `calls` of workload {test.workload} gave {calls!r:.80}, not a splitbrain.Calls")
@@ -225,6 +226,17 @@ class Runner:
             self._invoke(now)
         actions, self._outbox = self._outbox, []
         return actions
+
+    def invoke(self, request: Request, now: int) -> Invocation:
+        """Record an operation that a script invokes by itself."""
+        self._begin(request, self._phases[0], now)
+        self._outbox.clear()
+        return self._open[self._count - 1].op
+
+    def end(self, now: int) -> None:
+        """The script is over."""
+        self._pass(now)
+        self._phases.clear()
 
     def handle(self, report: Report, now: int) -> None:
         """Take in what happened in the world, at this time."""

@@ -10,7 +10,7 @@ from ...nemesis.fault import Fault, Trigger
 from ...reports.explain import explain
 from ...reports.words import printable
 from ..generators import Request
-from ..registry import canonical, system_names
+from ..registry import canonical, is_solution, system_names
 from ..run import RunResult
 from ..test import Test
 from .layout import Bracketed, Code, folded, joined
@@ -30,7 +30,8 @@ def emitted(result: RunResult) -> str:
     renamed = "" if attribute == "system" else " as system"
     used = {type(each).__name__ for each in _parts(test)}
     names = "".join(f", {name}" for name in sorted(used - {"Trigger"}) + sorted(used & {"Trigger"}))
-    imports = sorted([f"from splitbrain import {names[2:]}, verify", f"from {module} import {attribute}{renamed}"])
+    system = [] if is_solution(test.system) else [f"from {module} import {attribute}{renamed}"]
+    imports = sorted([f"from splitbrain import {f'{names}, verify'[2:]}", *system])
     call = "\n".join(folded(Bracketed("verify(", tuple(_arguments(test)), ")"), LINE, indent=4))
     return f'''"""{_docstring(result)}"""
 
@@ -90,7 +91,7 @@ def _parts(test: Test) -> Iterator[Fault | Trigger | Request]:
 
 def _arguments(test: Test) -> Iterator[Code]:
     """The arguments of `verify`, without what is usual."""
-    yield "system=system"
+    yield _named("system", test.system) if is_solution(test.system) else "system=system"
     yield _named("workload", test.workload)
     yield _named("seed", test.seed)
     usual = Test(system=test.system, workload=test.workload, seed=test.seed)

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from ...checkers.checker import Budget
 from ...errors import SplitbrainError
 from ...nemesis.fault import Fault
+from ..preparation import resolve
 from ..run import RunResult, run
 from ..test import Test
 from .recorded import chosen
@@ -136,8 +137,8 @@ def shrink(
     The same run gives the same test, unless `over` ends the search before its time. `tell` is given each result that is
     smaller than those before.
     """
-    if result.test.trace:
-        return Shrunk(None, 0, False)  # The search that found the trace has shortened it.
+    if result.test.trace or resolve(result.test)[1].script:
+        return Shrunk(None, 0, False)  # A trace was shortened by its search, and a script has no parts to leave out.
     cost = result.events + TRY
     search = Search(cause, cause(result), EVENTS * cost, over, tell)
     for steps, noise in ROUNDS:

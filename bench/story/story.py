@@ -84,7 +84,11 @@ class Inquiry:
         if not found.sentences:
             return None
         can_fail_again = self._verdicts or self._record.findings or self._record.crashes
-        return self._confirmed(found, world) if tried and can_fail_again and not prepared.test.trace else found
+        return (
+            self._confirmed(found, world)
+            if tried and can_fail_again and not (prepared.test.trace or prepared.workload.script)
+            else found
+        )
 
     def _wait(self) -> None:
         if monotonic() > self._until or process_time() > self._most:

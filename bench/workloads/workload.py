@@ -11,7 +11,9 @@ from ...histories.units import MILLISECOND, SECOND
 from ..generators import Generator, Request
 
 if TYPE_CHECKING:
+    from ..runner import Runner
     from ..test import Test
+    from ..worlds.world import World
 
 
 @dataclass(frozen=True)
@@ -44,6 +46,8 @@ class Workload:
     checkers: tuple[Checker, ...]
     interval: int = 30 * MILLISECOND
     weaker: Mapping[str, tuple[Checker, ...]] = field(default_factory=dict)
+    script: "Callable[[Runner, World, Test], None] | None" = None
+    """Drives the whole run in place of the calls and the planned faults, as the case of a lab does."""
 
     def of(self, test: "Test", promised: str = "") -> "Workload":
         """The workload with the checkers for the test's option `consistency`, or else for the promised level."""

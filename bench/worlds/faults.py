@@ -154,6 +154,11 @@ class Faults(Generic[T]):
     def _inject(self, fault: Fault, trigger: str | None) -> Unit:
         random = stream(self._seed, "nemesis", str(fault.unit))
         unit = resolve(fault, self._cluster(trigger), self._model, random, beyond_tolerance=self._beyond)
+        return self.begin(unit)
+
+    def begin(self, unit: Unit) -> Unit:
+        """Begin a fault whose targets are chosen."""
+        fault = unit.fault
         effect = self.effects[fault.unit] = begin(unit, self._controls.now)
         self._active[fault.unit] = unit
         self._hit[fault.unit] = unit.chosen

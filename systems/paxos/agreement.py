@@ -124,6 +124,10 @@ class Agreement(Node):
         """The highest instance that this peer has heard of, -1 if there is none."""
         return self.highest
 
+    def probe(self) -> dict[str, object]:
+        """The state that the cases of the lab look at."""
+        return {"decided": self.decided, "min": self.min, "max": self.max}
+
     # Proposer
 
     def on_timer_retry(self, ctx: Context) -> None:

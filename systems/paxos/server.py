@@ -19,3 +19,8 @@ class Server(KeyValueServer):
 
     def role(self) -> str:
         return self.replica.role()
+
+    def probe(self) -> dict[str, object]:
+        """The state that the cases of the lab look at."""
+        replica, ballot = self.replica, self.replica.promised
+        return {"promised": (ballot.number, ballot.node), "executed": replica.executed, "cleared": replica.cleared}

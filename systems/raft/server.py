@@ -34,6 +34,18 @@ class Server(KeyValueServer):
     def role(self) -> str:
         return self.replica.role()
 
+    def probe(self) -> dict[str, object]:
+        """The state that the cases of the lab look at."""
+        replica, log = self.replica, self.replica.log
+        committed = log.term(replica.commit) if log.base <= replica.commit <= log.last else 0
+        return {
+            "term": replica.term,
+            "vote": replica.voted_for,
+            "last": log.last,
+            "commit": replica.commit,
+            "commit_term": committed,
+        }
+
     def agree(self, ctx: Context, command: Command) -> bool:
         """Reads need no entry in the log; `join`, `leave` and `transfer` say which server is meant."""
         client, number, f, _, server, _ = command

@@ -32,6 +32,10 @@ Handler = Callable[..., None]
 Outputs = list[tuple[Any, ...]]
 
 
+class HandlerError(ContractError):
+    """A handler has failed in another process. The text already names the node and the line."""
+
+
 class Held(msgspec.Struct):
     """A handler's outputs that wait: for its own sync while `waiting`, and for earlier outputs of the node."""
 
@@ -188,6 +192,11 @@ class NodeContext:
     def now(self) -> int:
         """What the node's clock shows."""
         return self._host.clock.now
+
+    @property
+    def names(self) -> list[str]:
+        """The names of all nodes."""
+        return list(self._host.links)
 
     @property
     def uptime(self) -> int:

@@ -14,7 +14,7 @@ from ....systems.node import Message
 from ....systems.system import Monitor, Platform
 from ...actions import Completed, Report
 from ..faults import Faults
-from ..nodes.host import SEND, SET, Handler, Held, Host, Outputs
+from ..nodes.host import SEND, SET, Handler, HandlerError, Held, Host, Outputs
 from ..nodes.links import JITTER, STEPS, Link, NetworkProfile, log_uniform, pick
 from .log import CHUNK, EventLog
 from .monitors import Monitors
@@ -379,6 +379,9 @@ class Loop:
 
     def _failed(self, host: Host, function: Callable[..., object], error: Exception) -> ContractError:
         """One line for the user; the traceback goes to the node's log."""
+        if isinstance(error, HandlerError):
+            host.write(str(error))
+            return ContractError(str(error))
         for line in "".join(traceback.format_exception(error)).splitlines():
             host.write(line)
         reason = str(error) if isinstance(error, ContractError) else f"{type(error).__name__}: {error}"

@@ -1,6 +1,6 @@
 """The simulated world, as the runner drives it (bench/actions.py)."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager
 from functools import partial
 from math import inf
@@ -8,17 +8,19 @@ from typing import Any, Self
 
 from ....histories.collector import rare_collections
 from ....histories.units import MILLISECOND
+from ....nemesis.fault import Unit
 from ....reports.story.steps import MOST, Step
 from ....systems.codec import Codec
 from ....systems.node import Node
 from ....systems.streams import derive
 from ....systems.system import Deployment, FaultModel, Monitor, Remarks
-from ...actions import Action, Healed, Report
+from ...actions import Action, Healed, Injected, Report
 from ..base import BaseWorld
 from ..faults import ADMIN, Faults
 from ..nodes.guard import Guard, hold, release
 from ..nodes.host import Host, nested
 from ..nodes.links import Link, NetworkProfile
+from .changes import frozen
 from .log import EventLog
 from .moves import parse
 from .observer import ObservedSimulator, steps_of
@@ -132,6 +134,11 @@ class Simulation(BaseWorld[Simulator]):
         with self._guard:
             super().perform(action)
 
+    def begin(self, unit: Unit) -> None:
+        """Begin a fault whose targets are chosen already."""
+        with self._guard:
+            self._controls.reports.append(Injected(self._faults.begin(unit)))
+
     def advance(self, until: int | None) -> list[Report]:
         """Let time pass, to `until` at most (nanoseconds), and stop at the first event that is to be reported.
 
@@ -205,6 +212,21 @@ class Simulation(BaseWorld[Simulator]):
     def roles(self) -> dict[str, str]:
         """What each server that is up believes to be."""
         return self._faults.roles()
+
+    def sent(self, senders: Iterable[str], receivers: Sequence[str]) -> int:
+        """The number of messages that these nodes have sent to those nodes."""
+        links = [self._hosts[src].links[dst] for src in senders for dst in receivers]
+        return sum(count for link in links for _, count in link.keys.values())
+
+    def size(self, name: str) -> int:
+        """The length of the memory and the disk of a running node, written out as text."""
+        host = self._hosts[name]
+        memory = frozen(host.node, set(), 20) if self._platform is None else self._platform.memory(host.node)
+        return len(repr((memory, host.disk.visible)))
+
+    def epoch(self, name: str) -> int:
+        """The number of restarts of a node."""
+        return self._hosts[name].epoch
 
     def _heal(self) -> None:
         super()._heal()

@@ -1,0 +1,231 @@
+"""Paxos: a log of agreements (MIT 6.824 of 2015, lab 3A), then a store with a stable leader (UW dslabs, lab 3)."""
+
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from typing import Any, Final
+
+from ..lab import Part, case, numbered
+from ..scenario import PATIENCE, Scenario
+from . import replicated, stores
+
+PEER: Final = {"decided": dict, "min": int, "max": int}
+SERVER: Final = {"promised": tuple, "executed": int, "cleared": int}
+
+LOG = Part(
+    "paxos_log",
+    lambda count: (dict.fromkeys(numbered("s", count), ("Peer", (numbered("s", count),))), ("given.Application", ())),
+)
+
+
+class Peers:
+    """Gives orders to the peers, each through a client of its own, and checks every decision that they report."""
+
+    def __init__(self, run: Scenario) -> None:
+        self.run = run
+        self.chosen: dict[int, object] = {}
+        self._proposed: defaultdict[int, list[str]] = defaultdict(list)
+        run.watchers.append(self._check)
+
+    def begin(self, instance: int, peers: Sequence[str] = (), padding: int = 0) -> None:
+        """Let these peers (default: all) propose different values."""
+        for name in peers or self.run.servers:
+            self._proposed[instance].append(value := f"{name}:{self.run.word()}{'v' * padding}")
+            self.run.invoke("begin", name, (instance, value), self.run.servers.index(name))
+        self.run.finish()
+
+    def done(self, instance: int, peers: Sequence[str] = ()) -> None:
+        for name in peers or self.run.servers:
+            self.run.ask("done", name, (instance, None), self.run.servers.index(name))
+
+    def decide(self, instances: Iterable[int], peers: Sequence[str] = ()) -> None:
+        """Demand that these peers (default: all) learn the decisions."""
+        wanted = [(name, instance) for instance in instances for name in peers or self.run.servers]
+
+        def missing() -> list[tuple[str, int]]:
+            probes = self.run.probes(PEER)
+            return [(name, instance) for name, instance in wanted if instance not in probes[name]["decided"]]
+
+        if not self.run.wait(PATIENCE, lambda: not missing()):
+            name, instance = missing()[0]
+            self.run.fail(f"{name} has not learned a decision of instance {instance} within {PATIENCE // 1000} s", name)
+
+    def expect(self, key: str, number: int, after: str) -> None:
+        for name, probe in self.run.probes(PEER).items():
+            self.run.require(
+                probe[key] == number, f"{key} of {name} is {probe[key]} {after}, but must be {number}", name
+            )
+
+    def each_proposes(self, first: int) -> None:
+        """Let each peer propose in an instance of its own, so that all hear from all."""
+        for instance, name in enumerate(self.run.servers, first):
+            self.begin(instance, [name])
+            self.decide([instance])
+        self.run.wait(1000)
+
+    def _check(self) -> None:
+        for name, probe in self.run.probes(PEER).items():
+            for instance, value in probe["decided"].items():
+                if value not in self._proposed[instance]:
+                    self.run.fail(
+                        f"{name} decided {value!r:.40} in instance {instance}, where no peer proposed it", name
+                    )
+                if (known := self.chosen.setdefault(instance, value)) != value:
+                    self.run.fail(
+                        f"{name} decided {value!r:.40} in instance {instance}, where {known!r:.40} was decided", name
+                    )
+
+
+@case(LOG, 3, clients=3)
+def one_proposer(run: Scenario) -> None:
+    """One peer at a time proposes, in instances 9 down to 0. All peers learn all, with at most 180 messages."""
+    peers = Peers(run)
+    for instance in reversed(range(10)):
+        peers.begin(instance, [run.servers[instance % 3]])
+        peers.decide([instance])
+    peers.expect("max", 9, "after the instances 0 to 9")
+    sent = run.world.sent(run.servers, run.servers)
+    run.require(sent <= 180, f"the peers sent {sent:,} messages for ten agreements, but may send 180")
+
+
+@case(LOG, 4, servers=5, clients=5)
+def competing_proposers(run: Scenario) -> None:
+    """All peers propose in 30 instances, in the second half while 20 % of the messages are lost and duplicated."""
+    peers = Peers(run)
+    for instance in range(30):
+        if instance == 15:
+            run.unreliable(0.2, "servers")
+        peers.begin(instance)
+    peers.decide(range(30))
+
+
+@case(LOG, 4, servers=5, clients=5)
+def minority_decides_nothing(run: Scenario) -> None:
+    """Two peers are cut off, or hear no other peer. They decide nothing, and later learn the majority's decision."""
+    peers, few, many = Peers(run), run.servers[:2], run.servers[2:]
+    run.duplicate(1.0, 20, "servers")
+    for instance, shape in enumerate(("isolate", "deaf")):
+        cut = run.inject("partition", *few, shape=shape)
+        peers.begin(instance, few)
+        run.wait(1000)
+        run.require(
+            instance not in peers.chosen, f"instance {instance} was decided, although its proposers heard no majority"
+        )
+        peers.begin(instance, many)
+        peers.decide([instance], many)
+        run.heal(cut)
+        peers.decide([instance])
+
+
+@case(LOG, 4, clients=3)
+def forgetting(run: Scenario) -> None:
+    """Five values of 20 kB are decided. They are kept until every peer is done and has proposed again. A peer may then
+    hold 15 kB, and ignores `begin` for a forgotten instance."""
+    peers = Peers(run)
+    for instance in range(5):
+        peers.begin(instance, ["s1"], 20_000)
+    peers.decide(range(5))
+    peers.done(4, ["s1", "s2"])
+    peers.each_proposes(5)
+    peers.expect("min", 0, "while s3 is not done")
+    peers.decide(range(5))
+    peers.done(4, ["s3"])
+    peers.each_proposes(8)
+    peers.expect("min", 5, "after all were done with instance 4")
+    peers.expect("max", 10, "after the instances 0 to 10")
+    peers.begin(0)
+    run.wait(500)
+    run.require_small(run.servers, 15, "after all were done with the large values")
+
+
+@case(LOG, 5, servers=5, clients=5)
+def peers_are_cut_off_and_restart(run: Scenario) -> None:
+    """All peers propose in 30 instances while partitions move and peers restart. After the faults all propose again."""
+    peers = Peers(run)
+    run.unreliable(0.2, "servers")
+    for instance in range(30):
+        cut = run.cut(*run.others()[: run.random.randint(1, 2)])
+        peers.begin(instance)
+        run.wait(run.random.choice((3, 10, 50, 150)))
+        run.restart(*run.others()[: run.random.choice((1, 1, 5))])
+        run.heal(cut)
+    run.heal()
+    for instance in range(30):
+        peers.begin(instance)
+    peers.decide(range(30))
+
+
+class Rules:
+    """Checks the rules of the handout on the probes of the servers."""
+
+    def __init__(self, run: Scenario) -> None:
+        self._run = run
+        self._before: dict[tuple[str, int], dict[str, Any]] = {}
+        self._given_up: set[tuple[str, int, object]] = set()
+
+    def __call__(self) -> None:
+        run = self._run
+        probes, leaders = run.probes(SERVER), run.having("leader")
+        for name, probe in probes.items():
+            if tuple(map(type, probe["promised"])) != (int, str):
+                run.fail(f"'promised' in the probe of {name} is {probe['promised']!r:.60}, not (number, name)", name)
+        for name, probe in probes.items():
+            now, life = {**probe, "leads": name in leaders}, (name, run.world.epoch(name))
+            if now != self._before.get(life):
+                self._check(life, self._before.get(life, now), now, probes)
+                self._before[life] = now
+
+    def _check(self, life: tuple[str, int], old: dict[str, Any], now: dict[str, Any], probes: dict[str, Any]) -> None:
+        name, ballot, fail = life[0], now["promised"], self._run.fail
+        for key in ("promised", "executed"):
+            if now[key] < old[key]:
+                fail(f"{key!r} of {name} went back from {old[key]} to {now[key]} without a restart", name)
+        first, last = (
+            max(probes, key=lambda each: probes[each]["cleared"]),
+            min(probes, key=lambda each: probes[each]["executed"]),
+        )
+        if (cleared := probes[first]["cleared"]) > (executed := probes[last]["executed"]):
+            fail(f"{first} has cleared {cleared} slots, although {last} has executed only {executed}", name)
+        if old["leads"] and not now["leads"]:
+            self._given_up.add((*life, old["promised"]))
+        if now["leads"] and (*life, ballot) in self._given_up:
+            fail(f"{name} leads with the ballot {ballot} again, after it had stopped leading with it", name)
+        against = [each for each, its in probes.items() if its["promised"] < ballot]
+        if now["leads"] and 2 * len(against) >= len(self._run.servers):
+            fail(f"{name} leads with the ballot {ballot}, although {', '.join(against)} have not promised it", name)
+
+
+STORE = Part("paxos", replicated.layout, "kv", rules=Rules)
+
+basic = case(STORE, 3)(stores.basic)
+one_server = case(STORE, 2, servers=1)(stores.basic)
+concurrent = case(STORE, 3, clients=8)(stores.concurrent)
+speed = case(STORE, 4, servers=5)(replicated.speed)
+unreliable = case(STORE, 4, servers=5, clients=5)(stores.unreliable)
+late_duplicates = case(STORE, 4, clients=3)(stores.late_duplicates)
+minority_waits = case(STORE, 6, servers=5, clients=3)(replicated.minority_waits)
+one_server_switches_sides = case(STORE, 4, servers=5)(replicated.one_server_switches_sides)
+old_leader_rejoins = case(STORE, 6, clients=4)(replicated.old_leader_rejoins)
+moving_partitions = case(STORE, 4, servers=5, clients=3)(replicated.moving_partitions)
+
+
+@case(STORE, 4)
+def promises_survive(run: Scenario) -> None:
+    """After 1 s of rest all servers restart. None may begin with a lower promise than it had."""
+    stores.appends(run)
+    run.wait(1000)
+    before = run.probes(SERVER)
+    run.restart()
+    for name, probe in run.probes(SERVER).items():
+        old, now = before[name]["promised"], probe["promised"]
+        run.require(now >= old, f"{name} had promised {old} before its restart, and only {now} after it", name)
+    stores.reads(run)
+
+
+answers_survive_the_leader = case(STORE, 6)(replicated.answers_survive_the_leader)
+restarts_before_replies = case(STORE, 4)(stores.restarts_before_replies)
+leaders_are_cut_off = case(STORE, 6, clients=4)(replicated.leaders_are_cut_off)
+leaders_crash = case(STORE, 6, servers=5, clients=4)(replicated.leaders_crash)
+old_votes_arrive = case(STORE, 3)(replicated.old_votes_arrive)
+slow_network = case(STORE, 3, servers=5, clients=3)(replicated.slow_network)
+log_stays_short = case(STORE, 4)(replicated.log_stays_short)
+far_behind = case(STORE, 4)(replicated.far_behind)

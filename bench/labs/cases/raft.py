@@ -1,0 +1,143 @@
+"""Raft, and a store on it (MIT 6.5840, labs 3 and 4; Princeton COS 418)."""
+
+from typing import Any, Final
+
+from ..lab import Part, case
+from ..scenario import Scenario
+from . import replicated, stores
+
+PROBE: Final[dict[str, Any]] = {"term": int, "vote": (str, type(None)), "last": int, "commit": int, "commit_term": int}
+
+
+class Rules:
+    """Checks the rules of the handout on the probes of the servers."""
+
+    def __init__(self, run: Scenario) -> None:
+        self._run = run
+        self._before: dict[tuple[str, int], dict[str, Any]] = {}
+        self._leaders: dict[int, str] = {}
+        self._committed: dict[int, int] = {}
+
+    def __call__(self) -> None:
+        run = self._run
+        probes, leaders = run.probes(PROBE), run.having("leader")
+        for name, probe in probes.items():
+            now, life = {**probe, "leads": name in leaders}, (name, run.world.epoch(name))
+            if now != self._before.get(life):
+                self._check(name, self._before.get(life, now), now)
+                self._before[life] = now
+                if now["leads"]:
+                    self._check_leader(name, now["term"], probes)
+
+    def _check(self, name: str, old: dict[str, Any], now: dict[str, Any]) -> None:
+        term, commit, entry = now["term"], now["commit"], now["commit_term"]
+        fail = self._run.fail
+        for key in ("term", "commit"):
+            if now[key] < old[key]:
+                fail(f"the {key} of {name} went back from {old[key]} to {now[key]} without a restart", name)
+        if term == old["term"] and old["vote"] not in (None, now["vote"]):
+            fail(f"{name} changed its vote in term {term} from {old['vote']} to {now['vote']}", name)
+        if commit > now["last"]:
+            fail(f"{name} has committed entry {commit}, but its log ends at {now['last']}", name)
+        if (known := self._committed.setdefault(commit, entry)) != entry:
+            fail(f"{name} committed an entry of term {entry} at index {commit}, where one of term {known} was", name)
+        if old["leads"] and term == old["term"] and commit > old["commit"] and entry != term:
+            fail(f"{name}, the leader of term {term}, advanced its commit index to an entry of term {entry}", name)
+
+    def _check_leader(self, name: str, term: int, probes: dict[str, dict[str, Any]]) -> None:
+        run = self._run
+        if self._leaders.setdefault(term, name) != name:
+            run.fail(f"{self._leaders[term]} and {name} were both leader in term {term}", name)
+        against = [
+            each for each, its in probes.items() if its["term"] < term or (its["term"] == term and its["vote"] != name)
+        ]
+        if 2 * len(against) >= len(run.servers):
+            run.fail(f"{name} is leader in term {term}, although {', '.join(against)} have no vote for it there", name)
+
+
+STORE = Part("raft", replicated.layout, "kv", rules=Rules)
+
+
+@case(STORE, 4)
+def first_election(run: Scenario) -> None:
+    """A leader is elected. After 1 s more, all terms stay the same for 2 s, with at most 400 messages."""
+    run.only("leader")
+    run.wait(1000)
+    term, before = run.probes(PROBE)[run.only("leader")]["term"], run.world.sent(run.servers, run.servers)
+    run.wait(2000)
+    for name, probe in run.probes(PROBE).items():
+        run.require(
+            probe["term"] == term,
+            f"{name} is in term {probe['term']}, although the leader of term {term} had no fault",
+            name,
+        )
+    sent = run.world.sent(run.servers, run.servers) - before
+    run.require(sent <= 400, f"the idle servers sent {sent:,} messages in 2 s, but may send 400")
+
+
+@case(STORE, 4)
+def reelection(run: Scenario) -> None:
+    """The leader is cut off, briefly or for long, and the others elect a new one. A server alone must not be
+    elected."""
+    for pause in (0, 0, 0, 1000):
+        old = run.only("leader")
+        run.isolate(old)
+        new = run.only("leader", run.others(old))
+        run.wait(pause)
+        run.heal()
+        run.separate([old], [new])
+        run.wait(200)
+        run.heal()
+        run.wait(1000)
+    alone = run.others(run.only("leader"))[0]
+    run.isolate(alone)
+    run.require(
+        not run.wait(2000, lambda: run.having("leader", [alone])), f"{alone} became leader while cut off", alone
+    )
+
+
+@case(STORE, 4, servers=7)
+def many_elections(run: Scenario) -> None:
+    """Three of seven servers are cut off, ten times. The other four must have one leader."""
+    for _ in range(10):
+        old = run.only("leader")
+        away = [old, *run.others(old)[:2]]
+        run.isolate(*away)
+        run.only("leader", run.others(*away))
+        run.heal()
+
+
+basic = case(STORE, 4)(stores.basic)
+one_server = case(STORE, 2, servers=1)(stores.basic)
+concurrent = case(STORE, 4, clients=8)(stores.concurrent)
+speed = case(STORE, 4)(replicated.speed)
+unreliable = case(STORE, 4, servers=5, clients=5)(stores.unreliable)
+late_duplicates = case(STORE, 4, clients=3)(stores.late_duplicates)
+minority_waits = case(STORE, 6, servers=5, clients=3)(replicated.minority_waits)
+one_server_switches_sides = case(STORE, 4, servers=5)(replicated.one_server_switches_sides)
+old_leader_rejoins = case(STORE, 6, clients=4)(replicated.old_leader_rejoins)
+moving_partitions = case(STORE, 4, servers=5, clients=3)(replicated.moving_partitions)
+
+
+@case(STORE, 4)
+def term_and_vote_survive(run: Scenario) -> None:
+    """After 1 s of rest all servers restart. Each must begin with the term and the vote that it had."""
+    stores.appends(run)
+    run.wait(1000)
+    before = run.probes(PROBE)
+    run.restart()
+    for name, probe in run.probes(PROBE).items():
+        old, now = ((each["term"], each["vote"]) for each in (before[name], probe))
+        run.require(old == now, f"{name} had the term and vote {old} before its restart, and has {now} after it", name)
+    stores.reads(run)
+
+
+answers_survive_the_leader = case(STORE, 6)(replicated.answers_survive_the_leader)
+readers_during_failovers = case(STORE, 4, clients=10)(replicated.readers_during_failovers)
+restarts_before_replies = case(STORE, 4)(stores.restarts_before_replies)
+leaders_are_cut_off = case(STORE, 6, clients=4)(replicated.leaders_are_cut_off)
+leaders_crash = case(STORE, 6, servers=5, clients=4)(replicated.leaders_crash)
+old_votes_arrive = case(STORE, 3)(replicated.old_votes_arrive)
+slow_network = case(STORE, 3, servers=5, clients=3)(replicated.slow_network)
+log_stays_short = case(STORE, 5)(replicated.log_stays_short)
+far_behind = case(STORE, 5)(replicated.far_behind)

@@ -1,0 +1,140 @@
+"""Runs the cases of a lab on a solution, and gives points. The student's processes have no say in the result."""
+
+import csv
+import io
+import shlex
+import sys
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from types import ModuleType
+from typing import Final
+
+import msgspec
+
+from ...errors import ContractError, UsageError, WorldError
+from ...reports.explain import explain
+from ..crash import line_of
+from ..directories.directory import REPORT, place
+from ..run import Recording, RunResult, run
+from .lab import PUBLIC_SEEDS, Case, cases_in, cases_of
+
+FORMAT: Final = 1
+"""The version of grades.json."""
+
+
+@dataclass(frozen=True)
+class Exam:
+    """The cases of a lab, and the seeds on which each must pass. `secret` is the file that they came from."""
+
+    lab: str
+    cases: tuple[Case, ...]
+    seeds: Sequence[int] = PUBLIC_SEEDS
+    secret: Path | None = None
+
+
+class Mark(msgspec.Struct, frozen=True):
+    """The result of a case. A failed case has a reason, the seed, the command that repeats it, and mostly a page."""
+
+    number: int
+    case: str
+    points: int
+    possible: int
+    reason: str = ""
+    seed: int | None = None
+    command: str = ""
+    page: str = ""
+
+
+class Grade(msgspec.Struct, frozen=True):
+    """The result of a submission."""
+
+    submission: str
+    points: int
+    possible: int
+    cases: tuple[Mark, ...]
+
+
+def read_secret(file: Path) -> Exam:
+    """Run the teacher's Python file, which sets LAB and SEEDS and may define more cases. Raises UsageError."""
+    module = sys.modules["secret_cases"] = ModuleType("secret_cases")
+    source = file.read_bytes()
+    try:
+        exec(compile(source, str(file), "exec"), vars(module))
+    except Exception as error:
+        raise UsageError(f"{line_of(error) or file}: {type(error).__name__}: {error}") from error
+    lab, seeds = getattr(module, "LAB", None), getattr(module, "SEEDS", None)
+    numbers = isinstance(seeds, list | tuple | range) and all(type(seed) is int and 0 <= seed < 2**63 for seed in seeds)
+    if not isinstance(lab, str) or not numbers or not seeds:
+        raise UsageError(f'{file} must set LAB and SEEDS, as in LAB = "raft" and SEEDS = [5839201746, 9120384757]')
+    public, hidden = cases_of(lab), cases_in(module)
+    for each in hidden:
+        if all(each.part is not known.part for known in public):
+            raise UsageError(f"{file}: the case {each.name} is for {each.part.name}, which is not a part of {lab}")
+    return Exam(lab, (*public, *hidden), seeds, file)
+
+
+def mark(exam: Exam, number: int, folder: Path, runs: Path) -> Mark:
+    """Run a case (numbered from 1) on each seed, up to the first that fails. That run is kept below `runs`."""
+    case = exam.cases[number - 1]
+    for seed in exam.seeds:
+        words = ["splitbrain", "lab", "check", str(folder), "--case", str(number), "--seed", str(seed)]
+        command = shlex.join(words + (["--secret", str(exam.secret)] if exam.secret else []))
+        test, page = case.test(f"{case.part.name}@{folder}", seed), None
+        try:
+            if reason := failure(run(test)):
+                kept = run(test, place(runs, "labs", test), recording=Recording((), command)).directory
+                page = kept and kept / REPORT
+        except (ContractError, UsageError) as error:
+            if isinstance(error.__cause__, WorldError):
+                raise error.__cause__ from None
+            reason = str(error)
+        if reason:
+            return Mark(number, case.name, 0, case.points, reason, seed, command, str(page or ""))
+    return Mark(number, case.name, case.points, case.points)
+
+
+def failure(result: RunResult) -> str:
+    """The sentence that says why the run of a case has failed, or "" if it has passed."""
+    record = result.record
+    if record.grade == "interrupted" or result.interrupted:
+        raise KeyboardInterrupt
+    reasons = [
+        *(
+            line
+            for verdict in result.verdicts
+            for line in explain(verdict, result.history, record.started_at)
+            if verdict.evidence
+        ),
+        *(each.sentence for each in record.crashes),
+        *(each.sentence for each in record.findings),
+        {"invalid": record.sentence, "unknown": f"the answers could not be judged: {record.sentence}"}.get(
+            record.grade, ""
+        ),
+    ]
+    return reasons[0]
+
+
+def grade(secret: Path, runs: Path, folder: Path) -> Grade:
+    """Run all cases on a submission."""
+    exam = read_secret(secret)
+    marks = tuple(mark(exam, number, folder, runs) for number in range(1, len(exam.cases) + 1))
+    return Grade(folder.name, sum(each.points for each in marks), sum(each.possible for each in marks), marks)
+
+
+def as_json(exam: Exam, grades: Sequence[Grade]) -> bytes:
+    """The content of grades.json."""
+    return msgspec.json.format(msgspec.json.encode({"format": FORMAT, "lab": exam.lab, "submissions": grades})) + b"\n"
+
+
+def as_csv(exam: Exam, grades: Sequence[Grade]) -> bytes:
+    """The content of grades.csv: a row for each submission, and a column for each case."""
+    text = io.StringIO()
+    writer = csv.writer(text)
+    writer.writerow(["submission", "points", "possible", *(each.name for each in exam.cases)])
+    for each in grades:
+        name = (
+            "'" * each.submission.startswith(tuple("=+-@\t\r")) + each.submission
+        )  # A spreadsheet would run a formula.
+        writer.writerow([name, each.points, each.possible, *(case.points for case in each.cases)])
+    return text.getvalue().encode()

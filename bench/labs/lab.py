@@ -1,0 +1,108 @@
+"""A lab is a list of cases. Each case is a workload with a script, and runs on one part of the lab."""
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, replace
+from functools import cache, partial
+from importlib import import_module
+from types import ModuleType
+from typing import Final
+
+from ...checkers.checker import Budget, Checker
+from ...checkers.verdict import Validity, Verdict
+from ...errors import UsageError
+from ...histories.history import History
+from .. import registry
+from ..generators import Each
+from ..test import Test
+from ..workloads.workload import Calls, Workload
+from .scenario import Scenario, play
+
+LABS: Final = ("ping_pong", "exactly_once", "primary_backup", "paxos", "raft", "sharded", "transactions")
+PUBLIC_SEEDS: Final = (1, 2, 3)
+
+Constructor = tuple[str, tuple[object, ...]]
+"""The name of a class of the solution, and its arguments."""
+Script = Callable[[Scenario], None]
+
+
+@dataclass(frozen=True)
+class Part:
+    """A deployment of a solution. `layout(servers)` gives the servers by name, and the client.
+
+    `workload` names the bundled workload that has the part's operations and checkers, if there is one. `rules` makes a
+    watcher that every case of the part has.
+    """
+
+    name: str
+    layout: Callable[[int], tuple[Mapping[str, Constructor], Constructor]]
+    workload: str = ""
+    servers: int = 3
+    rules: Callable[[Scenario], Callable[[], None]] | None = None
+
+
+@dataclass(frozen=True, repr=False, kw_only=True)
+class Case(Workload):
+    """A scenario with points. `place` is its `module:attribute`, and `summary` its text in the handout."""
+
+    part: Part
+    points: int
+    servers: int
+    clients: int
+    place: str = ""
+
+    def test(self, system: str, seed: int, bug: str | None = None) -> Test:
+        """The test that runs this case on a system: a solution, or a bundled system with the same interface."""
+        return Test(
+            system=system,
+            workload=self.place,
+            seed=seed,
+            bug=bug,
+            servers=self.servers,
+            clients=self.clients,
+            faults="none",
+            beyond_tolerance=True,
+        )
+
+
+def case(part: Part, points: int, *, servers: int | None = None, clients: int = 2) -> Callable[[Script], Case]:
+    """Make a case of a function that takes a `Scenario`. Its docstring must state all that it demands."""
+    checkers: tuple[Checker, ...] = registry.workload(part.workload).checkers if part.workload else (_ByScript(),)
+    return lambda script: Case(
+        name=script.__name__,
+        summary=" ".join((script.__doc__ or "").split()),
+        calls=lambda test, random: Calls(Each(()), ()),
+        checkers=checkers,
+        script=partial(play, script, part.rules),
+        part=part,
+        points=points,
+        servers=servers or part.servers,
+        clients=clients,
+    )
+
+
+@cache
+def cases_of(lab: str) -> tuple[Case, ...]:
+    """The public cases of a lab. Raises UsageError if there is no such lab."""
+    if lab not in LABS:
+        raise UsageError(f"there is no lab {lab!r}: choose from {', '.join(LABS)}")
+    return cases_in(import_module(f".cases.{lab}", __package__))
+
+
+def cases_in(module: ModuleType) -> tuple[Case, ...]:
+    """The cases of a module, in the order of their definitions."""
+    found = [(name, value) for name, value in vars(module).items() if isinstance(value, Case)]
+    return tuple(replace(each, name=name, place=f"{module.__name__}:{name}") for name, each in found)
+
+
+def numbered(prefix: str, count: int) -> tuple[str, ...]:
+    """Names such as s1, s2, s3."""
+    return tuple(f"{prefix}{number}" for number in range(1, count + 1))
+
+
+class _ByScript:
+    """The checker of a part whose operations only pass the orders of the script to the servers."""
+
+    name = "history"
+
+    def check(self, history: History, budget: Budget) -> Verdict:
+        return Verdict(self.name, Validity.VALID, "the case itself judges the answers")

@@ -1,0 +1,77 @@
+"""Takes all rights from this process but those to compute and to use the sockets that it has.
+
+A seccomp filter allows a few system calls, none of which takes a path, makes a socket or reaches another process. It
+needs no privileges and no namespaces, so it also works inside a container.
+"""
+
+import ctypes
+import errno
+import os
+import platform
+import resource
+import signal
+import struct
+import sys
+from contextlib import suppress
+from typing import Final
+
+MEMORY: Final = 256 << 20
+"""The address space of a node, in bytes."""
+SECONDS: Final = 20
+"""The processor time of one life of a node."""
+
+_NOBODY: Final = 65534
+_MACHINES: Final = {"x86_64": 0xC000003E, "aarch64": 0xC00000B7}
+_ALLOWED: Final = {
+    "brk": (12, 214),
+    "clock_gettime": (228, 113),
+    "exit_group": (231, 94),
+    "getpid": (39, 172),
+    "mmap": (9, 222),
+    "mremap": (25, 216),
+    "munmap": (11, 215),
+    "recvfrom": (45, 207),
+    "rt_sigreturn": (15, 139),
+    "sendto": (44, 206),
+}
+"""The numbers of the allowed system calls on each of the machines."""
+
+_LOAD, _IF_EQUAL, _RETURN = 0x20, 0x15, 0x06
+_ALLOW, _REFUSE = 0x7FFF0000, 0x00050000 | errno.EPERM
+_SET_PDEATHSIG, _SET_SECCOMP, _SET_NO_NEW_PRIVS, _FILTER = 1, 22, 38, 2
+
+AVAILABLE: Final = sys.platform == "linux" and platform.machine() in _MACHINES and sys.maxsize > 2**32
+"""Whether processes can be confined on this machine."""
+
+
+def limit() -> None:
+    """Limit the memory and the processor time of this process and of each child."""
+    limits = {resource.RLIMIT_CPU: SECONDS, resource.RLIMIT_CORE: 0, resource.RLIMIT_AS: MEMORY}
+    for kind, most in limits.items():
+        with suppress(ValueError):  # The limit is lower already, or macOS does not have it.
+            resource.setrlimit(kind, (most, most))
+
+
+def confine() -> None:
+    """Give up the rights for good. Raises OSError if the kernel refuses."""
+    if os.geteuid() == 0:
+        with suppress(OSError):  # A container may have no other user. The filter binds root too.
+            os.setgroups([])
+            os.setgid(_NOBODY)
+            os.setuid(_NOBODY)
+    column = list(_MACHINES).index(platform.machine())
+    program = [(_LOAD, 0, 0, 4), (_IF_EQUAL, 1, 0, _MACHINES[platform.machine()]), (_RETURN, 0, 0, _REFUSE)]
+    program.append((_LOAD, 0, 0, 0))
+    for numbers in _ALLOWED.values():
+        program += [(_IF_EQUAL, 0, 1, numbers[column]), (_RETURN, 0, 0, _ALLOW)]
+    program.append((_RETURN, 0, 0, _REFUSE))
+    code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *each) for each in program))
+    header = ctypes.create_string_buffer(struct.pack("HP", len(program), ctypes.addressof(code)))
+    _prctl(_SET_PDEATHSIG, signal.SIGKILL)
+    _prctl(_SET_NO_NEW_PRIVS, 1)
+    _prctl(_SET_SECCOMP, _FILTER, ctypes.addressof(header))
+
+
+def _prctl(option: int, second: int, third: int = 0) -> None:
+    if ctypes.CDLL(None, use_errno=True).prctl(option, *map(ctypes.c_ulong, (second, third, 0, 0))):
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))

@@ -1,0 +1,293 @@
+"""The interface of a lab case to its run: operations, faults, simulated time, and demands."""
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from itertools import count
+from textwrap import shorten
+from typing import Any, Final, NoReturn
+
+from ...checkers.models.values import same, show
+from ...errors import UsageError
+from ...histories.event import Invocation
+from ...histories.operation import Value
+from ...histories.units import MILLISECOND
+from ...nemesis.family import Family
+from ...nemesis.fault import Fault, Trigger, Unit
+from ...nemesis.topology import split
+from ...systems.streams import stream
+from ..actions import Action, Arm, Completed, Inject, InvariantBroken, Invoke, Undo
+from ..generators import Request
+from ..runner import Runner
+from ..test import Test
+from ..worlds.simulated.world import Simulation
+from ..worlds.world import World
+
+PATIENCE: Final = 10_000
+"""The milliseconds within which an operation must be answered, unless a case says otherwise."""
+SLICE: Final = 5
+"""The milliseconds between two looks at the nodes."""
+HANDOUT: Final = "handout"
+"""The name under which a run records a demand that was not met."""
+
+
+class _CaseFailedError(Exception):
+    """Ends a script. The runner has the reason."""
+
+
+def play(
+    script: Callable[["Scenario"], None],
+    rules: Callable[["Scenario"], Callable[[], None]] | None,
+    runner: Runner,
+    world: World,
+    test: Test,
+) -> None:
+    """Run a script to its end, or to the first demand that is not met."""
+    if not isinstance(world, Simulation):
+        raise UsageError("a lab case runs only in the simulated world")
+    scenario = Scenario(runner, world, test)
+    try:
+        scenario.wait(10)
+        scenario.watchers += [rules(scenario)] if rules else []
+        script(scenario)
+    except _CaseFailedError:
+        pass
+    runner.end(world.now)
+
+
+class Scenario:
+    """A running case. Times are milliseconds of simulated time, and clients are numbered from 0.
+
+    The history is judged after the case, so a script need not compare the answers. `watchers` are called whenever time
+    has passed, at least every SLICE milliseconds.
+    """
+
+    def __init__(self, runner: Runner, world: Simulation, test: Test) -> None:
+        self.servers = list(world.roles())
+        self.clients = range(test.clients)
+        self.random = stream(test.seed, "case")
+        self.answers: dict[int, Value] = {}
+        self.watchers: list[Callable[[], None]] = []
+        self.world = world
+        self._runner = runner
+        self._open: dict[int, Invocation] = {}
+        self._busy: dict[int, tuple[Callable[[int], Request], float, float]] = {}
+        self._next: dict[int, float] = {}
+        self._faults: list[int] = []
+        self._units, self._words = count(), count(1)
+
+    # Time and demands
+
+    @property
+    def now(self) -> float:
+        return self.world.now / MILLISECOND
+
+    def wait(self, ms: float, until: Callable[[], object] = lambda: False) -> bool:
+        """Let time pass, but no longer than until the condition holds. Returns whether it holds."""
+        end = self.world.now + round(ms * MILLISECOND)
+        while not until():
+            if self.world.now >= end:
+                return False
+            self._advance(min(end, self.world.now + SLICE * MILLISECOND))
+            self._keep_busy()
+        return True
+
+    def require(self, condition: object, sentence: str, node: str = "") -> None:
+        """Fail the case with this sentence unless the condition holds. `node` is the node to look at."""
+        if not condition:
+            self.fail(sentence, node)
+
+    def fail(self, sentence: str, node: str = "") -> NoReturn:
+        """Fail the case."""
+        self._runner.handle(InvariantBroken(HANDOUT, sentence, node or self.servers[0]), self.world.now)
+        raise _CaseFailedError
+
+    # Operations
+
+    def word(self) -> str:
+        """A text that no other operation of the case writes."""
+        return f"{next(self._words)} "
+
+    def invoke(self, f: str, key: Value = "x", input: Value = None, client: int = 0) -> Invocation:
+        """Begin an operation, after the client's last one was answered."""
+        if client in self._open:
+            self.finish(self._open[client])
+        op = self._open[client] = self._runner.invoke(Request(f, key, input, client), self.world.now)
+        self.world.perform(Invoke(client, op))
+        return op
+
+    def finish(self, *ops: Invocation, within: float = PATIENCE) -> None:
+        """Demand answers to these operations, by default to all open ones."""
+        ops = ops or tuple(self._open.values())
+        if not self.wait(within, lambda: all(op.operation in self.answers for op in ops)):
+            self._unanswered(next(op for op in ops if op.operation not in self.answers), within)
+
+    def ask(self, f: str, key: Value = "x", input: Value = None, client: int = 0) -> Value:
+        """Invoke an operation, demand its answer, and return the output."""
+        op = self.invoke(f, key, input, client)
+        self.finish(op)
+        return self.answers[op.operation]
+
+    def expect(self, output: Value, f: str, key: Value = "x", input: Value = None, client: int = 0) -> None:
+        """Invoke an operation, and demand this output."""
+        op = self.invoke(f, key, input, client)
+        self.finish(op)
+        got = self.answers[op.operation]
+        self.require(
+            same(got, output), f"{_named(op)} returned {got!r:.80}, but must return {output!r:.80}", f"c{client}"
+        )
+
+    def append(self, key: str = "x", client: int = 0) -> Invocation:
+        """Begin to append a new word."""
+        return self.invoke("append", key, self.word(), client)
+
+    def silence(self, ops: Iterable[Invocation], ms: float, although: str) -> None:
+        """Demand that none of the operations is answered for this time."""
+        ops = list(ops)
+        self.wait(ms, lambda: any(op.operation in self.answers for op in ops))
+        for op in ops:
+            self.require(
+                op.operation not in self.answers, f"{_named(op)} was answered, although {although}", str(op.node)
+            )
+
+    def busy(
+        self, request: Callable[[int], Request], clients: Iterable[int] = (), *, pause: float = 20, within: float = 0
+    ) -> None:
+        """Keep clients (default: all) requesting until `rest`. With `within`, each answer must come in that time."""
+        self._busy |= dict.fromkeys(clients or self.clients, (request, pause, within))
+
+    def rest(self) -> None:
+        """End the work of busy clients, and demand answers to all open operations."""
+        self._busy.clear()
+        self.finish()
+
+    # Faults
+
+    def inject(self, family: Family, *nodes: str, **fields: Any) -> int:
+        """Begin a fault at these nodes (default: all), or at the trigger `at`. Returns its number, for `heal`."""
+        on = ",".join(nodes or self.servers)
+        fault = Fault(unit=next(self._units), family=family, lasts=0, on=on, **{"at": self.world.now, **fields})
+        self._faults.append(fault.unit)
+        self._perform(Arm(fault) if isinstance(fault.at, Trigger) else Inject(fault))
+        return fault.unit
+
+    def heal(self, *faults: int) -> None:
+        """End these faults, by default all. Killed servers start again."""
+        for unit in [each for each in self._faults if each in faults or not faults]:
+            self._faults.remove(unit)
+            self._perform(Undo(unit))
+
+    def kill(self, *servers: str) -> int:
+        """Kill these servers, by default all."""
+        return self.inject("kill", *servers)
+
+    def restart(self, *servers: str) -> None:
+        """Kill these servers, by default all, and start them again at once."""
+        self.heal(self.kill(*servers))
+
+    def cut(self, *servers: str) -> int:
+        """Separate these servers from the other servers. Clients reach all."""
+        return self.inject("partition", *servers, shape="isolate")
+
+    def isolate(self, *nodes: str) -> int:
+        """Separate these servers and clients from all other nodes."""
+        return self.inject("partition", *nodes, shape="isolate-fully")
+
+    def separate(self, some: Sequence[str], others: Sequence[str]) -> int:
+        """Cut only the links between two sets of nodes."""
+        fault = Fault(
+            unit=next(self._units), family="partition", at=self.world.now, lasts=0, on=",".join(some), shape="link"
+        )
+        self._faults.append(fault.unit)
+        self.world.begin(Unit(fault=fault, grudge=split(some, others), chosen=tuple(some)))
+        self._advance(self.world.now)
+        return fault.unit
+
+    def lose_replies(self, *nodes: str) -> int:
+        """Lose all messages from servers to clients, or only those of these nodes."""
+        return self.inject("messages.loss", *nodes, shape="replies", rate=1.0)
+
+    def duplicate(self, rate: float, ms: int, shape: str = "") -> int:
+        """Deliver a part of the messages again, up to this time later."""
+        return self.inject("messages.duplicate", rate=rate, delay=ms * MILLISECOND, shape=shape)
+
+    def unreliable(self, rate: float = 0.1, shape: str = "") -> list[int]:
+        """Lose a part of the messages, duplicate as many, and delay as many by up to 30 ms."""
+        late = self.inject("messages.delay", rate=rate, delay=30 * MILLISECOND, shape=shape)
+        return [late, self.inject("messages.loss", rate=rate, shape=shape), self.duplicate(rate, 100, shape)]
+
+    # Observations
+
+    def having(self, role: str, among: Iterable[str] = ()) -> list[str]:
+        """The servers that are up and report this role."""
+        roles = self.world.roles()
+        return [name for name in among or self.servers if roles.get(name) == role]
+
+    def only(self, role: str, among: Iterable[str] = ()) -> str:
+        """Demand that exactly one of the servers reports this role within 5 s, and return it."""
+        among = list(among or self.servers)
+        if not self.wait(5000, lambda: len(self.having(role, among)) == 1):
+            found = " and ".join(self.having(role, among)) or "none"
+            self.fail(f"role() must be {role!r} at one of {', '.join(among)}, but after 5 s it is at {found}", among[0])
+        return self.having(role, among)[0]
+
+    def others(self, *servers: str) -> list[str]:
+        """The other servers, in random order."""
+        rest = [name for name in self.servers if name not in servers]
+        return self.random.sample(rest, len(rest))
+
+    def probes(self, types: Mapping[str, type | tuple[type, ...]]) -> dict[str, dict[str, Any]]:
+        """The result of `probe()` of each server that is up. Demands that it has entries of these types."""
+        nodes: dict[str, Any] = self.world.nodes
+        found = {name: nodes[name].probe() for name in self.servers if name in nodes}
+        for name, probe in found.items():
+            for key, kind in types.items():
+                if not isinstance(probe, dict) or not isinstance(probe.get(key, ...), kind):
+                    self.fail(f"probe() of {name} returned {probe!r:.100}, without a {key!r} as in the handout", name)
+        return found
+
+    def require_small(self, servers: Iterable[str], kilobytes: int, after: str) -> None:
+        """Demand that the memory and the disk of each server hold no more than this together."""
+        for name in servers:
+            size = self.world.size(name) // 1000
+            self.require(size <= kilobytes, f"{name} holds {size:,} kB {after}, but may hold {kilobytes} kB", name)
+
+    def _perform(self, action: Action) -> None:
+        self.world.perform(action)
+        self._advance(self.world.now)
+
+    def _advance(self, until: int) -> None:
+        for report in self.world.advance(until):
+            self._runner.handle(report, self.world.now)
+            if isinstance(report, InvariantBroken):
+                raise _CaseFailedError
+            if isinstance(report, Completed):
+                op = self._open.pop(
+                    next(client for client, op in self._open.items() if op.operation == report.operation)
+                )
+                self.answers[op.operation] = report.output
+                if report.outcome != "ok":
+                    self.fail(
+                        f"{_named(op)} ended as {report.outcome!r}, but a client must try until it is 'ok'",
+                        str(op.node),
+                    )
+        for watcher in self.watchers:
+            watcher()
+
+    def _keep_busy(self) -> None:
+        for client, (request, pause, within) in self._busy.items():
+            op = self._open.get(client)
+            if op is None and self.now >= self._next.get(client, 0):
+                self._next[client] = self.now + self.random.uniform(0, 2 * pause)
+                wanted = request(client)
+                self.invoke(wanted.f, wanted.key, wanted.input, client)
+            elif op is not None and 0 < within < self.now - op.time / MILLISECOND:
+                self._unanswered(op, within)
+
+    def _unanswered(self, op: Invocation, within: float) -> NoReturn:
+        active = [f"{each.family} {each.detail}" for each in self.world.effects if each.stopped is None]
+        faults = f"faults at the end of that time: {'; '.join(active)}" if active else "no fault was active at the end"
+        self.fail(f"{_named(op)} was not answered within {within / 1000:g} s ({faults})", str(op.node))
+
+
+def _named(op: Invocation) -> str:
+    arguments = ", ".join(shorten(show(each), 60, placeholder="…") for each in (op.key, op.input) if each is not None)
+    return f"{op.f}({arguments}) of {op.node} at {op.time / 1e9:.3f} s"

@@ -1,0 +1,61 @@
+"""Reads the Python files of a solution, and imports them from memory."""
+
+from collections.abc import Mapping
+from importlib import import_module
+from importlib.abc import Loader, MetaPathFinder
+from importlib.machinery import ModuleSpec
+from pathlib import Path
+from types import CodeType, ModuleType
+from typing import Final
+
+from ...errors import ContractError, UsageError
+from ...systems.node import ClientNode, Node
+
+TEMPLATES: Final = Path(__file__).parents[1] / "templates" / "labs"
+LARGEST: Final = 1 << 20
+"""The maximum size of all files of a solution, in bytes."""
+
+
+def read_sources(folder: Path, lab: str) -> dict[str, bytes]:
+    """The modules of a solution by name, with the lab's own `given`. Raises UsageError if they cannot be used."""
+    files = sorted(each for each in folder.glob("*.py") if each.stem.isidentifier())
+    for file in files:
+        if file.is_symlink() or not file.is_file():  # A link could lead to the secret, or to the reference.
+            raise UsageError(f"{file} is not an ordinary file: replace it by one")
+    if folder / "solution.py" not in files:
+        raise UsageError(f"{folder} has no solution.py: begin with `splitbrain lab start {lab} FOLDER`")
+    if sum(file.stat().st_size for file in files) > LARGEST:
+        raise UsageError(f"the Python files in {folder} have more than {LARGEST >> 20} MB: remove some")
+    return {file.stem: file.read_bytes() for file in (*files, TEMPLATES / lab / "given.py")}
+
+
+class Importer(MetaPathFinder, Loader):
+    """Imports modules from their sources. A file with a syntax error fails only when it is imported."""
+
+    def __init__(self, sources: Mapping[str, bytes]) -> None:
+        self._compiled: dict[str, CodeType | Exception] = {}
+        for name, source in sources.items():
+            try:
+                self._compiled[name] = compile(source, f"{name}.py", "exec", dont_inherit=True)
+            except Exception as error:
+                self._compiled[name] = error
+
+    def find_spec(self, fullname: str, path: object = None, target: object = None) -> ModuleSpec | None:
+        return ModuleSpec(fullname, self) if fullname in self._compiled else None
+
+    def exec_module(self, module: ModuleType) -> None:
+        code = self._compiled[module.__name__]
+        if isinstance(code, Exception):
+            raise code
+        exec(code, vars(module))
+
+
+def node_class(name: str, *, client: bool) -> type[Node]:
+    """A class of the solution, or of another module if it is named like `given.Pinger`. Raises ContractError."""
+    module, _, attribute = name.rpartition(".")
+    solution = import_module("solution")
+    found = getattr(import_module(module) if module else solution, attribute, None)
+    base = ClientNode if client else Node
+    if not (isinstance(found, type) and issubclass(found, base)):
+        raise ContractError(f"solution.py needs a class {attribute}(splitbrain.{base.__name__})")
+    return found

@@ -1,0 +1,23 @@
+"""The given messages and constants of this lab. Do not change this file."""
+
+from splitbrain import Message
+
+SERVER = "s1"
+RETRY = 50_000_000
+"""A good time for a client to wait for a reply, in nanoseconds."""
+
+
+class Request(Message):
+    """An operation of a client. `number` is `op.operation`."""
+
+    number: int
+    f: str
+    key: str
+    value: str | None
+
+
+class Reply(Message):
+    """The output of the Request with the same `number`."""
+
+    number: int
+    output: str | None

@@ -1,0 +1,53 @@
+"""Your solution. HANDOUT.md describes the task."""
+
+from given import BasePeer, Reply, Request
+from splitbrain import ClientNode, Context, Invocation, Node
+
+
+class Peer(BasePeer):
+    def __init__(self, peers: tuple[str, ...]) -> None:
+        self.peers = peers
+
+    def start(self, ctx: Context) -> None:
+        """Load the state from ctx.storage."""
+
+    def begin(self, ctx: Context, instance: int, value: str) -> None:
+        raise NotImplementedError("propose the value")
+
+    def done(self, ctx: Context, instance: int) -> None:
+        raise NotImplementedError("remember the instance")
+
+    def probe(self) -> dict[str, object]:
+        return {"decided": {}, "min": 0, "max": -1}
+
+
+class Server(Node):
+    def __init__(self, peers: tuple[str, ...]) -> None:
+        self.peers = peers
+
+    def start(self, ctx: Context) -> None:
+        """Load the state from ctx.storage, and set the first timers."""
+
+    def role(self) -> str:
+        return "follower"
+
+    def probe(self) -> dict[str, object]:
+        return {"promised": (0, ""), "executed": 0, "cleared": 0}
+
+    def on_Request(self, ctx: Context, src: str, msg: Request) -> None:
+        raise NotImplementedError("put the operation into the log")
+
+
+class Client(ClientNode):
+    def __init__(self, servers: tuple[str, ...]) -> None:
+        self.servers = servers
+        self.op: Invocation | None = None
+
+    def on_invoke(self, ctx: Context, op: Invocation) -> None:
+        raise NotImplementedError("send the request, and set the timer retry")
+
+    def on_timer_retry(self, ctx: Context) -> None:
+        raise NotImplementedError("send the request again")
+
+    def on_Reply(self, ctx: Context, src: str, msg: Reply) -> None:
+        raise NotImplementedError("complete the operation if this is its reply")
