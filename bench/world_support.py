@@ -37,6 +37,8 @@ def within(system: System, test: Test) -> System:
         return _on_hosts(system, test)
     if test.world != "simulated" and system.processes is not None:
         system = system.processes
+    if test.workload in system.adapters:
+        system = replace(system, database=system.adapters[test.workload])
     if system.database is None and not system.program:
         return system
     if test.world != "local":

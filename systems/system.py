@@ -277,6 +277,7 @@ class System:
     the servers if they already run.
 
     `isolation` is the level by which its transactions are judged, or a level for each value of its option `isolation`.
+    `adapters` take the place of `database` for some workloads, by the name of the workload.
     """
 
     name: str
@@ -293,6 +294,7 @@ class System:
     defaults: Mapping[str, int] = field(default_factory=dict)
     processes: "System | None" = None
     isolation: str | Mapping[str, str] = "strict-serializable"
+    adapters: Mapping[str, Database] = field(default_factory=dict)
     cluster: "RunningCluster | None" = None
 
     def __post_init__(self) -> None:

@@ -46,6 +46,8 @@ def judges(
     guessed = chosen is None
     if chosen is None and engine is None and are_transactions(history):
         chosen = isolation()
+    if chosen is None and "watch" in functions(history) and functions(history) & {"follow", "final-watch"}:
+        chosen = named("watch")
     if chosen is None:
         from ...checkers.models.model_inference import recorded  # which loads all models
 

@@ -165,6 +165,9 @@ CHECKERS: Final[Mapping[str, CheckerKind]] = {
         "the same of a queue",
         {"redelivery": {"at_most_once": False}},
     ),
+    "watch": CheckerKind(
+        ".watches.watches", "put delete compact watch follow drain", "changes that a stream lost, repeated or reordered"
+    ),
     "unique-ids": CheckerKind(".unique_ids.unique_ids", "generate", "ids given out twice"),
     "counter-bounds": CheckerKind(".counters.counter", "add inc decr read", "reads outside of the possible sums"),
     "lock": CheckerKind(

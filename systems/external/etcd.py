@@ -125,13 +125,13 @@ class Gateway:
             case "read", _:
                 return self._read(key)
             case "write", value:
-                self.ask("kv/put", {"key": _code(key), "value": _code(json.dumps(value))})
+                self.ask("kv/put", {"key": encoded(key), "value": encoded(json.dumps(value))})
                 return None
             case "cas", (old, new):
                 return self._compare_and_set(key, old, new)
             case "add", element:
                 key = f"{self._prefix}{ELEMENTS}{element:012}"
-                self.ask("kv/put", {"key": _code(key), "value": _code(str(element))})
+                self.ask("kv/put", {"key": encoded(key), "value": encoded(str(element))})
                 return None
             case _:
                 raise Refused(f"etcd does not know {op.f}")
@@ -154,7 +154,7 @@ class Gateway:
         return answer
 
     def _read(self, key: str) -> Value:
-        answer = self.ask("kv/range", {"key": _code(key), "serializable": self._serializable})
+        answer = self.ask("kv/range", {"key": encoded(key), "serializable": self._serializable})
         return next((json.loads(value) for value in _values(answer)), None)
 
     def _elements(self) -> Value:
@@ -164,19 +164,19 @@ class Gateway:
 
     def _compare_and_set(self, key: str, old: Value, new: Value) -> bool:
         absent = {"target": "VERSION", "version": "0"}
-        equal = {"target": "VALUE", "value": _code(json.dumps(old))}
-        compare = {"key": _code(key), "result": "EQUAL", **(absent if old is None else equal)}
-        put = {"requestPut": {"key": _code(key), "value": _code(json.dumps(new))}}
+        equal = {"target": "VALUE", "value": encoded(json.dumps(old))}
+        compare = {"key": encoded(key), "result": "EQUAL", **(absent if old is None else equal)}
+        put = {"requestPut": {"key": encoded(key), "value": encoded(json.dumps(new))}}
         return bool(self.ask("kv/txn", {"compare": [compare], "success": [put]}).get("succeeded", False))
 
 
 def _under(prefix: str) -> dict[str, str]:
     """The range of the keys with a prefix that ends in a slash; of all keys if it is empty."""
     first, after = (prefix, prefix[:-1] + "0") if prefix else ("\0", "\0")
-    return {"key": _code(first), "range_end": _code(after)}
+    return {"key": encoded(first), "range_end": encoded(after)}
 
 
-def _code(text: str) -> str:
+def encoded(text: str) -> str:
     return base64.b64encode(text.encode()).decode()
 
 

@@ -42,9 +42,10 @@ class Nats(Database):
 
     def prepare(self, site: Site) -> None:
         routes = ", ".join(f"nats://{address}:{PEERS}" for address in site.addresses.values())
+        sync = ", sync_interval: always" if site.options.get("sync") == "always" else ""
         (site.directory / "nats.conf").write_text(
             f"server_name: {site.name}\nlisten: {site.address}:{CLIENTS}\nhttp: {site.address}:{MONITOR}\n"
-            f'jetstream {{ store_dir: "{site.directory}/data" }}\n'
+            f'jetstream {{ store_dir: "{site.directory}/data"{sync} }}\n'
             f"cluster {{ name: bench, listen: {site.address}:{PEERS}, routes: [{routes}] }}\n"
         )
 
@@ -114,13 +115,13 @@ class Session:
             "storage": "file",
             "retention": "limits",
         }
-        _sound(self.api(f"STREAM.CREATE.{self._stream}", stream))
+        checked(self.api(f"STREAM.CREATE.{self._stream}", stream))
 
     def remove(self) -> None:
         """Delete the run's bucket, if it exists."""
         answer = self.api(f"STREAM.DELETE.{self._stream}", {})
         if answer.get("error", {}).get("err_code") != NO_STREAM:
-            _sound(answer)
+            checked(answer)
 
     def poll(self) -> list[dict[str, Any]]:
         """Request the state of the bucket, and return the states that have arrived since the last call.
@@ -140,12 +141,12 @@ class Session:
                 self._seen[subject] = self._last(subject)
                 return self._seen[subject][0]
             case "write", value:
-                self._seen[subject] = value, _sound(self._publish(subject, value))["seq"]
+                self._seen[subject] = value, checked(self._publish(subject, value))["seq"]
                 return None
             case "cas", (old, new):
                 return self._compare_and_set(subject, old, new)
             case "add", element:
-                _sound(self._publish(f"{self._element}{element}", element))
+                checked(self._publish(f"{self._element}{element}", element))
                 return None
             case _:
                 raise Refused(f"NATS does not know {op.f}")
@@ -191,14 +192,14 @@ class Session:
         answer = self.api(f"STREAM.MSG.GET.{self._stream}", {"last_by_subj": subject})
         if answer.get("error", {}).get("err_code") == NO_MESSAGE:
             return None, 0
-        message = _sound(answer)["message"]
+        message = checked(answer)["message"]
         return json.loads(base64.b64decode(message["data"])), message["seq"]
 
     def _elements(self) -> Value:
         found: list[int] = []
         while True:
             page = {"subjects_filter": f"{self._element}>", "offset": len(found)}
-            answer = _sound(self.api(f"STREAM.INFO.{self._stream}", page))
+            answer = checked(self.api(f"STREAM.INFO.{self._stream}", page))
             subjects = answer["state"].get("subjects") or {}
             found += (int(subject.removeprefix(self._element)) for subject in subjects)
             if not subjects or len(found) >= answer.get("total", 0):
@@ -214,7 +215,7 @@ class Session:
         answer = self._publish(subject, new, f"Nats-Expected-Last-Subject-Sequence: {number}\r\n")
         if answer.get("error", {}).get("err_code") in NOT_DONE:
             raise Refused(answer["error"]["description"])
-        self._seen[subject] = new, _sound(answer)["seq"]
+        self._seen[subject] = new, checked(answer)["seq"]
         return True
 
     def _publish(self, subject: str, value: Value, headers: str = "") -> dict[str, Any]:
@@ -257,7 +258,7 @@ class Session:
         return line[:-2].decode()
 
 
-def _sound(answer: dict[str, Any]) -> dict[str, Any]:
+def checked(answer: dict[str, Any]) -> dict[str, Any]:
     """The answer, if it is no error. JetStream does not say of its errors that nothing will come of it."""
     if "error" in answer:
         raise Unknown(answer["error"].get("description", "an error without description"))
@@ -288,8 +289,9 @@ system = external(
     "nats",
     "NATS JetStream: a key-value bucket on Raft",
     Nats(),
-    note="a majority of servers must be up and connected; direct reads are answered by any replica, and may be stale",
+    note="a majority of servers must be up and connected; direct reads are answered by any replica, and may be stale; "
+    "without sync=always a power failure loses acknowledged writes",
     workloads=("register", "set"),
-    options={"reads": ("leader", "direct")},
+    options={"reads": ("leader", "direct"), "sync": ("default", "always")},
     defaults={"rate": 200},
 )

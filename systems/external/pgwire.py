@@ -51,16 +51,19 @@ def connected(site: Site, port: int) -> socket.socket:
 
 
 class Session:
-    """A session over a connected socket.
+    """A session over a connected socket. With `replication` it also takes the commands of logical replication.
 
     Raises OSError or Unknown if the connection breaks, and Failed if the server refuses the session.
     """
 
-    def __init__(self, end: socket.socket, user: str, database: str, password: str | None = None) -> None:
+    def __init__(
+        self, end: socket.socket, user: str, database: str, password: str | None = None, *, replication: bool = False
+    ) -> None:
         self._end = end
         self._buffer = b""
         try:
             words = b"".join(part.encode() + b"\0" for part in ("user", user, "database", database))
+            words += b"replication\0database\0" if replication else b""
             body = struct.pack("!i", VERSION) + words + b"\0"
             end.sendall(struct.pack("!i", len(body) + 4) + body)
             self._log_in(user, password)

@@ -1,0 +1,129 @@
+"""Half of the clients write, delete and compact. The others follow the changes, hang up, and resume."""
+
+import random
+from collections import defaultdict
+from itertools import count
+from typing import Final
+
+from ...checkers.watches import watches
+from ...errors import UsageError
+from ...histories.units import MILLISECOND, SECOND
+from ..generators import DONE, Context, Request, Reserve, Step, Update, Wait
+from ..test import Test
+from .workload import Calls, Workload, key_names
+
+RECENT: Final = 30
+"""Compactions aim at one of this many latest revisions. Watchers go back twice as far, so they meet compactions."""
+CATCH_UP: Final = 20 * SECOND
+"""How long a stream may be silent in the end while changes are missing."""
+POLL: Final = 10 * MILLISECOND
+
+
+class Writers:
+    """Puts of unique values, deletions and compactions. `revisions` are those that were acknowledged."""
+
+    def __init__(self, keys: tuple[str, ...], random: random.Random) -> None:
+        self.revisions: list[int] = []
+        self._keys = keys
+        self._random = random
+        self._values = count(1)
+        self._compacted = 0
+
+    def put(self) -> Request:
+        return Request("put", self._random.choice(self._keys), next(self._values))
+
+    def next(self, context: Context) -> Step:
+        draw = self._random.random()
+        if draw < 0.04 and (kept := [each for each in self.revisions[-RECENT:] if each > self._compacted]):
+            self._compacted = self._random.choice(kept)
+            return Request("compact", input=self._compacted)
+        return Request("delete", self._random.choice(self._keys)) if draw < 0.4 else self.put()
+
+    def update(self, update: Update) -> None:
+        if update.completion is not None and isinstance(update.completion.output, int):
+            self.revisions.append(update.completion.output)
+
+
+class Watchers:
+    """Each mostly follows its stream. Sometimes it opens a new one, where it was or at an earlier revision."""
+
+    def __init__(self, writers: Writers, random: random.Random) -> None:
+        self.positions: defaultdict[int, int] = defaultdict(lambda: 1)
+        self._writers = writers
+        self._random = random
+
+    def next(self, context: Context) -> Step:
+        thread, draw = context.free[0], self._random.random()
+        if draw < 0.07:
+            earlier = self._random.choice(self._writers.revisions[-2 * RECENT :] or [1])
+            self.positions[thread] = min(self.positions[thread], earlier)
+        return Request("watch" if draw < 0.1 else "follow", input=self.positions[thread], thread=thread)
+
+    def update(self, update: Update) -> None:
+        match update.completion and update.completion.output:
+            case int() as first:
+                self.positions[update.thread] = first
+            case (*_, (int() as revision, _, _)):
+                self.positions[update.thread] = revision + 1
+
+
+class CatchUp:
+    """One last put. Then each client follows until it has all changes, or for `CATCH_UP`, and ends with a `drain`."""
+
+    def __init__(self, writers: Writers, watchers: Watchers) -> None:
+        self._writers = writers
+        self._watchers = watchers
+        self._end: int | None = None
+        self._written = False
+        self._due = 0
+        self._drained: set[int] = set()
+
+    def next(self, context: Context) -> Step:
+        if self._end is None:
+            self._end = context.now + CATCH_UP
+        if self._drained.issuperset(context.threads) or context.now > self._end + CATCH_UP // 2:
+            return DONE
+        thread = next((each for each in context.free if each not in self._drained), None)
+        if thread is None or (not self._written and len(context.free) < len(context.threads)):
+            return Wait()
+        if context.now < self._due:
+            return Wait(self._due)
+        self._due = context.now + POLL
+        if not self._written:
+            return self._writers.put()
+        position = self._watchers.positions[thread]
+        last = position > max(self._writers.revisions, default=0) or context.now > self._end
+        return Request("drain" if last else "follow", input=position, thread=thread)
+
+    def update(self, update: Update) -> None:
+        if update.completion is None:
+            return
+        if update.op.f == "put":
+            self._writers.update(update)
+            self._written = update.completion.outcome == "ok"
+            self._end = None if self._written else self._end  # the time to catch up begins now
+            return
+        self._watchers.update(update)
+        if update.op.f == "drain" and update.completion.output == ():
+            self._drained.add(update.thread)
+
+
+def calls(test: Test, random: random.Random) -> Calls:
+    """Raises UsageError for a single client."""
+    if test.clients < 2:
+        raise UsageError("the workload watch needs a writer and a watcher: use --clients 2 or more")
+    writers = Writers(key_names(test), random)
+    watchers = Watchers(writers, random)
+    return Calls(
+        faults=Reserve((test.clients // 2, writers), rest=watchers),
+        probes=(writers.put,),
+        final=CatchUp(writers, watchers),
+    )
+
+
+WORKLOAD = Workload(
+    name="watch",
+    summary="clients follow a change stream and resume it, while others write, delete and compact",
+    calls=calls,
+    checkers=(watches(),),
+)
