@@ -30,6 +30,7 @@ COMMANDS: Final = {
     "replay": "Run a recorded test again, and compare the two runs.",
     "shrink": "Find the fewest faults and operations with which a run still fails.",
     "lab": "Start, check and grade the labs of a course on distributed systems.",
+    "versions": "Repeat a finding with several versions of a database, and compare how often each shows it.",
     "maelstrom-node": "Serve as a node of Maelstrom: one of the bundled systems behind its protocol.",
     "clean": "Undo the faults and remove the processes and data that killed runs have left behind.",
     "list": "List systems, their options, workloads, faults, models, checkers, bugs, or the runs that are kept.",

@@ -193,10 +193,11 @@ def read_record(directory: Path) -> RunRecord | None:
         return None
 
 
-def read_checkers(directory: Path) -> tuple[str, ...]:
-    """The names of the checkers that judged the run of a run directory; none if it was not judged."""
+def read_checkers(directory: Path, validity: str = "") -> tuple[str, ...]:
+    """The names of the checkers that judged a run directory's run, or only of those that found this validity."""
     try:
-        return tuple(each["checker"] for each in msgspec.json.decode((directory / RESULTS).read_bytes())["verdicts"])
+        verdicts = msgspec.json.decode((directory / RESULTS).read_bytes())["verdicts"]
+        return tuple(each["checker"] for each in verdicts if not validity or each["validity"] == validity)
     except (OSError, msgspec.DecodeError, KeyError, TypeError):
         return ()
 

@@ -1,0 +1,125 @@
+"""`splitbrain versions`"""
+
+import re
+from collections.abc import Sequence
+from contextlib import suppress
+from itertools import product
+from pathlib import Path
+
+import click
+from msgspec.structs import replace
+
+from ...checkers.checker import Budget
+from ...errors import ContractError, UsageError
+from ...reports.summary import Line
+from ...reports.words import printable
+from ...systems.database import programs_of
+from ..command import command as command_of
+from ..directories.directory import find_run, place, read_checkers, read_plan, read_record, read_recorded
+from ..exits import INVALID, NOT_A_PASS, VALID
+from ..preparation import resolve
+from ..run import Recording, run
+from ..test import Test
+from ..versions import Tally, comparisons
+from ..worlds.external.programs import find, versions
+from .common_options import budget, runs_dir
+from .option_types import number
+from .terminal import show, shown_path
+
+CAMPAIGN = "versions"
+
+
+@click.command()
+@click.argument("recorded", metavar="RUN")
+@click.option(
+    "--binary",
+    "binaries",
+    multiple=True,
+    required=True,
+    metavar="[LABEL=]PATH",
+    help="A version to try, as in 3.5=/opt/etcd-3.5/etcd; repeatable.",
+)
+@click.option("--program", metavar="NAME", help="Which program to replace, if the database has several.")
+@number("--runs", default=20, help="Number of runs with each version.")
+@budget
+@runs_dir
+def command(
+    recorded: str, binaries: Sequence[str], program: str | None, runs: int, runs_dir: Path, budget: Budget
+) -> int:
+    """Repeat the failed RUN of a database with each version, and report how often each one fails the same check.
+
+    RUN is a run directory, a run id, or `latest`. The versions take turns. Ctrl-C shows the counts so far.
+    """
+    path = find_run(recorded, runs_dir)
+    tests = _tests(read_recorded(path).test, binaries, program)
+    wanted, plan = _failed_checks(path), read_plan(path)
+    tallies = [Tally(label) for label in tests]
+    with suppress(KeyboardInterrupt):
+        for turn, tally in product(range(1, runs + 1), tallies):
+            test = tests[tally.label]
+            recording = None if plan is None else Recording(plan, command_of(test))
+            try:
+                result = run(test, place(runs_dir, CAMPAIGN, test), budget=budget, recording=recording)
+            except ContractError as error:
+                if turn == 1:
+                    raise ContractError(f"{tally.label}: {error}") from None
+                tally.others["did not start"] += 1
+                continue
+            record = result.record
+            tally.add(record.grade, result.found_by, wanted, result.directory)
+            click.echo(
+                printable(f"{tally.label}, run {turn} of {runs}: {record.grade}, {record.sentence:.110}"), err=True
+            )
+            if result.interrupted or record.grade == "interrupted":
+                break
+    show(
+        [
+            Line(f"Runs that failed the check {' or '.join(wanted)}:"),
+            *(Line(f"  {tally}", "strong") for tally in tallies),
+            *map(Line, comparisons(tallies)),
+            *(Line(f"A failed run of {each.label}: {shown_path(each.example)}") for each in tallies if each.example),
+        ]
+    )
+    if any(tally.found for tally in tallies):
+        return INVALID
+    return VALID if all(tally.passed == runs for tally in tallies) else NOT_A_PASS
+
+
+def _tests(test: Test, binaries: Sequence[str], name: str | None) -> dict[str, Test]:
+    """The test of each version, by a label that has the version which the program reports."""
+    database = resolve(test)[0].database
+    if database is None or test.world != "local" or not (programs := programs_of(database)):
+        raise UsageError(
+            f"{test.system} is not a database whose programs the bench starts here: use `splitbrain replay`"
+        )
+    if test.upgrade:
+        raise UsageError("the run has two versions already: use `splitbrain run` with another --upgrade OLD:NEW")
+    name = name or next((each for each in programs if each == test.system), next(iter(programs)))
+    if name not in programs:
+        raise UsageError(f"--program: {test.system} has no program {name!r}: there is {', '.join(programs)}")
+    tests = {}
+    for binary in binaries:
+        given, _, choice = binary.rpartition("=")
+        path = Path(find({name: programs[name]}, {name: choice})[name])
+        beside = {other: str(path.with_name(other)) for other in programs if path.with_name(other).is_file()}
+        label = _label(given, versions({name: programs[name]}, {name: str(path)}).get(name, "")) or choice
+        if label in tests:
+            raise UsageError(f"two versions are called {label}: name them, as in --binary patched={choice}")
+        tests[label] = replace(test, binaries=tuple(sorted({**dict(test.binaries), **beside, name: str(path)}.items())))
+    return tests
+
+
+def _label(given: str, reported: str) -> str:
+    found = re.search(r"\d+(\.\d+)+", reported)
+    if found is None:
+        return given
+    return found[0] if found[0].startswith(given) else f"{given} ({found[0]})"
+
+
+def _failed_checks(path: Path) -> list[str]:
+    record = read_record(path)
+    if record is None or record.grade not in ("invalid", "crashed"):
+        grade = "has no result" if record is None else f"is {record.grade}"
+        raise UsageError(f"{path}: the run {grade}, so there is no finding to repeat: choose a run that failed")
+    failed = {*read_checkers(path, "invalid"), *(finding.monitor for finding in record.findings)}
+    return sorted(failed | ({"crash"} if record.grade == "crashed" else set())) or ["liveness"]
