@@ -256,9 +256,12 @@ class Test(msgspec.Struct, frozen=True, kw_only=True):
         return f"Test({', '.join(f'{name}={value!r}' for name, value in chosen.items())})"
 
     def _ask_system(self) -> None:
-        for name, value in defaults_of(self.system, self.workload, self.world).items():
+        defaults, usual_clients = defaults_of(self.system, self.workload, self.world), self.clients is None
+        for name, value in defaults.items():
             if getattr(self, name) is None:
                 force_setattr(self, name, value)
+        if usual_clients and self.servers > self.clients and defaults["network"] == AUTO:
+            force_setattr(self, "clients", 2 * self.servers)  # each client of a database asks one server only
         if self.workload is None:
             registry.system(self.system)  # which says so if there is none
             raise UsageError(

@@ -31,7 +31,7 @@ HUNTS: dict[str, tuple[dict[str, Any], tuple[tuple[str, str], ...]]] = {
     ),
     "rabbitmq": ({"time": 80 * SECOND, "rate": 40}, (("queue", LATE), ("queue", POWER), ("queue", HOLDS))),
     "zookeeper": ({"options": {"reads": "sync"}}, (("register", LATE), ("set", POWER), ("set", LATE), ("set", HOLDS))),
-    "galera": ({}, (("register", LATE), ("set", HOLDS), ("bank", LATE), ("register", HOLDS))),
+    "galera": ({}, (("register", LATE), ("set", HOLDS), ("set", LATE), ("register", HOLDS))),
 }
 """For each database its settings, and pairs of a workload and faults."""
 EPISODES = ("pause", "kill", "partition", "power")

@@ -49,7 +49,8 @@ class _Watches:
     def check(self, history: History, budget: Budget) -> Verdict:
         operations = history.operations
         wrong, received, unknown = (jepsen_watches.judge if jepsen_watches.fits(operations) else _judge)(operations)
-        fine = f"{received:,} changes were delivered once, in order and without a gap"
+        changes = "1 change was" if received == 1 else f"{received:,} changes were"
+        fine = f"{changes} delivered once, in order and without a gap"
         found = verdict(self.name, wrong, fine, unknown=unknown or ("" if received else "no change was delivered"))
         if not wrong:
             return found

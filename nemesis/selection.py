@@ -119,7 +119,7 @@ def parse(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) -> 
             f"faults: {', '.join(sorted(holding))}: this network cannot hold data: "
             "use --world local with --network namespaces or proxies"
         )
-    if "power" in allowed(model) and not beyond_tolerance and asked & {"disk.reorder", "disk.torn"}:
+    if not beyond_tolerance and "power" in within and asked & {"disk.reorder", "disk.torn"}:
         raise UsageError("faults: disk.reorder and disk.torn are for simulated disks: use power for a database")
     beyond = [name for name in names if name in asked and name not in within]
     if beyond:

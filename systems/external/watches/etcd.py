@@ -35,16 +35,9 @@ class Keys(etcd.Gateway):
         request = {"key": etcd.encoded("\0"), "range_end": etcd.encoded("\0"), "start_revision": start}
         try:
             self._http.request("POST", "/v3/watch", json.dumps({"create_request": request}))
-            for line in self._http.getresponse():
-                result = json.loads(line).get("result", {"canceled": True})
-                for event in result.get("events", ()):
-                    row = event["kv"]
-                    value = None if event.get("type") == "DELETE" else json.loads(base64.b64decode(row["value"]))
-                    yield int(row["mod_revision"]), base64.b64decode(row["key"]).decode(), value
-                if "compact_revision" in result:
-                    yield int(result["compact_revision"])
-                if result.get("canceled"):
-                    raise Refused(line.decode(errors="replace").strip())
+            with self._http.getresponse() as response:
+                for line in response:
+                    yield from _changes(line)
         except (http.client.HTTPException, ValueError) as error:
             raise Unknown(f"{type(error).__name__}: {error}") from None
 
@@ -53,6 +46,18 @@ class Keys(etcd.Gateway):
         with suppress(OSError):
             self._end.shutdown(socket.SHUT_RDWR)
         self._end.close()
+
+
+def _changes(line: bytes) -> Iterator[Change | int]:
+    result = json.loads(line).get("result", {"canceled": True})
+    for event in result.get("events", ()):
+        row = event["kv"]
+        value = None if event.get("type") == "DELETE" else json.loads(base64.b64decode(row["value"]))
+        yield int(row["mod_revision"]), base64.b64decode(row["key"]).decode(), value
+    if "compact_revision" in result:
+        yield int(result["compact_revision"])
+    if result.get("canceled"):
+        raise Refused(line.decode(errors="replace").strip())
 
 
 system = with_watches(etcd.system, WatchedEtcd())

@@ -1,0 +1,39 @@
+"""Comparing versions: the counts, the statistics, and the choice of programs."""
+
+import sys
+
+import pytest
+
+from splitbrain.bench.versions import Tally, comparisons, fisher
+from splitbrain.bench.worlds.external.programs import chosen_programs
+from splitbrain.errors import UsageError
+from splitbrain.systems.database import Program
+
+
+@pytest.mark.parametrize(
+    ("table", "p"), [((3, 1, 1, 3), 34 / 70), ((1, 9, 11, 3), 0.002759), ((0, 9, 0, 9), 1), ((2, 1, 0, 0), 1)]
+)
+def test_fishers_exact_test(table: tuple[int, int, int, int], p: float) -> None:
+    assert fisher(Tally("a", *table[:2]), Tally("b", *table[2:])) == pytest.approx(p, rel=1e-3)
+
+
+def test_more_versions_need_more_evidence() -> None:
+    old, new = Tally("old", 4, 0), Tally("new", 0, 4)
+    assert next(comparisons([old, new])).startswith("old and new differ, with 97.1% confidence")
+    assert next(comparisons([old, new, Tally("next", 0, 4)])).startswith("These runs do not show")
+
+
+def test_a_run_that_proves_nothing_is_no_pass() -> None:
+    tally = Tally("3.5.1")
+    for grade, found_by in (("invalid", ["watch"]), ("valid", []), ("vacuous", []), ("crashed", ["crash"])):
+        tally.add(grade, found_by, ["watch"], None)
+    assert str(tally) == "3.5.1: 1 of 2 runs (not counted: 1 vacuous, 1 failed another check (crash))"
+
+
+def test_either_program_of_an_upgrade_may_have_a_colon() -> None:
+    programs = {"db": Program("")}
+    old, new = chosen_programs(programs, {}, f"json:tool.py:{sys.executable}")
+    assert (old["db"].endswith("json/tool.py"), new["db"]) == (True, sys.executable)
+    for wrong in (sys.executable, f"{sys.executable}:", "./no.where:./nor:here", "other=a:b"):
+        with pytest.raises(UsageError, match="--upgrade"):
+            chosen_programs(programs, {}, wrong)

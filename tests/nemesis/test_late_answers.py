@@ -1,0 +1,82 @@
+"""The pattern `late-answers`, and the selectors that it aims with."""
+
+from dataclasses import replace
+from functools import partial
+from random import Random
+from typing import Any
+
+import pytest
+
+from splitbrain import Test, run
+from splitbrain.bench import registry
+from splitbrain.bench.preparation import plan_of, prepare
+from splitbrain.errors import UsageError
+from splitbrain.nemesis.cluster import Cluster
+from splitbrain.nemesis.fault import Fault
+from splitbrain.nemesis.handwritten import require_sense
+from splitbrain.nemesis.resolve import resolve
+from splitbrain.nemesis.schedule import plan
+from splitbrain.systems.raft.bugs import PLANTED
+from splitbrain.systems.raft.forwarding import Forwarder
+
+MODEL = registry.system("raft").fault_model
+GROUPS = dict.fromkeys("abcd", "server")
+
+
+@pytest.mark.parametrize(
+    ("on", "links"),
+    [("leader > ex-leader", "ba"), ("followers>leader", "cb db"), ("a > all", "ab ac ad"), ("rest:0 > a", "ba")],
+)
+def test_links_by_role(on: str, links: str) -> None:
+    roles = {"a": "leader", "b": "leader"}
+    cluster = Cluster(GROUPS, ("c0",), frozenset(GROUPS), roles=roles, leaders=("a", "b"), hit={0: ("b", "c")})
+    for seed in range(10):
+        unit = resolve(Fault(unit=1, family="partition", at=0, lasts=1, on=on), cluster, MODEL, Random(seed))
+        assert " ".join(map("".join, unit.grudge)) == links
+
+
+def test_the_old_leader_hears_its_successor_last() -> None:
+    test = Test(system="raft", seed=3, servers=3, faults="late-answers")
+    require_sense(plan_of(test), None, "the pattern")
+    result = run(test)
+    _, pause, timeout, answers, last, silence, _, next_pause, *_ = result.record.effects
+    times = [answers.started, pause.started, pause.stopped, answers.stopped, last.stopped, silence.stopped]
+    assert times == sorted({time for time in times if time})
+    assert last.detail.startswith(f"{next_pause.detail} → {pause.detail},")
+    assert min(answers.count, last.count, timeout.count) > 0
+    assert result
+
+
+def test_the_pattern_joins_few_seeds_and_leaves_their_other_faults() -> None:
+    draw = partial(plan, "swarm", groups=GROUPS, messages=(), duration=10**9)
+    joined = 0
+    for seed in range(100):
+        without, faults = (draw(model=replace(MODEL, holds=holds), random=Random(seed)) for holds in (False, True))
+        assert faults[: len(without)] == without
+        joined += faults != without
+    assert 0 < joined < 15
+
+
+def test_a_new_context_for_each_try_corrects_the_planted_bug(monkeypatch: pytest.MonkeyPatch, share: float) -> None:
+    bug = "reuses-read-context"
+    tests = [Test(system="raft", bug=bug, faults="late-answers", seed=seed) for seed in range(round(100 * share))]
+    assert any(run(test).found_by == ("linearizable",) for test in reversed(tests))
+    monkeypatch.setitem(PLANTED, bug, (Forwarder, PLANTED[bug][1]))
+    assert not any(run(test).found_by for test in tests)
+
+
+@pytest.mark.parametrize(
+    ("given", "advice"),
+    [
+        ({"system": "raft", "faults": "late-answers", "servers": 1}, "--servers 3"),
+        ({"system": "raft", "faults": "power", "beyond_tolerance": True}, "is for databases"),
+        ({"system": "raft", "upgrade": "a:b"}, "is for databases"),
+        ({"system": "etcd", "faults": "late-answers"}, "namespaces or proxies"),
+        ({"system": "etcd", "faults": "disk.reorder"}, "use power"),
+        ({"system": "etcd", "faults": "upgrade"}, "--upgrade OLD:NEW"),
+        ({"system": "raft", "schedule": Fault(unit=0, family="kill", at=0, lasts=1, on="s1 > s2")}, "one selector"),
+    ],
+)
+def test_what_cannot_be_done_is_refused_with_advice(given: dict[str, Any], advice: str) -> None:
+    with pytest.raises(UsageError, match=advice):
+        prepare(Test(seed=1, network="loopback", **given), None, pcap=False, keep_data=False)
