@@ -45,11 +45,17 @@ void without_gil(Body body) {
     PyEval_RestoreThread(state);
 }
 
-PyObject* columns_of(const Rows& rows, const std::string& list, const std::vector<int64_t>& others) {
-    return Py_BuildValue("NNNNNNNNNNNNNy#", bytes_of(rows.process), bytes_of(rows.f), bytes_of(rows.key),
-                         bytes_of(rows.input), bytes_of(rows.output), bytes_of(rows.outcome), bytes_of(rows.call),
-                         bytes_of(rows.ret), bytes_of(rows.invoked), bytes_of(rows.completed), bytes_of(rows.node),
-                         bytes_of(rows.error), bytes_of(others), list.data(), static_cast<Py_ssize_t>(list.size()));
+// Frees each column as soon as it is copied, so that the next copy can use its memory.
+template <class Element>
+PyObject* taken(std::vector<Element>& column) {
+    return bytes_of(std::exchange(column, {}));
+}
+
+PyObject* columns_of(Rows& rows, const std::string& list, const std::vector<int64_t>& others) {
+    return Py_BuildValue("NNNNNNNNNNNNNy#", taken(rows.process), taken(rows.f), taken(rows.key),
+                         taken(rows.input), taken(rows.output), taken(rows.outcome), taken(rows.call),
+                         taken(rows.ret), taken(rows.invoked), taken(rows.completed), taken(rows.node),
+                         taken(rows.error), bytes_of(others), list.data(), static_cast<Py_ssize_t>(list.size()));
 }
 
 PyObject* split_of(const Processes::Split& split) {
@@ -57,9 +63,9 @@ PyObject* split_of(const Processes::Split& split) {
                          static_cast<long long>(split.name));
 }
 
-PyObject* result_of(const Ours& reader, Text) { return columns_of(reader.rows, reader.texts.list(), reader.others); }
+PyObject* result_of(Ours& reader, Text) { return columns_of(reader.rows, reader.texts.list(), reader.others); }
 
-PyObject* result_of(const Foreign& reader, Text) {
+PyObject* result_of(Foreign& reader, Text) {
     return Py_BuildValue("NNNNLi", columns_of(reader.rows, reader.texts.list(), reader.others), bytes_of(reader.places),
                          split_of(reader.processes.after_unknown), split_of(reader.processes.while_open),
                          static_cast<long long>(reader.connect_errors), int{reader.coarse});

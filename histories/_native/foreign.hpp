@@ -21,7 +21,7 @@ public:
     int64_t connect_errors = 0;
     // Whether nobody knows the order of some events: see moments.py.
     bool coarse = false;
-    // For each text, where it stands: see Place.
+    // Where each text stands, up to the last one that has a Place.
     std::vector<uint8_t> places;
 
 protected:
@@ -29,6 +29,7 @@ protected:
 
     int32_t text(Text value, Place place = elsewhere) {
         const int32_t number = texts.number(value);
+        if (place == elsewhere) return number;
         if (static_cast<size_t>(number) >= places.size()) places.resize(static_cast<size_t>(number) + 1);
         places[static_cast<size_t>(number)] |= place;
         return number;
@@ -37,14 +38,18 @@ protected:
     // The known fields of a line; false if it has others. Their names are kept: it is for others to say whether they matter.
     template <size_t Names>
     bool fields(Text line, const Text (&known)[Names], Text (&values)[Names]) {
+        static_assert(Names < std::extent_v<decltype(successors_)>);
         bool all = true;
-        named_fields(line, known, values, texts, [&](Text name) { text(name, as_field), all = false; });
+        named_fields(line, known, values, texts, successors_, [&](Text name) { text(name, as_field), all = false; });
         return all;
     }
 
     void finish() {
         for (int64_t& process : rows.process) process = processes.number_of(process);
     }
+
+private:
+    Successor successors_[16];
 };
 
 class Events : public Foreign {
@@ -118,13 +123,16 @@ private:
 class Paired : public Foreign {
 public:
     void read(Text data, size_t begin, const std::function<void()>& pause) {
+        given_.reserve(data.size() / 80);  // Few lines are shorter.
         each_line(data, begin, 1, pause, [&](Text line, size_t, int64_t number) { read_row(line, number); });
+        rows.reserve(given_.size());
         std::vector<Moment> moments;
+        moments.reserve(2 * given_.size());
         for (size_t i = 0; i < given_.size(); ++i) {
             moments.push_back({given_[i].call, false, static_cast<int32_t>(i)});
             if (given_[i].ret != no_time) moments.push_back({given_[i].ret, true, static_cast<int32_t>(i)});
         }
-        std::sort(moments.begin(), moments.end());
+        sort(moments);
         for (auto tied = moments.begin(), next = tied; tied != moments.end(); tied = next) {
             while (next != moments.end() && next->time == tied->time) ++next;
             if (next - tied > 1) untie(tied, next);
@@ -134,6 +142,7 @@ public:
             if (++done % 20000 == 0) pause();
             take_place(moment);
         }
+        given_ = std::vector<Given>();
         finish();
     }
 
@@ -141,8 +150,8 @@ private:
     enum Name { client, op, call, ret, key, in, out, node, names };
 
     struct Given {
-        int64_t client, call, ret, line, operation;
-        int32_t f, key, input, output, node;
+        int64_t client, call, ret, line;
+        int32_t operation, f, key, input, output, node;
     };
 
     struct Moment {
@@ -155,6 +164,18 @@ private:
             return is_return != other.is_return ? other.is_return : row < other.row;
         }
     };
+
+    // Most files are in the order of calls or of returns. Then each moment is near its place, and insertion is quickest.
+    static void sort(std::vector<Moment>& moments) {
+        size_t moves = 0;
+        for (size_t next = 1; next < moments.size(); ++next) {
+            const Moment moment = moments[next];
+            size_t at = next;
+            for (; at && moment < moments[at - 1]; --at) moments[at] = moments[at - 1];
+            moments[at] = moment;
+            if ((moves += next - at) > 64 * next) return std::sort(moments.begin(), moments.end());
+        }
+    }
 
     void read_row(Text text_of_row, int64_t number) {
         static constexpr Text known[names] = {"client", "op", "call", "return", "key", "in", "out", "node"};
@@ -179,6 +200,7 @@ private:
 
     // Puts what happened at one time into an order that this allows: what moments.py does.
     void untie(typename std::vector<Moment>::iterator begin, typename std::vector<Moment>::iterator end) {
+        if (end - begin == 2 && given_[begin[0].row].client != given_[begin[1].row].client) return;
         std::unordered_map<int64_t, std::vector<Moment>> by_client;
         for (auto tied = begin; tied != end; ++tied) by_client[given_[static_cast<size_t>(tied->row)].client].push_back(*tied);
         std::vector<Moment> calls, returns;
@@ -215,7 +237,7 @@ private:
             processes.give_back(row.client, rows.process[static_cast<size_t>(row.operation)]);
             return;
         }
-        row.operation = rows.size();
+        row.operation = static_cast<int32_t>(rows.size());
         rows.invoke(processes.take(row.client, row.line), row.call, row.f, row.key, row.input, row.node);
         if (row.ret == no_time) processes.retire(row.client);
     }

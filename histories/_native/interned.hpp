@@ -10,13 +10,12 @@ namespace splitbrain {
 
 class Interned {
 public:
-    Interned() : slots_(1 << 12) { number("null"); }
+    Interned() : slots_(1 << 12) { add("null"); }
 
     // The number of the text; that of `null`, and of none, is 0. The text has to outlive this.
     int32_t number(Text text) {
-        if (text.empty()) return 0;
-        const int32_t integer = small_integer(text);
-        if (integer >= 0) return of_integer(static_cast<size_t>(integer), text);
+        if (text.empty() || text == "null") return 0;
+        if (int32_t* const known = place_of_integer(text)) return *known == empty ? *known = add(text) : *known;
         const Slot wanted = slot_of(text, static_cast<int32_t>(texts_.size()));
         size_t at = wanted.place(slots_.size());
         for (int tried = 0; slots_[at].number != empty; at = (at + 1) & (slots_.size() - 1)) {
@@ -55,25 +54,31 @@ private:
         return static_cast<int32_t>(texts_.size()) - 1;
     }
 
-    // A number of up to six digits; -1 for all other texts.
-    static int32_t small_integer(Text text) {
-        if (text.size() > 6 || (text[0] == '0' && text.size() > 1)) return -1;
-        int32_t value = 0;
+    // Integers are most of the values, and often follow each other. So they have places in pages of consecutive integers,
+    // which stay in the cache. Null for other texts, and for integers whose page lost its slot to an earlier page.
+    int32_t* place_of_integer(Text text) {
+        if (text.size() > 18 || (text[0] == '0' && text.size() > 1)) return nullptr;
+        uint64_t value = 0;
         for (const char digit : text) {
-            if (digit < '0' || digit > '9') return -1;
-            value = 10 * value + (digit - '0');
+            if (digit < '0' || digit > '9') return nullptr;
+            value = 10 * value + static_cast<uint64_t>(digit - '0');
         }
-        return value;
+        Page& page = pages_[value / page_size % page_slots];
+        if (page.first == Page::none) {
+            page.first = value / page_size;
+            // Scattered integers would take a page each.
+            if (++opened_ <= 256 + texts_.size() / 256) page.numbers.assign(page_size, empty);
+        }
+        return page.first == value / page_size && !page.numbers.empty() ? &page.numbers[value % page_size] : nullptr;
     }
 
-    // These are most of the values, and often follow each other: so do their places in a table.
-    int32_t of_integer(size_t integer, Text text) {
-        if (integer >= integers_.size()) integers_.resize(2 * integer + 64, empty);
-        int32_t& number = integers_[integer];
-        if (number == empty) number = add(text);
-        return number;
-    }
+    struct Page {
+        static constexpr uint64_t none = UINT64_MAX;
+        uint64_t first = none;  // divided by the size of a page
+        std::vector<int32_t> numbers;
+    };
 
+    static constexpr size_t page_size = 2048, page_slots = 4096;
     static constexpr int32_t empty = -1;
     static constexpr size_t limit = size_t{1} << 30;
     // Only texts chosen to collide are that many in a row.
@@ -131,7 +136,8 @@ private:
 
     std::vector<Slot> slots_;
     size_t used_ = 0;
-    std::vector<int32_t> integers_;
+    std::vector<Page> pages_{page_slots};
+    size_t opened_ = 0;
     std::vector<Text> texts_;
 };
 
@@ -171,14 +177,28 @@ inline bool is_plain_text(Text text) {
     return true;
 }
 
+// The field that came after a known field the last time. Most lines of a file have their fields in one order.
+struct Successor {
+    Text head;
+    size_t known = 0;
+};
+
 // The same; `other` is called for the name of each other field, with its quotes. What these hold is kept with the texts, so
 // that it is known to be JSON.
 template <size_t Names, class Other>
-void named_fields(Text line, const Text (&names)[Names], Text (&values)[Names], Interned& texts, Other other) {
+void named_fields(Text line, const Text (&names)[Names], Text (&values)[Names], Interned& texts,
+                  Successor* successors, Other other) {
     size_t next = 0;
     Text name, value;
-    for (Fields fields(line); fields.next(name, value);) {
-        const size_t known = place_of(name, names, next);
+    for (Fields fields(line);;) {
+        Successor& expected = successors[next];
+        size_t known = expected.known;
+        if (!fields.next_is(expected.head, value)) {
+            if (!fields.next(name, value)) return;
+            known = place_of(name, names, next);
+            const Text head(name.data() - 1, name.size() + 3);
+            if (known < Names && head.back() == ':') expected = {head, known};
+        }
         if (known < Names) {
             require(values[known].empty());
             values[known] = value;

@@ -14,7 +14,7 @@ namespace splitbrain {
 // Calls `found` for each number when it first appears. None is negative.
 template <class Found>
 void distinct(const int32_t* column, size_t size, Found found) {
-    std::vector<bool> seen;
+    std::vector<uint8_t> seen;
     for (size_t row = 0; row < size; ++row) {
         const auto number = static_cast<size_t>(column[row]);
         if (number >= seen.size()) seen.resize(2 * number + 64);

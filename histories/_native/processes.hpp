@@ -24,7 +24,7 @@ public:
 
     // The number for an operation of the process, which is invoked on that line; see `number_of`.
     int64_t take(int64_t name, int64_t line) {
-        Thread& thread = threads_[name];
+        Thread& thread = thread_of(name);
         if (!thread.known) thread = {true, 0, {name}};
         Split& split = thread.open ? while_open : after_unknown;
         ++thread.open;
@@ -38,12 +38,12 @@ public:
     }
 
     void give_back(int64_t name, int64_t number) {
-        Thread& thread = threads_[name];
+        Thread& thread = thread_of(name);
         --thread.open;
         thread.free.push_back(number);
     }
 
-    void retire(int64_t name) { --threads_[name].open; }
+    void retire(int64_t name) { --thread_of(name).open; }
 
     // What was taken for a number, once all processes have been seen.
     int64_t number_of(int64_t taken) const { return taken < first_fresh / 2 ? last_ + 1 + (taken - first_fresh) : taken; }
@@ -57,7 +57,10 @@ private:
         std::vector<int64_t> free;
     };
 
-    std::unordered_map<int64_t, Thread> threads_;
+    Thread& thread_of(int64_t name) { return static_cast<uint64_t>(name) < first_.size() ? first_[name] : others_[name]; }
+
+    std::vector<Thread> first_{256};
+    std::unordered_map<int64_t, Thread> others_;
     int64_t next_ = first_fresh, last_ = INT64_MIN;
 };
 

@@ -30,6 +30,11 @@ public:
 
     int64_t size() const { return static_cast<int64_t>(process.size()); }
 
+    void reserve(size_t rows) {
+        for (auto* column : {&process, &invoked, &completed}) column->reserve(rows);
+        for (auto* column : {&f, &key, &input, &output, &node, &error, &call, &ret}) column->reserve(rows);
+    }
+
     void invoke(int64_t by, int64_t time, int32_t what, int32_t on, int32_t given, int32_t through) {
         require(size() < 1 << 30);
         process.push_back(by);

@@ -25,10 +25,32 @@ void each_line(Text data, size_t begin, int64_t number, const std::function<void
         size_t end = data.find('\n', begin);
         if (end == Text::npos) end = data.size();
         const Text line = data.substr(begin, end - begin);
-        if (line.find_first_not_of(" \t\r") != Text::npos) body(line, begin, number);
+        if (data[begin] == '{' || line.find_first_not_of(" \t\r") != Text::npos) body(line, begin, number);
         begin = end + 1;
         if (number % 20000 == 0) pause();
     }
+}
+
+// The first byte is the lowest.
+inline uint64_t eight_bytes(const char* at) {
+    uint64_t bytes;
+    std::memcpy(&bytes, at, sizeof bytes);
+    return __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__ ? bytes : __builtin_bswap64(bytes);
+}
+
+constexpr uint64_t each_byte = 0x0101010101010101;
+
+inline bool are_digits(uint64_t bytes) {
+    const auto begin_with_3 = [](uint64_t all) { return (all & 0xf0 * each_byte) == 0x30 * each_byte; };
+    return begin_with_3(bytes) && begin_with_3(bytes + 6 * each_byte);
+}
+
+// The number that eight digits stand for. Neighbours are joined to pairs, these to fours, and these to one.
+inline uint64_t of_digits(uint64_t bytes) {
+    bytes -= '0' * each_byte;
+    bytes = (bytes * 10 + (bytes >> 8)) & 0x00ff00ff00ff00ff;
+    bytes = (bytes * 100 + (bytes >> 16)) & 0x0000ffff0000ffff;
+    return (bytes * 10000 + (bytes >> 32)) & 0xffffffff;
 }
 
 // Goes through the fields of one object.
@@ -47,6 +69,24 @@ public:
         name = plain_string();
         skip_space();
         take(':');
+        read(value);
+        return true;
+    }
+
+    // The value of the next field, if that begins with `head`, a name in quotes and a colon.
+    bool next_is(Text head, Text& value) {
+        if (done_ || head.size() < 4 || static_cast<size_t>(end_ - at_) < head.size()) return false;
+        const auto differ = [&](size_t place) { return std::memcmp(at_ + place, head.data() + place, 4) != 0; };
+        for (size_t place = 0; place + 4 < head.size(); place += 4)
+            if (differ(place)) return false;
+        if (differ(head.size() - 4)) return false;
+        at_ += head.size();
+        read(value);
+        return true;
+    }
+
+private:
+    void read(Text& value) {
         skip_space();
         value = any();
         skip_space();
@@ -59,10 +99,8 @@ public:
             require(at_ == end_);
             done_ = true;
         }
-        return true;
     }
 
-private:
     char peek() const {
         require(at_ < end_);
         return *at_;
@@ -74,7 +112,7 @@ private:
     }
 
     void skip_space() {
-        while (at_ < end_ && (*at_ == ' ' || *at_ == '\t' || *at_ == '\r')) ++at_;
+        while (at_ < end_ && *at_ <= ' ' && (*at_ == ' ' || *at_ == '\t' || *at_ == '\r')) ++at_;
     }
 
     Text since(const char* begin) const { return {begin, static_cast<size_t>(at_ - begin)}; }
@@ -102,6 +140,7 @@ private:
         const char* begin = at_;
         if (peek() == '"') return string();
         if (peek() == '[') return list();
+        while (end_ - at_ >= 8 && are_digits(eight_bytes(at_))) at_ += 8;
         while (at_ < end_ && is_of_atom(*at_)) ++at_;
         require(at_ > begin);
         return since(begin);
@@ -135,9 +174,13 @@ private:
 // An integer of 64 bits, written as JSON writes it.
 inline int64_t integer(Text text) {
     const bool negative = !text.empty() && text[0] == '-';
-    const Text digits = text.substr(negative);
+    Text digits = text.substr(negative);
     require(!digits.empty() && digits.size() <= 19 && (digits[0] != '0' || text.size() == 1));
     uint64_t value = 0;
+    for (; digits.size() >= 8; digits.remove_prefix(8)) {
+        require(are_digits(eight_bytes(digits.data())));
+        value = 100'000'000 * value + of_digits(eight_bytes(digits.data()));
+    }
     for (char digit : digits) {
         require(digit >= '0' && digit <= '9');
         value = 10 * value + static_cast<uint64_t>(digit - '0');
