@@ -2,13 +2,15 @@
 
     python benchmarks/checker.py                      # all of it: half an hour
     python benchmarks/checker.py --quick              # a minute
+    python benchmarks/checker.py --only ordinary --peer './porcupine {file}'
     python benchmarks/checker.py --only five --peer 'java -jar checker.jar {file}' --peer-format jepsen
 
 It needs Linux. Every cell is a process of its own with its limits; times are processor time (of all threads), the best
 of several rounds; memory is the peak of the whole process, interpreter and history included. The histories are those of
 simulated clients, always the same for a seed. porcupine-py is the port of Porcupine in pure Python. The time of another
 checker, given by --peer, includes its start and its parser: the series `process-…` (`--only process`) time the whole of
-`splitbrain check` as well, on six seeds each.
+`splitbrain check` as well, on six seeds each. So does the table `ordinary`, in turns with a peer that reads the format
+`paired` and exits with 0 for valid and 1 for invalid.
 """
 
 import os
@@ -18,7 +20,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import click
-from checking import peers, table
+from checking import ordinary, peers, table
 from checking.measure import OURS, RIVAL, Cell, Limits, Peer, measure, measure_command, measure_peer, prepare
 from checking.plot import plot
 from checking.rows import SERIES, Row, Series
@@ -37,7 +39,7 @@ Results = dict[tuple[str, int, str], Cell]
 @click.option("--limit", default=60, show_default=True, help="Seconds of processor time for a cell's round.")
 @click.option("--memory", default=8_000, show_default=True, help="Megabytes that a cell may use.")
 @click.option("--peer", help="The command of another checker; {file} stands for the history.")
-@click.option("--peer-format", type=click.Choice(peers.FORMATS), default="jepsen", show_default=True)
+@click.option("--peer-format", type=click.Choice(peers.FORMATS), default="paired", show_default=True)
 @click.option(
     "--plot", "picture", type=click.Path(dir_okay=False, path_type=Path), help="Draw the figures here, as SVG."
 )
@@ -49,17 +51,26 @@ def main(
     click.echo(f"Python {platform.python_version()}; for each cell a process, for a round of it {limits.seconds} s")
     click.echo(f"and {memory:,} MB; load average before {os.getloadavg()[0]:.1f} on {os.cpu_count()} processors")
     results: Results = {}
+    other = None if peer is None else Peer(peer, peer_format)
+    missed = False
     with TemporaryDirectory() as folder:
+        bars = [bar for bar in ordinary.BARS if only in f"ordinary {bar.title}"]
+        if bars:
+            click.echo(ordinary.HEADING)
+        for line, is_missed in ordinary.compared(bars, other, Path(folder), limits):
+            click.echo(line)
+            missed |= is_missed and not quick
         for series in SERIES:
             if only in series.name:
-                run(series, limits, quick, None if peer is None else Peer(peer, peer_format), Path(folder), results)
-    click.echo(GO)
+                run(series, limits, quick, other, Path(folder), results)
+    if results:
+        click.echo(GO)
     targets = [] if quick else list(judged(results))
     if targets:
         click.echo(table.verdicts(targets))
     if picture is not None:
         picture.write_text(plot(results))
-    sys.exit(not all(target.met(figure) for target, figure in targets))
+    sys.exit(missed or not all(target.met(figure) for target, figure in targets))
 
 
 def run(series: Series, limits: Limits, quick: bool, peer: Peer | None, folder: Path, results: Results) -> None:

@@ -133,7 +133,7 @@ def measure_command(row: Row, path: Path, limits: Limits) -> Cell:
     """The whole process of `splitbrain check`. Raises ValueError for a wrong verdict."""
     command = [sys.executable, "-m", "splitbrain", "check", str(path), "--model", row.series.model]
     command += ["--time", f"{limits.seconds}s"]
-    cell, code = _process(command, limits)
+    cell, code = process(command, limits)
     if code == UNDECIDED:
         return Cell(missing="undecided")
     if code >= 0 and code != int(not row.valid):
@@ -152,19 +152,15 @@ def measure_peer(row: Row, peer: Peer, folder: Path, limits: Limits) -> Cell:
     path = folder / "peer"
     if not prepare(row, peer.format, path):
         return Cell(missing="not in this format")
-    return _process([part.replace("{file}", str(path)) for part in shlex.split(peer.command)], limits)[0]
+    return process([part.replace("{file}", str(path)) for part in shlex.split(peer.command)], limits)[0]
 
 
-def _process(command: list[str], limits: Limits) -> tuple[Cell, int]:
+def process(command: list[str], limits: Limits) -> tuple[Cell, int]:
     """What a process takes, from its start to its end, and its exit code."""
-
-    def limit() -> None:
-        resource.setrlimit(resource.RLIMIT_CPU, (limits.seconds + 1, limits.seconds + 1))
-
-    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, preexec_fn=limit) as process:
-        _, status, usage = os.wait4(process.pid, 0)
-        process.returncode = os.waitstatus_to_exitcode(status)
-    code = process.returncode
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as child:
+        resource.prlimit(child.pid, resource.RLIMIT_CPU, (limits.seconds + 1, limits.seconds + 1))
+        _, status, usage = os.wait4(child.pid, 0)
+        code = child.returncode = os.waitstatus_to_exitcode(status)
     if code < 0:
         return Cell(missing=f"> {limits.seconds} s" if code in (-9, -24) else f"signal {-code}"), code
     return Cell(usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024), code

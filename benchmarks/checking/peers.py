@@ -4,21 +4,32 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
+import msgspec
+
 from splitbrain.histories.event import Completion, Event, Invocation
 from splitbrain.histories.history import History
 from splitbrain.histories.store import save
 
-FORMATS: Final = ("splitbrain", "jepsen", "porcupine-kv", "porcupine-register")
+FORMATS: Final = ("paired", "splitbrain", "jepsen", "porcupine-kv", "porcupine-register")
 
 
 def write(history: History, path: Path, format: str) -> bool:
     """Write the history in one of the FORMATS; false where that format cannot hold it.
 
-    `splitbrain` and `jepsen` are ours (docs/histories.md). The others are the two that Porcupine's tests read:
+    The first three are in docs/histories.md. The others are the two that Porcupine's tests read:
     key-value operations as maps in EDN (put, append, get; all completed), and Jepsen's log of one register.
     """
     if format in ("splitbrain", "jepsen"):
         save(history, path, format)
+        return True
+    if format == "paired":
+        names = "client", "op", "key", "in", "out", "call", "return"
+        rows = (
+            (op.process, op.f, op.key, op.input, op.output, op.call, op.return_)
+            for op in history
+            if op.outcome != "fail"
+        )
+        path.write_bytes(msgspec.json.Encoder().encode_lines(dict(zip(names, row, strict=True)) for row in rows))
         return True
     if format == "porcupine-kv":
         fit = all(operation.f != "cas" and operation.return_ is not None for operation in history)

@@ -275,13 +275,8 @@ SERIES: Final = (
         {1_000_000: "2.4-3.0 s, 950-1,140 MB for the check alone"},
         plotted=False,
     ),
-    _process("small", "unique values, 10 clients, 1,000 operations", replace(UNIQUE, operations=1_000), "register"),
     _process("unique", "unique values, 10 clients, 10,000 operations", replace(UNIQUE, operations=10_000), "register"),
-    _process("keys", "1M operations over 1,000 keys", Shape(1_000_000, keys=1_000), "register", quick=False),
     _process("stale", "1M operations, a stale read at 98 %", Shape(1_000_000, stale=True), "register", quick=False),
-    _process("kv", "kv, 2 values, invalid, 1,000 operations", Object("kv", 1_000, wrong=True), "kv"),
-    _process("bank-invalid", "bank, invalid, 1,000 operations", Object("bank", 1_000, wrong=True), "bank:10"),
-    _process("bank", "bank, 10,000 operations", Object("bank", 10_000), "bank:10"),
     _process(
         "transactions-invalid",
         "transactions on several keys, invalid, 1,000 operations",

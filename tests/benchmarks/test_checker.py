@@ -6,7 +6,7 @@ from pathlib import Path
 
 import checker
 import pytest
-from checking import forms, peers, rivals, rows, strings
+from checking import clients, forms, ordinary, peers, rivals, rows, strings
 from checking.measure import Cell
 from checking.plot import plot
 from checking.shapes import OPEN, Shape, record
@@ -87,7 +87,9 @@ def test_the_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     tiny = rows.Series("length", "tiny", "operations", "columns", {30: SMALL}, 30, {30: "long ago"})
     monkeypatch.setattr(checker, "SERIES", (tiny,))
     picture = tmp_path / "picture.svg"
-    told = CliRunner().invoke(checker.main, ["--quick", "--peer", "cat {file}", "--plot", str(picture)])
+    told = CliRunner().invoke(
+        checker.main, ["--quick", "--only", "length", "--peer", "cat {file}", "--plot", str(picture)]
+    )
     assert told.exit_code == 0, told.output
     assert "long ago" in told.output
     assert told.output.count(" ms ") + told.output.count(" us ") == 4
@@ -102,7 +104,7 @@ def test_whole_processes(wrong: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
         checker, "SERIES", (rows.Series("process", "tiny", "seed", "command", {1: asked}, 1, {}, model="counter"),)
     )
-    told = CliRunner().invoke(checker.main, ["--quick"])
+    told = CliRunner().invoke(checker.main, ["--quick", "--only", "process"])
     assert told.exit_code == 0, told.output
     assert " MB " in told.output
 
@@ -111,3 +113,17 @@ def test_targets_are_missed_without_a_figure() -> None:
     cells = {place: Cell(missing="> 60 s") for target in TARGETS for place in target.needs}
     assert not any(target.met(figure) for target, figure in judged(cells))
     assert "<svg" in plot(cells)
+
+
+@pytest.mark.parametrize("kind", clients.OBJECTS)
+def test_ordinary_histories_are_linearizable(kind: str, tmp_path: Path) -> None:
+    clients.write(clients.Load(kind, 600, keys=2, clients=4), 1, tmp_path / "h.jsonl")
+    assert splitbrain.check(tmp_path / "h.jsonl").validity == "valid"
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="it looks at the processor time of other processes as Linux has it")
+@pytest.mark.parametrize(("peer", "result"), [("false", "MISSED"), ("true", "not compared")])
+def test_a_peer_counts_only_with_the_right_verdict(peer: str, result: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(ordinary, "BARS", [ordinary.Bar("tiny", clients.Load("bank", 400, clients=2, wrong=True), 0)])
+    told = CliRunner().invoke(checker.main, ["--quick", "--only", "ordinary", "--peer", peer])
+    assert told.output.rstrip().endswith(result)
