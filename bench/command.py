@@ -7,9 +7,11 @@ from typing import Any, Final
 
 from ..histories.units import MILLISECOND, SECOND
 from ..nemesis.handwritten import is_plan
-from ..nemesis.selection import NONE
+from ..nemesis.selection import NONE, SWARM
+from ..reports.words import counted
 from . import arguments
 from .arguments import Option
+from .defaults import defaults_of
 from .hosts import PYTHON, Remote
 from .registry import SYSTEMS
 from .test import OPTIONS, Test
@@ -20,7 +22,7 @@ FIRST: Final = ("bug", "workload", "faults", "world", "seed")
 
 
 def command(test: Test) -> str:
-    """The command line that runs exactly this test, to be pasted into a shell.
+    """The shortest command line that runs exactly this test, to be pasted into a shell.
 
     Of what only Python can say, such as a system in a notebook, it is a line of Python, to be pasted there.
     """
@@ -46,12 +48,22 @@ def _on_cluster(test: Test) -> list[str]:
 
 
 def _options(test: Test, without: tuple[str, ...] = ()) -> list[str]:
-    words = []
+    words, defaults = [], {} if test.world == RUNNING else _defaults(test)
     for name in dict.fromkeys((*FIRST, *OPTIONS)):
         option, value = OPTIONS[name], getattr(test, name)
-        if value != option.usual and (option.help or name == "seed") and name not in without:
+        is_chosen = value not in (None, defaults.get(name, option.usual))
+        if is_chosen and (option.help or name == "seed") and name not in without:
             words += _written(option.flags[0] if option.flags else f"--{name.replace('_', '-')}", value, option)
     return words
+
+
+def _defaults(test: Test) -> dict[str, object]:
+    """The values that the command line gives to the options that the command leaves out."""
+    usual = defaults_of(test.system)
+    workload = None if test.workload == usual["workload"] else test.workload
+    world = None if test.world == usual["world"] else test.world
+    chosen = defaults_of(test.system, workload, world)
+    return {**chosen, "faults": SWARM, "world": usual["world"], "workload": None if workload else chosen["workload"]}
 
 
 def _written(flag: str, value: Any, option: Option) -> list[str]:
@@ -89,9 +101,9 @@ def again(test: Test, unseeded: Sequence[str] = ()) -> str:
 def facts(test: Test) -> tuple[tuple[str, str], ...]:
     """The test's parameters in the order in which people want to know them."""
     bug = () if test.bug is None else (("bug", test.bug),)
-    asked = _counted(test.operations, "operation")
+    asked = counted(test.operations, "operation")
     if test.rate is not None and test.operations > test.rate * test.time / SECOND:  # time ends the run
-        asked = f"{_counted(test.rate, 'operation')} a second" + ("" if test.probe else f" for {duration(test.time)}")
+        asked = f"{counted(test.rate, 'operation')} a second" + ("" if test.probe else f" for {duration(test.time)}")
     network = (
         ""
         if test.network == "loopback"
@@ -99,16 +111,16 @@ def facts(test: Test) -> tuple[tuple[str, str], ...]:
         if test.world == "remote"
         else f" in {test.network}"
     )
-    network += "" if test.remote is None else f", {_counted(len(test.remote.hosts), 'host')}"
+    network += "" if test.remote is None else f", {counted(len(test.remote.hosts), 'host')}"
     chosen = test.schedule and not is_plan(test.faults)
-    faults = _counted(len(test.schedule), "chosen fault") if chosen else test.faults
+    faults = counted(len(test.schedule), "chosen fault") if chosen else test.faults
     beyond = ", beyond the fault model" if test.beyond_tolerance and test.faults != NONE else ""
     return (
         ("system", test.system),
         *bug,
-        ("workload", f"{test.workload}, {_counted(test.clients, 'client')}, {asked} on {_counted(test.keys, 'key')}"),
+        ("workload", f"{test.workload}, {counted(test.clients, 'client')}, {asked} on {counted(test.keys, 'key')}"),
         ("command", shlex.join(test.probe.command)) if test.probe else ("faults", faults + beyond),
-        ("world", f"{test.world}{network}, {_counted(test.servers, 'server')}"),
+        ("world", f"{test.world}{network}, {counted(test.servers, 'server')}"),
         *((("options", ", ".join(f"{name}={value}" for name, value in test.options)),) if test.options else ()),
         *((("upgrade", test.upgrade),) if test.upgrade else ()),
         ("seed", str(test.seed)),
@@ -121,7 +133,3 @@ def duration(nanoseconds: int) -> str:
         if nanoseconds % size == 0:
             return f"{nanoseconds // size}{unit}"
     return f"{nanoseconds}ns"
-
-
-def _counted(number: int, what: str) -> str:
-    return f"{number:,} {what}{'' if number == 1 else 's'}"

@@ -7,6 +7,7 @@ from ..checkers.verdict import Verdict
 from ..histories.history import History
 from ..nemesis.effects import inert
 from ..nemesis.fault import Effect, Fault
+from ..reports.clients import client_names, renamed
 from ..reports.fault_phase import PARTS, served
 from ..reports.record import Crash, Finding, Grade, Liveness, RunRecord
 from ..systems.system import Deployment, System
@@ -44,6 +45,7 @@ def record_of(
             warnings = (objection[1], *warnings)
     if interrupted and grade != "crashed":
         grade, sentence = "interrupted", interrupted
+    names = client_names(played.history.operations) if grade != "valid" else {}
     return RunRecord(
         grade=grade,
         sentence=sentence,
@@ -58,7 +60,7 @@ def record_of(
         event_log=played.event_log,
         clients=test.clients,
         warnings=tuple(warnings),
-        beyond=beyond(judged.graded),
+        beyond=tuple(renamed(line, names) for line in beyond(judged.graded)),
         crashes=summary.crashes,
         waited=summary.waited,
         started_at=summary.started_at,

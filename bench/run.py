@@ -19,7 +19,8 @@ from ..histories.event import Event
 from ..histories.history import History
 from ..nemesis.fault import Fault
 from ..reports.record import RunRecord
-from ..reports.story.steps import Step
+from ..reports.server_record import ServerRecord
+from ..reports.story.outline import outline
 from .directories.directory import CAPTURE, DATA
 from .directories.writer import Keeper
 from .driver import Played, Record, drive, event_log_of
@@ -34,6 +35,7 @@ from .registry import bundled
 from .result import record_of, unpromised, warnings_of
 from .runner import Runner, Summary
 from .story.messages import story_of
+from .story.servers import servers_of
 from .story.story import Inquiry
 from .test import Test
 from .workloads.workload import Workload
@@ -44,10 +46,14 @@ from .worlds.world import world_of
 
 @dataclass(frozen=True)
 class Recording:
-    """A run that is to be repeated: the faults that were planned for it, and the command that repeats it."""
+    """A run that is to be repeated: the faults that were planned for it, and the command that repeats it.
+
+    `minimal` says that shrinking has shown each of the faults to be needed for the failure.
+    """
 
     faults: tuple[Fault, ...]
     command: str
+    minimal: bool = False
 
 
 @dataclass(frozen=True, repr=False)
@@ -111,6 +117,7 @@ def run(
     keep_valid: bool = True,
     keep_data: bool = False,
     recording: Recording | None = None,
+    trials: bool = True,
 ) -> RunResult:
     """Run the test, and judge it. With `directory`, everything is kept there, the history while it happens.
 
@@ -126,7 +133,8 @@ def run(
     An interrupt (Ctrl-C) ends the run; what happened so far is kept, and graded `interrupted`. After the verdict it
     only ends the search for more. With `pcap` all packets are kept in the directory as well, and with `keep_data` what
     servers that are programs have in their own directories in the end. A `recording` is repeated with the faults that
-    were planned for it, whatever its seed would draw today.
+    were planned for it, whatever its seed would draw today. With `trials`, a kept simulated run that fails is repeated
+    with other faults and delays, to find out which faults it needs.
 
     Raises UsageError if the test names what does not exist, ContractError if the system does not start, and
     RunDirectoryError if the directory cannot be written.
@@ -141,10 +149,10 @@ def run(
         driven = _drive(prepared, keeper, say, pcap, keep_data)
         judging = _Judging(prepared, driven, keeper, say, tell, recording)
         left = judging.judge(budget_of(budget))
-        steps = judging.explain(left, tried=keep_valid) if place is not None else ()
+        servers = judging.explain(left, tried=keep_valid and trials) if keeper.path is not None else None
         result = judging.result
         say(Progress("writing the report", result.record.ended_at, driven.played.summary.operations))
-        keeper.rest(result.record, judging.judged, driven.played, steps)
+        keeper.rest(result.record, judging.judged, driven.played, servers)
     interrupted = PRESSES.taken() or result.interrupted or keeper.interrupted
     return replace_data(result, directory=keeper.path, unwritten=keeper.unwritten, interrupted=interrupted)
 
@@ -251,34 +259,35 @@ class _Judging:
                 self._say(Progress(next_stage, summary.ended_at, summary.operations))
         return None if budget.seconds is None else max(0.0, begun + budget.seconds - monotonic())
 
-    def explain(self, seconds: float | None, *, tried: bool) -> tuple[Step, ...]:
-        """Find out how a violation came about. Returns the steps of the run, where it was repeated and observed."""
-        played, record = self._driven.played, self.result.record
-        if self.judged.interrupted or played.interrupted:
-            return ()
-        story = None
-        steps: tuple[Step, ...] = ()
+    def explain(self, seconds: float | None, *, tried: bool) -> ServerRecord | None:
+        """Find out how a violation came about. Returns what is known of the servers."""
+        prepared, played, verdicts = self._prepared, self._driven.played, self.judged.verdicts
+        record, world = self.result.record, played.world
+        story = servers = None
         try:
+            servers = world.server_record()
+            if self.judged.interrupted or played.interrupted:
+                return servers
             PRESSES.hear()
-            if self._prepared.test.world == "simulated":
-                inquiry = Inquiry(self._prepared, record, played.history, self.judged.verdicts, seconds)
-                story = inquiry.story(tried=tried)
-                steps = inquiry.steps
-            elif self._prepared.system.program:
-                in_messages = keys_in_messages(self._prepared.test)
-                story = story_of(played, self._driven.events, self.judged.verdicts, in_messages)
+            if prepared.test.world == "simulated":
+                inquiry = Inquiry(prepared, record, played.history, verdicts, seconds)
+                story = inquiry.story(tried=tried, minimal=self._recording is not None and self._recording.minimal)
+                events = () if world.compressed_trace else world.trace
+                servers = servers_of(tuple(prepared.deployment.servers), events, inquiry.steps)
+            elif prepared.system.program:
+                story = story_of(played, self._driven.events, verdicts, keys_in_messages(prepared.test))
+            story = story or outline(played.history, verdicts, servers)
         except KeyboardInterrupt:
             self.result = replace_data(self.result, interrupted=True)
-            return steps
         if story is not None:
             with PRESSES.held():
                 self._keep(msgspec.structs.replace(record, story=story), self.judged)
-        return steps
+        return servers
 
     def _keep(self, record: RunRecord, judged: Judged) -> None:
         """Write what is known by now."""
         keeper, played = self._keeper, self._driven.played
-        keeper.results(record, judged, self._driven.events)
+        keeper.results(record, judged, played.history, self._driven.events)
         self.judged = judged
         self.result = RunResult(
             test=self._prepared.test,

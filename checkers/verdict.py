@@ -48,7 +48,7 @@ class Evidence:
 
     `anomaly` is the name of the pattern ("stale read", "value nobody wrote", …), `culprit` the index of the operation
     at which a reader should look first, `states` what the state can have been just before it returned, in words, given
-    these operations, and `answers` what it could have answered then: empty if that was not worked out.
+    these operations, and `answers` what it could have answered, given all other answers: empty if not verified.
 
     Of transactions, the checker itself says what is wrong, in `sentences`, the first of which sums it up. They call the
     operations T1, T2, … in their order here. `cycle` says why each comes before the next, the last before the first.

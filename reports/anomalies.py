@@ -209,7 +209,18 @@ OF_TRANSACTIONS: Final[Mapping[str, tuple[str, str]]] = {
 
 
 def about(anomaly: str) -> str:
-    """What the name means and its usual causes, in a line; "" for a name that a model of somebody's own gave."""
+    """The meaning of the name and its usual causes, in a line; "" for a name that a user's model gave."""
+    return f"{_entry(anomaly)[0]} {usual_causes(anomaly)}".strip()
+
+
+def usual_causes(anomaly: str) -> str:
+    """The usual causes in a sentence. A pattern without a name has none, and gets advice instead."""
+    causes = _entry(anomaly)[1]
+    if anomaly in ("not linearizable", "no order"):
+        return f"{causes.capitalize()}."
+    return causes and f"Usual causes: {causes}."
+
+
+def _entry(anomaly: str) -> tuple[str, str]:
     kind = anomaly.partition(" (")[0].removesuffix("-process").removesuffix("-realtime")
-    meaning, causes = MEANINGS.get(anomaly) or OF_TRANSACTIONS.get(kind, ("", ""))
-    return f"{meaning} Usual causes: {causes}." if meaning else ""
+    return MEANINGS.get(anomaly) or OF_TRANSACTIONS.get(kind, ("", ""))

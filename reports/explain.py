@@ -5,7 +5,7 @@ general one is used.
 """
 
 from collections import Counter
-from collections.abc import Sequence, Set
+from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -15,6 +15,7 @@ from ..histories.operation import Operation
 from ..histories.selection import concerning
 from .anomalies import about
 from .anomaly_context import Case
+from .clients import client_names, renamed
 from .cycles import cycle_svg
 from .faults import Span, active, in_words, spans
 from .headlines import headline
@@ -27,6 +28,9 @@ MOST_ROWS: Final = 40
 WIDE: Final = 100
 """How many characters are shown of a transaction's steps."""
 
+SMALL: Final = 2_000
+"""In a history with fewer operations, all of them are used to find the names of clients."""
+
 FEW: Final = 2
 """Up to how many faults of one family are named one by one."""
 
@@ -36,7 +40,7 @@ class OperationRow:
     """One operation of the evidence in words. `culprit` marks the one to look at first."""
 
     index: int
-    process: str
+    client: str
     request: str
     answer: str
     time: str
@@ -71,7 +75,7 @@ class Explanation:
         """The explanation as aligned plain text, the sentence first."""
         named = any(row.name for row in self.rows)
         cells = [
-            (*((row.name,) if named else ()), f"process {row.process}", row.request, row.answer, row.time, row.remark)
+            (*((row.name,) if named else ()), row.client, row.request, row.answer, row.time, row.remark)
             for row in self.rows
         ]
         widths = [max(map(len, column)) for column in zip(*cells, strict=True)] if cells else []
@@ -103,11 +107,20 @@ def explanations(verdict: Verdict, history: History, origin: int | None = None) 
         return ()
     start = history.span[0] if origin is None else origin
     faults = spans(history.nemesis) if history.nemesis else None
-    return tuple(
-        _told(evidence, faults, start)
-        if evidence.sentences
-        else _explanation(evidence, _scope(evidence, history), faults, start)
-        for evidence in verdict.evidence
+    found = []
+    for evidence in verdict.evidence:
+        scope = evidence.operations if evidence.sentences else _scope(evidence, history)
+        words = _told(evidence, faults, start) if evidence.sentences else _explanation(evidence, scope, faults, start)
+        found.append(_with_clients(words, client_names(history.operations if len(history) < SMALL else scope)))
+    return tuple(found)
+
+
+def _with_clients(words: Explanation, names: Mapping[int, str]) -> Explanation:
+    return replace(
+        words,
+        headline=renamed(words.headline, names),
+        steps=tuple(renamed(step, names) for step in words.steps),
+        rows=tuple(replace(row, client=renamed(row.client, names)) for row in words.rows),
     )
 
 
@@ -179,12 +192,12 @@ def _row(operation: Operation, evidence: Evidence, clock: Clock, width: int = 40
         remarks.append("its answer is not needed")
     elif operation.index in {each.index for each in evidence.relaxed}:
         only = ", ".join(show(element, 20) for element in evidence.elements or ())
-        remarks.append(f"as far as it tells of {only}" if only else "shows what was there then")
+        remarks.append(f"only {only} matters here" if only else "only the state after it matters here")
     if operation.error:
         remarks.append(plain(operation.error, 80))
     return OperationRow(
         index=operation.index,
-        process=str(operation.process),
+        client=f"process {operation.process}",
         request=request(operation, width),
         answer=answer(operation, width),
         time=_time(operation, clock),

@@ -1,5 +1,6 @@
 """When which fault was active, as the journal saw it."""
 
+import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 
@@ -50,6 +51,24 @@ def in_words(fault: Span, clock: Clock) -> str:
     """A fault with its targets and times, as in `partition s1 | s2, s3 (0.500–2.000 s)`."""
     what = plain(fault.detail or ", ".join(fault.targets))
     return f"{' '.join(filter(None, (plain(fault.family), what)))} ({clock.between(fault.start, fault.stop)})"
+
+
+def fault_sentence(family: str, targets: str) -> str:
+    """The start of a fault as a sentence, such as `The network splits: s1 | s2 s3`."""
+    done = {"kill": "killed", "pause": "paused", "crash": "stopped for good"}.get(family)
+    if done and re.fullmatch(r"\w[\w ./-]*", targets):
+        *most, last = targets.split()
+        return f"{', '.join(most)} and {last} are {done}" if most else f"{last} is {done}"
+    begins = {
+        "partition": "The network splits",
+        "messages.loss": "The network begins to lose messages",
+        "messages.duplicate": "The network begins to duplicate messages",
+        "messages.hold": "The network begins to hold messages back",
+        "clock.drift": "Clocks begin to drift",
+        "clock.jump": "Clocks jump",
+        "messages.delay": "The network begins to delay messages",
+    }.get(family, f"The fault {plain(family)} begins")
+    return f"{begins}: {plain(targets)}" if targets.strip() else begins
 
 
 def _same(start: NemesisEvent, stop: NemesisEvent) -> bool:

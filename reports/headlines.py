@@ -13,7 +13,7 @@ from ..histories.operation import Operation, Value
 from . import objects
 from .anomaly_context import MOST_OBSERVERS, Case
 from .meaning import can_be_composed, given, installs, left, refused, shown
-from .words import answer, name, noun, plain, request, show
+from .words import answer, either, name, noun, request, show
 
 LONGEST_TEXT: Final = 2_000
 """Up to how many characters a value is searched for what was appended twice."""
@@ -162,9 +162,7 @@ def _appended_twice(case: Case) -> Iterator[str]:
 def _generic(case: Case) -> str:
     many = f"these {case.constraints} operations" if case.constraints > 1 else "this operation"
     if case.culprit is not None and case.answers and case.constraints > 1:
-        *most, last = (plain(each, 40) for each in case.answers)
-        those = f"{', '.join(most)} or {last}" if most else last
-        return f"{_did(case, case.culprit)}: in any order of {many} that respects real time the answer is {those}"
+        return f"{_did(case, case.culprit)}; given the other answers, it had to be {either(case.answers)}"
     if case.culprit is not None and shown(case.culprit):
         return f"{_did(case, case.culprit)}, and no order of {many} that respects real time allows it"
     return f"no order of {many}{_of_key(case, ' on ')} that respects real time explains what they returned"

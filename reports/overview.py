@@ -2,81 +2,75 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from functools import cache
 
-from markupsafe import Markup
-
-from .page import HERE, TONES, environment, policy
+from .picture import Picture
+from .templating import render_template
 
 
 @dataclass(frozen=True)
 class Example:
-    """One run among those that failed alike. `report` is a link to its own page, "" if that was not kept."""
+    """One of the runs with the same cause. `report` is a link to its page, "" if the run was not kept."""
 
     seed: int
-    kind: str
-    operations: int
-    faults: int
-    sentence: str
     command: str
     report: str
 
 
 @dataclass(frozen=True)
 class Cause:
-    """What runs that failed alike have in common."""
+    """The runs that failed in the same way. The sentence and the picture are those of the first example."""
 
     name: str
     grade: str
     count: int
     marks: Sequence[str]
+    sentence: str
+    picture: Picture | None
     examples: Sequence[Example]
 
-    @property
-    def tone(self) -> str:
-        return TONES.get(self.grade, "bad" if self.grade == "crashed" else "unsure")
+
+@dataclass(frozen=True)
+class SystemResults:
+    """The numbers of tests of one system, and the causes of those that did not pass."""
+
+    name: str
+    passed: int
+    failed: int
+    undecided: int
+    causes: Sequence[Cause]
 
 
 @dataclass(frozen=True)
 class Overview:
-    """All that the page shows. `kinds` are the rows of the table under its `columns`, the grades from the fourth on.
+    """The content of the page. `kinds` are the rows of the table of all tests, under its `columns`.
 
-    `times` has for equal parts of the campaign how many tests were valid, failed, and neither; each part has a title.
+    `times` has, for equal parts of the campaign, a title and the numbers of tests that passed, failed, or did neither.
     """
 
     name: str
-    grade: str
+    extent: str
     sentence: str
-    facts: Sequence[tuple[str, str]]
+    systems: Sequence[SystemResults]
+    more_causes: int
     columns: Sequence[str]
     kinds: Sequence[Sequence[str]]
-    causes: Sequence[Cause]
-    more_causes: int
     times: Sequence[tuple[str, tuple[int, int, int]]]
     origin: str
+
+    @property
+    def title(self) -> str:
+        """The result of the campaign in a few words."""
+        failed = [each.name for each in self.systems if each.failed]
+        if failed:
+            return f"{failed[0]} failed" if len(failed) == 1 else f"{len(failed)} of {len(self.systems)} systems failed"
+        if any(each.undecided for each in self.systems):
+            return "No test failed, but some had no verdict"
+        return "All tests passed" if self.systems else "No test has ended"
 
 
 def render_overview(overview: Overview) -> str:
     """The page as HTML."""
-    css, script = _css(), (HERE / "static" / "campaign.js").read_text(encoding="utf-8")
-    return (
-        environment()
-        .get_template("campaign.html")
-        .render(
-            page=overview,
-            tone=TONES.get(overview.grade, "unsure"),
-            tones={**TONES, "crashed": "bad"},
-            bars=_bars(overview.times),
-            css=Markup(css),
-            script=Markup(script),
-            policy=policy(css, [script]),
-        )
-    )
-
-
-@cache
-def _css() -> str:
-    return "\n".join((HERE / "static" / name).read_text(encoding="utf-8") for name in ("page.css", "campaign.css"))
+    return render_template("campaign.html", page=overview, bars=_bars(overview.times))
 
 
 @dataclass(frozen=True)

@@ -1,36 +1,35 @@
 """The report of one run: a single HTML file that needs no network and is equal to the byte for equal runs."""
 
-import hashlib
-import json
-from base64 import b64encode
-from collections.abc import Sequence
-from dataclasses import dataclass
-from functools import cache
-from pathlib import Path
-from typing import Final, cast
+from bisect import bisect_left
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Final
 
-from jinja2 import Environment, FileSystemLoader, StrictUndefined
 from markupsafe import Markup
 
-from ..checkers.verdict import Validity, Verdict
+from ..checkers.verdict import Evidence, Validity, Verdict
 from ..histories.history import History
+from ..histories.operation import Operation
+from ..nemesis.cluster import PRIMARY_ROLES
 from ..nemesis.fault import Effect
+from .anomalies import usual_causes
+from .charts import charts
+from .clients import client_names
 from .explain import explanations
 from .fault_phase import under_faults
 from .faults import spans
+from .judged_run import JudgedRun, reduction
 from .latency import counts
+from .picture import picture_of
 from .record import Grade, Liveness, RunRecord
-from .story.steps import Step
-from .timeline import packed, timeline
-from .words import Clock, duration, plain
+from .server_record import LogLine, ServerRecord
+from .story.outline import outline
+from .templating import render_template
+from .timeline import Axis, timeline
+from .words import Clock
 
-HERE: Final = Path(__file__).parent
-STYLES: Final = ("uplot.min.css", "page.css")
-SCRIPTS: Final = ("uplot.min.js", "data.js", "lanes.js", "drawing.js", "timeline.js", "charts.js", "page.js")
-TONES: Final = {"valid": "good", "invalid": "bad"}
-
-AT_ONCE: Final = 4096
-"""How many texts of the timeline are read when the page opens; the others follow in parts of that size."""
+MOST_OPERATIONS, MOST_EVIDENCE, MOST_LOG_LINES = 500, 50, 400
+"""Maximum number of rows in a table of operations, of pieces of evidence for each checker, and of log lines."""
 
 MOST_FAULTS: Final = 200
 """How many faults the table lists; the timeline has them all."""
@@ -47,47 +46,58 @@ class FaultRow:
     remark: str
 
 
-def render(record: RunRecord, history: History, verdicts: Sequence[Verdict], steps: Sequence[Step] = ()) -> str:
+@dataclass(frozen=True)
+class Stretch:
+    """The operations of a part of a run, as a timeline and for a table. `proof` has the indexes of the evidence."""
+
+    timeline: Markup
+    operations: Sequence[Operation]
+    omitted: int
+    proof: Collection[int]
+    names: Mapping[int, str]
+    servers: Mapping[int, str]
+    clock: Clock
+
+
+def render(
+    record: RunRecord,
+    history: History,
+    verdicts: Sequence[Verdict],
+    servers: ServerRecord | None = None,
+    smallest: JudgedRun | None = None,
+) -> str:
     """The whole report as HTML. Nothing in it depends on when or where it was made.
 
-    `steps` are what nodes did, as far as it is known.
+    If the run was shrunk, the sentence and the picture at the top are those of the `smallest` run.
     """
+    run = JudgedRun(record, history, verdicts, servers)
     evidence = [each for verdict in verdicts for each in verdict.evidence]
-    css = _css()
-    scripts = _scripts()
+    capped = [replace(verdict, evidence=verdict.evidence[:MOST_EVIDENCE]) for verdict in verdicts]
+    explained = [each for verdict in capped for each in explanations(verdict, history, record.started_at)]
+    axis = Axis(record.started_at, max(record.ended_at, history.span[1] if len(history) else 0), record.started_at)
     faults, more_faults = _fault_rows(record, history)
-    data, later = _for_scripts(timeline(record, history, evidence, steps))
-    return (
-        environment()
-        .get_template("report.html")
-        .render(
-            record=record,
-            tone=TONES.get(record.grade, "unsure"),
-            tones=TONES,
-            verdicts=verdicts,
-            explanations=[each for v in verdicts for each in explanations(v, history, record.started_at)],
-            counts=counts(history.operations),
-            faults=faults,
-            under_faults=under_faults(record, history),
-            more_faults=more_faults,
-            warnings=(*record.warnings, *history.warnings),
-            clock=Clock(record.started_at),
-            operations=len(history.operations),
-            data=data,
-            later=later,
-            css=Markup(css),
-            scripts=[Markup(script) for script in scripts],
-            policy=policy(css, scripts),
-        )
+    leaders = (span for span in (servers.roles if servers else ()) if span.role in PRIMARY_ROLES)
+    return render_template(
+        "report.html",
+        served=False,
+        **_top(smallest or run),
+        reduction="" if smallest is None else reduction(smallest.size, run.size),
+        record=record,
+        verdicts=verdicts,
+        explanations=explained,
+        more_evidence=len(evidence) - len(explained),
+        operations=len(history),
+        whole=_stretch(run, axis, history.operations, next(iter(evidence), None)),
+        leaders=sorted(leaders, key=lambda span: span.start),
+        logs=_logs(servers.logs if servers else (), evidence),
+        counts=counts(history.operations),
+        charts=charts(axis, history.operations),
+        faults=faults,
+        more_faults=more_faults,
+        under_faults=under_faults(record, history),
+        warnings=(*record.warnings, *history.warnings),
+        clock=Clock(record.started_at),
     )
-
-
-def _for_scripts(data: dict[str, object]) -> tuple[Markup, list[Markup]]:
-    """What the page's scripts read when it opens, and the texts that they read later, part by part."""
-    texts = cast(list[str], data["texts"])
-    data["texts"], data["packed"] = texts[:AT_ONCE], AT_ONCE
-    later = [Markup(packed(texts[first : first + AT_ONCE])) for first in range(AT_ONCE, len(texts), AT_ONCE)]
-    return Markup(for_script(data)), later
 
 
 def render_check(
@@ -127,52 +137,56 @@ def render_check(
     return render(record, history, verdicts)
 
 
-@cache
-def environment() -> Environment:
-    """The templates of pages; everything that is put into them is escaped."""
-    made = Environment(
-        loader=FileSystemLoader(HERE / "templates"),
-        autoescape=True,
-        undefined=StrictUndefined,
-        trim_blocks=True,
-        lstrip_blocks=True,
-        finalize=_printable,
-    )
-    made.filters["duration"] = duration
-    made.filters["picture"] = Markup  # which escapes what it holds itself
-    return made
+def _top(run: JudgedRun) -> dict[str, object]:
+    """The values for the top of the page: the violation, its story and picture, and the operations at that time."""
+    violation, story, origin = run.violation, run.record.story, run.record.started_at
+    if violation is not None and (story is None or not story.sentences):
+        story = outline(run.history, run.verdicts, run.servers) or story
+    shown = around = None
+    for verdict in run.verdicts:
+        for evidence in verdict.evidence:
+            if shown is None and violation is not None and evidence.culprit == violation.operation:
+                (shown,) = explanations(replace(verdict, evidence=(evidence,)), run.history, origin)
+                around = _around(run, evidence)
+    picture = picture_of(story, violation, spans(run.history.nemesis))
+    values = {"violation": violation, "story": story, "picture": picture, "shown": shown, "around": around}
+    return {**values, "story_clock": Clock(origin), "usual_causes": usual_causes(shown.anomaly) if shown else ""}
 
 
-def _printable(value: object) -> object:
-    return plain(value, 2_000) if isinstance(value, str) and not isinstance(value, Markup) else value
+def _around(run: JudgedRun, evidence: Evidence) -> Stretch:
+    """The operations on the key of the evidence that overlap with it, or that may still take effect during it."""
+    first, last = min((each.invoked for each in evidence.operations), default=0), _end(evidence)
+    keys = {each.key for each in evidence.operations}
+    operations = [
+        each
+        for each in run.history.operations
+        if each.key in keys and each.invoked <= last and (each.outcome == "info" or (each.completed or 0) >= first)
+    ]
+    return _stretch(run, Axis(first, last, run.record.started_at), operations, evidence, cycle=bool(evidence.cycle))
 
 
-@cache
-def _css() -> str:
-    return "\n".join((HERE / "static" / name).read_text(encoding="utf-8") for name in STYLES)
+def _stretch(
+    run: JudgedRun, axis: Axis, operations: Sequence[Operation], evidence: Evidence | None, *, cycle: bool = False
+) -> Stretch:
+    """If the table has no room for all operations, it has those up to the end of the evidence."""
+    names = client_names(run.history.operations)
+    proof = {each.index for each in evidence.operations} if evidence else set()
+    end = max([MOST_OPERATIONS, *(place for place, each in enumerate(operations, 1) if each.index in proof)])
+    listed = operations[end - MOST_OPERATIONS : end]
+    drawn = timeline(axis, operations, names, spans(run.history.nemesis), run.servers, evidence, cycle=cycle)
+    servers = run.servers.asked if run.servers else {}
+    return Stretch(drawn, listed, len(operations) - len(listed), proof, names, servers, Clock(axis.origin))
 
 
-@cache
-def _scripts() -> tuple[str, ...]:
-    licence = (HERE / "static" / "uplot.LICENSE").read_text(encoding="utf-8")
-    sources = [(HERE / "static" / name).read_text(encoding="utf-8") for name in SCRIPTS]
-    return (f"/*!\n{licence}\n*/\n{sources[0]}", *sources[1:])
+def _logs(lines: Sequence[LogLine], evidence: Sequence[Evidence]) -> Sequence[LogLine]:
+    """The lines around the end of the first evidence, or else the first lines."""
+    middle = bisect_left(lines, _end(evidence[0]), key=lambda line: line.time) if evidence else 0
+    first = max(0, middle - MOST_LOG_LINES * 3 // 4)
+    return lines[first : first + MOST_LOG_LINES]
 
 
-def policy(css: str, scripts: Sequence[str]) -> str:
-    """A content security policy under which only these very scripts and styles run, and nothing is fetched."""
-
-    def hashes(sources: Sequence[str]) -> str:
-        digests = (hashlib.sha256(source.encode()).digest() for source in sources)
-        return " ".join(f"'sha256-{b64encode(digest).decode()}'" for digest in digests)
-
-    return f"default-src 'none'; img-src data:; style-src {hashes([css])}; script-src {hashes(scripts)}"
-
-
-def for_script(data: object) -> str:
-    """The data as JSON that cannot end the script element, nor begin a comment or a tag, wherever it is put."""
-    text = json.dumps(data, ensure_ascii=True, separators=(",", ":"), allow_nan=False)
-    return text.replace("<", "\\u003c").replace(">", "\\u003e").replace("&", "\\u0026")
+def _end(evidence: Evidence) -> int:
+    return max((each.completed or each.invoked for each in evidence.operations), default=0)
 
 
 def _fault_rows(record: RunRecord, history: History) -> tuple[list[FaultRow], int]:

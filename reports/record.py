@@ -74,6 +74,10 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     waited: int = 0
     story: Story | None = None
 
+    @property
+    def faults_begun(self) -> int:
+        return sum(effect.started is not None for effect in self.effects)
+
     def __repr__(self) -> str:
         """The grade in a line."""
         return f"<RunRecord: {self.grade}, {self.sentence}>"

@@ -1,4 +1,6 @@
-"""The servers of a database during a run: the server of each operation, their roles over time, and their logs."""
+"""The servers during a run: the server of each operation, their roles over time, and their logs."""
+
+from collections.abc import Iterable
 
 import msgspec
 
@@ -23,7 +25,8 @@ class LogLine(msgspec.Struct, frozen=True, gc=False):
 class ServerRecord(msgspec.Struct, frozen=True, kw_only=True):
     """The content of `servers.json`. Times are nanoseconds on the clock of the history.
 
-    `asked` has the server to which each operation was sent, by the number of the operation. A server has no span in
+    `asked` has the server to which each operation was sent, by the number of the operation; where a client may try
+    several servers, the one whose message completed the operation. A server has no span in
     `roles` while it does not answer. `logs` has the lines written during the run, in the order of their times.
     """
 
@@ -32,3 +35,16 @@ class ServerRecord(msgspec.Struct, frozen=True, kw_only=True):
     asked: dict[int, str]
     roles: tuple[RoleSpan, ...]
     logs: tuple[LogLine, ...]
+
+
+def role_spans(reports: Iterable[tuple[int, str, str]], end: int) -> tuple[RoleSpan, ...]:
+    """The spans of roles up to `end`, from reports (time, server, role) in order. The role "" gets no span."""
+    spans: list[RoleSpan] = []
+    current: dict[str, tuple[str, int]] = {}
+    for time, server, role in reports:
+        before, since = current.get(server, ("", 0))
+        if role != before:
+            spans.append(RoleSpan(server, before, since, time))
+            current[server] = role, time
+    spans += (RoleSpan(server, role, since, end) for server, (role, since) in current.items())
+    return tuple(span for span in spans if span.role)

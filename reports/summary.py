@@ -12,7 +12,9 @@ from .words import Clock, duration, plain
 if TYPE_CHECKING:
     from rich.text import Text
 
+    from .judged_run import JudgedRun
     from .record import RunRecord
+    from .violation import Violation
 
 Tone = Literal["plain", "dim", "good", "bad", "unsure", "strong", "command"]
 
@@ -53,19 +55,68 @@ def headline(record: "RunRecord") -> Line:
     return Line(f"{record.grade.upper()}  {record.sentence}", TONES.get(record.grade, "unsure"))
 
 
-def details(record: "RunRecord", history: History, verdicts: Sequence[Verdict]) -> tuple[Line, ...]:
-    """The run in words: facts, evidence, its story, what it still is, counts, faults, warnings, how to see it again."""
+def details(
+    record: "RunRecord", history: History, verdicts: Sequence[Verdict], smallest: "JudgedRun | None" = None
+) -> tuple[Line, ...]:
+    """The run in words, after its grade. If it was shrunk, the story is that of the `smallest` run."""
     return (
         *_facts(record),
         *_evidence(record, history, verdicts),
         *_beyond(record),
         *_verdicts(verdicts),
-        *_findings(record),
+        *finding_lines(record),
+        *_liveness(record),
         *_operations(history),
         *_faults(record, history),
         *(Line(f"warning: {plain(text)}", "unsure") for text in (*record.warnings, *history.warnings)),
+        *(story_lines(record) if smallest is None else _smallest(smallest, (len(history), record.faults_begun))),
         *_again(record),
     )
+
+
+def shrunk_lines(small: tuple[int, int], recorded: tuple[int, int]) -> Iterator[Line]:
+    """Introduces the smallest run. Each size is a number of operations and a number of faults."""
+    from .judged_run import reduction
+
+    yield Line("")
+    yield Line(f"Shrunk to {reduction(small, recorded)}, the run fails in the same way:", "strong")
+
+
+def violation_lines(violation: "Violation") -> Iterator[Line]:
+    """The violation, its evidence, and the answers that would have been right."""
+    yield Line(f"{violation.heading}: {plain(violation.sentence, 1_000)}", "bad")
+    yield from (Line(f"  {text}") for text in (*violation.evidence, violation.expected) if text)
+
+
+def finding_lines(record: "RunRecord") -> Iterator[Line]:
+    """The invariants that were broken."""
+    clock = Clock(record.started_at)
+    for finding in record.findings:
+        where = f"{finding.node}, {clock.at(finding.time)}"
+        yield Line(f"invariant {finding.monitor} broken ({where}): {plain(finding.sentence, 1_000)}", "bad")
+
+
+def story_lines(record: "RunRecord") -> Iterator[Line]:
+    """The numbered steps of the story, and the faults that it needs."""
+    if record.story is not None:
+        yield Line("")
+        yield Line("How it came about:", "strong")
+        yield from (Line(f"  {text}") for text in record.story.lines())
+
+
+def event_lines(record: "RunRecord") -> Iterator[Line]:
+    """The events of the story with their state changes, and the handlers to look at first."""
+    story, clock = record.story, Clock(record.started_at, 4)
+    if story is None or not story.events:
+        return
+    yield Line("")
+    yield Line("The events that bear on it (others are left out):", "strong")
+    for event in story.events:
+        yield Line(f"{'>' if event.position in story.look_at else ' '} {clock.at(event.time)}  {event.text}")
+    if marked := [event for event in story.events if event.position in story.look_at and event.handler]:
+        yield Line("")
+        yield Line("Look at the handlers of the events marked with >:", "strong")
+        yield from (Line(f"  {clock.at(event.time)}  {event.node}  {event.handler}") for event in marked)
 
 
 def paint(lines: Sequence[Line]) -> "Text":
@@ -89,19 +140,15 @@ def _evidence(record: "RunRecord", history: History, verdicts: Sequence[Verdict]
         first, *rest = explanation.lines()
         yield Line(f"{explanation.anomaly}: {first}", "bad")
         yield from (Line(f"  {text}") for text in rest)
-        if explanation is found[0]:
-            yield from _story(record)
-    if not found:
-        yield from _story(record)
     if len(found) > MOST_EVIDENCE:
         yield Line(f"  … and evidence for {len(found) - MOST_EVIDENCE} more keys in the report", "dim")
 
 
-def _story(record: "RunRecord") -> Iterator[Line]:
-    if record.story is not None:
-        yield Line("")
-        yield Line("How it came about:", "strong")
-        yield from (Line(f"  {text}") for text in record.story.lines())
+def _smallest(run: "JudgedRun", recorded: tuple[int, int]) -> Iterator[Line]:
+    yield from shrunk_lines(run.size, recorded)
+    if run.violation is not None:
+        yield from violation_lines(run.violation)
+    yield from story_lines(run.record)
 
 
 def _beyond(record: "RunRecord") -> Iterator[Line]:
@@ -117,11 +164,7 @@ def _verdicts(verdicts: Sequence[Verdict]) -> Iterator[Line]:
         yield Line(f"{verdict.checker}: {verdict.validity}. {verdict.reason}", tones[verdict.validity])
 
 
-def _findings(record: "RunRecord") -> Iterator[Line]:
-    clock = Clock(record.started_at)
-    for finding in record.findings:
-        where = f"{finding.node}, {clock.at(finding.time)}"
-        yield Line(f"invariant {finding.monitor} broken ({where}): {plain(finding.sentence)}", "bad")
+def _liveness(record: "RunRecord") -> Iterator[Line]:
     if record.liveness.sentence:
         tone: Tone = "plain" if record.liveness.met or not record.liveness.promised else "bad"
         yield Line(f"liveness: {plain(record.liveness.sentence)}", tone)

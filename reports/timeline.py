@@ -1,175 +1,128 @@
-"""The data that the page's timeline and charts are drawn from.
+"""Draws a stretch of a run as a static SVG: a row for each client, server and family of faults.
 
-Operations are columns of integers that refer to one table of texts, so that 50,000 of them stay small. Of a long table,
-the page unpacks what is looked at. Times are
-nanoseconds since the run began. Values travel as text: a browser would round large integers.
+Operations that share a pixel are merged, so the size of the picture does not depend on the length of the run.
 """
 
-import json
-from base64 import b64encode
-from collections.abc import Iterable, Sequence
-from zlib import compress
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from html import escape
+from typing import Final
+
+from markupsafe import Markup
 
 from ..checkers.verdict import Evidence
-from ..histories.history import History
 from ..histories.operation import Operation
-from ..histories.units import SECOND
-from .faults import Span, spans
-from .lanes import lanes
-from .latency import OUTCOMES, latencies, rates
-from .meaning import READS
-from .record import RunRecord
-from .story.steps import Step
-from .words import answer, name, plain, request
+from ..nemesis.cluster import PRIMARY_ROLES
+from .faults import Span, active
+from .server_record import ServerRecord
+from .words import Clock, answer, clipped, keyed_request
 
-LIMIT = 200
-"""How many characters of a value are shown; the journal has them all."""
+WIDTH, LEFT, RIGHT, ROW = 1200, 150, 50, 24
+"""Pixels: of the picture, of its margins, and of a row."""
+
+MOST_ROWS: Final = 24
+"""If a history has more processes than this, they share rows."""
+
+
+@dataclass(frozen=True)
+class Axis:
+    """The time from `first` to `last` (nanoseconds), shown in seconds since `origin`."""
+
+    first: int
+    last: int
+    origin: int
+
+    def x(self, time: int | None) -> int:
+        """The place of a time; None stands for the end."""
+        within = self.last if time is None else min(max(time, self.first), self.last)
+        return LEFT + (within - self.first) * (WIDTH - LEFT - RIGHT) // max(1, self.last - self.first)
+
+    def svg(self, parts: Iterable[str], height: int, label: str) -> Markup:
+        """A picture of these parts, with the ticks of the axis below them."""
+        clock = Clock(self.origin, 3 if self.last - self.first >= 10_000_000 else 6)
+        times = dict.fromkeys(self.first + (self.last - self.first) * tick // 5 for tick in range(6))
+        ticks = "".join(
+            f'<path class="tick" d="M{self.x(time)} 0v{height}"/>'
+            f'<text x="{self.x(time)}" y="{height + 14}" text-anchor="middle">{clock.at(time)}</text>'
+            for time in times
+        )
+        head = f'<svg class="chart" viewBox="0 0 {WIDTH} {height + 20}" role="img" aria-label="{escape(label)}">'
+        return Markup(f"{head}{ticks}{''.join(parts)}</svg>")
 
 
 def timeline(
-    record: RunRecord, history: History, evidence: Sequence[Evidence], steps: Sequence[Step] = ()
-) -> dict[str, object]:
-    """Everything that the page's scripts read, as JSON-like data."""
-    texts = _Texts()
-    origin = record.started_at
-    last = max([record.ended_at, *(o.completed or o.invoked for o in history.operations)])
-    faults = spans(history.nemesis)
-    buckets = max(12, min(60, len(history.operations) // 10))
-    rate = rates(history.operations, origin, last, buckets)
-    latency = latencies(history.operations, origin, last, (0.5, 0.99), buckets)
-    return {
-        "end": last - origin,
-        "healed": None if record.healed_at is None else record.healed_at - origin,
-        "rows": _rows(history, record.clients),
-        "operations": _columns(history.operations, record, texts),
-        "evidence": [_evidence(each, origin) for each in evidence],
-        "faults": _faults(faults, record, origin),
-        "marks": _marks(record, history),
-        "story": _story(record),
-        "lanes": lanes(record, history, steps, texts.number),
-        "rates": {
-            "times": [time - origin for time in rate.times],
-            "series": [
-                {"f": plain(f), "outcome": outcome, "values": list(values)} for f, outcome, values in rate.series
-            ],
-        },
-        "latencies": {
-            "times": [time - origin for time in latency.times],
-            "series": [
-                {"f": plain(f), "fraction": fraction, "values": list(values)} for f, fraction, values in latency.series
-            ],
-        },
-        "texts": texts.all(),
+    axis: Axis,
+    operations: Sequence[Operation],
+    names: Mapping[int, str],
+    faults: Sequence[Span],
+    servers: ServerRecord | None,
+    evidence: Evidence | None,
+    *,
+    cycle: bool = False,
+) -> Markup:
+    """The operations, with the evidence in red. With `cycle`, its transactions are named and joined by arrows."""
+    clients = sorted({names[each.process] for each in operations}, key=lambda name: (len(name), name))
+    rows = {client: place % MOST_ROWS for place, client in enumerate(clients)}
+    titles = [f"{name}, …" if n + MOST_ROWS < len(clients) else name for n, name in enumerate(clients[:MOST_ROWS])]
+    bars: defaultdict[tuple[int, str], set[tuple[int, int]]] = defaultdict(set)
+    for each in operations:
+        bars[rows[names[each.process]], each.outcome].add((axis.x(each.invoked), axis.x(each.completed)))
+    for title, css_class, start, stop in _backdrop(axis, faults, servers):
+        if title not in titles:
+            titles.append(title)
+        bars[titles.index(title), css_class].add((axis.x(start), axis.x(stop)))
+    parts = [f'<text y="{row * ROW + 16}">{escape(clipped(title, 20))}</text>' for row, title in enumerate(titles)]
+    parts += [f'<path class="{css}" d="{_path(row, found)}"/>' for (row, css), found in sorted(bars.items())]
+    if evidence is not None:
+        indexes = {each.index for each in evidence.operations[-100:]}
+        proof = [(each, rows[names[each.process]]) for each in operations if each.index in indexes]
+        parts += (_proof(axis, each, row) for each, row in proof)
+        parts += _cycle(axis, evidence, proof) if cycle else ()
+    return axis.svg(parts, len(titles) * ROW, "Timeline of operations, leaders and faults")
+
+
+def _backdrop(
+    axis: Axis, faults: Sequence[Span], servers: ServerRecord | None
+) -> Iterator[tuple[str, str, int, int | None]]:
+    """The bars below the clients: the title of the row, the CSS class, the start and the end."""
+    for span in sorted(() if servers is None else servers.roles, key=lambda span: span.server):
+        if span.start <= axis.last and span.end >= axis.first:
+            yield span.server, "leads" if span.role in PRIMARY_ROLES else "follows", span.start, span.end
+    for fault in sorted(active(faults, axis.first, axis.last), key=lambda fault: fault.family):
+        yield fault.family, "fault", fault.start, fault.stop
+
+
+def _path(row: int, bars: Iterable[tuple[int, int]]) -> str:
+    merged: list[list[int]] = []
+    for start, stop in sorted(bars):
+        if not merged or start > merged[-1][1]:
+            merged.append([start, start + 2])
+        merged[-1][1] = max(merged[-1][1], stop)
+    return "".join(f"M{start} {row * ROW + ROW // 2}H{stop}" for start, stop in merged)
+
+
+def _proof(axis: Axis, operation: Operation, row: int) -> str:
+    title = escape(clipped(f"{keyed_request(operation)}: {answer(operation)}", 200))
+    bar = (axis.x(operation.invoked), axis.x(operation.completed) + 2)
+    return f'<path class="proof" d="{_path(row, [bar])}"><title>{title}</title></path>'
+
+
+def _cycle(axis: Axis, evidence: Evidence, proof: Sequence[tuple[Operation, int]]) -> Iterator[str]:
+    """An arrow for each dependency, and the name of each transaction."""
+    places = {
+        each.index: ((axis.x(each.invoked) + axis.x(each.completed)) // 2, row * ROW + ROW // 2) for each, row in proof
     }
-
-
-def packed(texts: Sequence[str]) -> str:
-    """A part of the table of texts, as small as it gets: the page unpacks it when something in it is looked at."""
-    return b64encode(compress(json.dumps(texts, separators=(",", ":")).encode(), 6)).decode()
-
-
-class _Texts:
-    """Numbers each different text."""
-
-    def __init__(self) -> None:
-        self._numbers: dict[str, int] = {}
-
-    def number(self, text: str) -> int:
-        return self._numbers.setdefault(text, len(self._numbers))
-
-    def all(self) -> list[str]:
-        return list(self._numbers)
-
-
-def _row_of(operation: Operation, clients: int) -> int:
-    return operation.process % clients if clients > 0 else operation.process
-
-
-def _rows(history: History, clients: int) -> list[dict[str, object]]:
-    rows = sorted({_row_of(operation, clients) for operation in history.operations})
-    return [{"id": row, "name": f"c{row}" if clients > 0 else f"process {row}"} for row in rows]
-
-
-def _columns(operations: Sequence[Operation], record: RunRecord, texts: _Texts) -> dict[str, object]:
-    origin = record.started_at
-    return {
-        "index": [o.index for o in operations],
-        "process": [o.process for o in operations],
-        "row": [_row_of(o, record.clients) for o in operations],
-        "f": [texts.number(plain(o.f, LIMIT)) for o in operations],
-        "key": [texts.number("" if o.key is None else name(o.key)) for o in operations],
-        "request": [texts.number(request(o, LIMIT)) for o in operations],
-        "answer": [texts.number(answer(o, LIMIT)) for o in operations],
-        "outcome": [OUTCOMES.index(o.outcome) for o in operations],
-        "reads": [int(o.f in READS) for o in operations],
-        "start": [o.invoked - origin for o in operations],
-        "stop": [None if o.completed is None else o.completed - origin for o in operations],
-        "node": [texts.number(plain(o.node or "", LIMIT)) for o in operations],
-        "error": [texts.number(plain(o.error or "", LIMIT)) for o in operations],
-    }
-
-
-def _evidence(evidence: Evidence, origin: int) -> dict[str, object]:
-    return {
-        "operations": [operation.index for operation in evidence.operations],
-        "culprit": evidence.culprit,
-        "start": min(operation.invoked for operation in evidence.operations) - origin,
-        "stop": max(operation.completed or operation.invoked for operation in evidence.operations) - origin,
-    }
-
-
-def _story(record: RunRecord) -> dict[str, int] | None:
-    """When the story begins and ends: its last second, if it is longer. An answer long after all else is left out."""
-    told = () if record.story is None else record.story.sentences
-    times = sorted(sentence.time - record.started_at for sentence in told)
-    if len(times) > 1 and times[-1] - times[-2] > SECOND:
-        times.pop()
-    return {"start": max(times[0], times[-1] - SECOND), "stop": times[-1]} if times else None
-
-
-def _marks(record: RunRecord, history: History) -> list[dict[str, object]]:
-    """Moments to be marked: where a monitor found something, in the order of the findings, then other events."""
-    found = [(finding.time, finding.monitor, True) for finding in record.findings]
-    other = [
-        (event.time, " ".join(filter(None, (event.what, event.detail))), False)
-        for event in history.nemesis
-        if event.what not in ("start", "stop", "heal")
-    ]
-    if record.story is not None and record.story.lost is not None:
-        other.append((record.story.lost, "no way back", False))
-    return [
-        {"time": time - record.started_at, "text": plain(text), "broken": broken}
-        for time, text, broken in (*found, *other)
-    ]
-
-
-def _faults(faults: Iterable[Span], record: RunRecord, origin: int) -> list[dict[str, object]]:
-    counts = {effect.unit: effect.count for effect in record.effects}
-    lanes = _lanes(faults)
-    return [
-        {
-            "lane": lane,
-            "family": plain(fault.family),
-            "targets": plain(", ".join(fault.targets)),
-            "detail": plain(fault.detail),
-            "start": fault.start - origin,
-            "stop": None if fault.stop is None else fault.stop - origin,
-            "count": None if fault.unit is None else counts.get(fault.unit),
-        }
-        for lane, fault in lanes
-    ]
-
-
-def _lanes(faults: Iterable[Span]) -> list[tuple[int, Span]]:
-    """A lane for each fault: one family after the other, faults that overlap below each other."""
-    placed: list[tuple[int, Span]] = []
-    base = 0
-    ordered = list(faults)
-    for family in sorted({fault.family for fault in ordered}):
-        free: list[float] = []
-        for fault in (fault for fault in ordered if fault.family == family):
-            lane = next((n for n, time in enumerate(free) if time <= fault.start), len(free))
-            free[lane : lane + 1] = [float("inf") if fault.stop is None else fault.stop]
-            placed.append((base + lane, fault))
-        base += len(free)
-    return placed
+    yield (
+        '<marker id="head" markerUnits="userSpaceOnUse" markerWidth="9" markerHeight="8" refX="22" refY="4" '
+        'orient="auto"><path d="M0 0L9 4L0 8z"/></marker>'
+    )
+    for edge in evidence.cycle:
+        if edge.before in places and edge.after in places:
+            (ax, ay), (bx, by) = places[edge.before], places[edge.after]
+            bend = f"{(ax + bx) // 2 + (30 if by > ay else -30)} {(ay + by) // 2 + (-22 if bx > ax else 22)}"
+            yield f'<path class="edge" marker-end="url(#head)" d="M{ax} {ay}Q{bend} {bx} {by}"/>'
+    for number, each in enumerate(evidence.operations, 1):
+        if each.index in places:
+            x, y = places[each.index]
+            yield f'<circle cx="{x}" cy="{y}" r="11"/><text class="name" x="{x}" y="{y + 4}">T{number}</text>'

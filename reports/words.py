@@ -43,6 +43,17 @@ def duration(nanoseconds: float | None) -> str:
     return f"{nanoseconds / 1e9:.2f} s"
 
 
+def counted(number: int, what: str) -> str:
+    """`1 fault`, `1,200 faults`."""
+    return f"{number:,} {what}{'' if number == 1 else 's'}"
+
+
+def either(answers: Sequence[str]) -> str:
+    """`1, 2 or 3`."""
+    *most, last = (plain(each, 40) for each in answers)
+    return f"{', '.join(most)} or {last}" if most else last
+
+
 def show(value: Value, limit: int = 60) -> str:
     """The value in JSON's notation, every digit of it; beyond `limit` characters, its beginning, end and length."""
     from json import dumps
@@ -57,6 +68,11 @@ def plain(text: str, limit: int = 200) -> str:
         tail = limit // 3
         text = f"{text[: limit - tail]}…{text[-tail:]} ({length:,} characters)"
     return printable(text)
+
+
+def clipped(text: str, limit: int) -> str:
+    """The text, safe to print, and cut off with an ellipsis after `limit` characters."""
+    return printable(text if len(text) <= limit else f"{text[: limit - 1].rstrip()}…")
 
 
 def printable(text: str) -> str:
@@ -97,6 +113,16 @@ def request(operation: Operation, limit: int = 60) -> str:
     if operation.f == "cas" and isinstance(given, tuple) and len(given) == 2:
         return f"compare-and-set {show(given[0], limit)} → {show(given[1], limit)}"
     return operation.f if given is None and operation.f not in WRITERS else f"{operation.f} {show(given, limit)}"
+
+
+def keyed_request(operation: Operation, limit: int = 60) -> str:
+    """The request with its key: `write x = 7`, `read x`, `append "a" on x`."""
+    if operation.key is None:
+        return request(operation, limit)
+    key = name(operation.key)
+    if operation.f in WRITERS:
+        return f"{operation.f} {key} = {show(operation.input, limit)}"
+    return f"{operation.f} {key}" if operation.input is None else f"{request(operation, limit)} on {key}"
 
 
 def _steps(given: Value) -> Sequence[tuple[str, str, str]]:

@@ -31,6 +31,9 @@ if os.environ.pop("PYTHONDONTWRITEBYTECODE", ""):
     # Programs that tests start would each compile all sources again, which takes longer than most of them run.
     os.environ["PYTHONPYCACHEPREFIX"] = str(Path(__file__).resolve().parents[1] / ".pytest_cache" / "bytecode")
 
+# Shrinking adds seconds to each failing `splitbrain run`. The tests of it pass --shrink.
+os.environ["SPLITBRAIN_SHRINK"] = "0"
+
 settings.register_profile("repeatable", derandomize=True, database=None, deadline=None)
 settings.load_profile("repeatable")
 

@@ -2,11 +2,14 @@
 
 import re
 from collections.abc import Iterable
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from ...checkers.verdict import Evidence, Validity, Verdict
 from ...reports.record import Finding
-from ..run import RunResult
+
+if TYPE_CHECKING:
+    from ...reports.judged_run import JudgedRun
+    from ..run import RunResult
 
 LOOKED_AT: Final = 1000
 """How many characters of a sentence are looked at: it may quote a large value."""
@@ -20,7 +23,7 @@ _PARTICULAR: Final = re.compile(r"'[^']*'|\"[^\"]*\"|\b(?:None|True|False)\b|\S*
 _GAP: Final = re.compile(r"[\s…,]*…[\s…,]*")
 
 
-def cause(result: RunResult) -> str:
+def cause(result: "RunResult | JudgedRun") -> str:
     """What kept the run from passing: a short line, equal for runs that fail alike; "" for one that is valid.
 
     Of several things that went wrong it is the one nearest to the root: a crash, else the invariant that broke first,

@@ -1,10 +1,13 @@
 """Collects the content of a campaign's page from the campaign's directory."""
 
+from collections import Counter
 from pathlib import Path
 from typing import Final
 
-from ...reports.overview import Cause, Example, Overview
-from ..exits import INVALID, NOT_A_PASS, VALID, worst
+from ...reports.overview import Cause, Example, Overview, SystemResults
+from ...reports.picture import picture_of
+from ..directories.directory import REPORT, read_results
+from ..exits import INVALID
 from .examples import place_of
 from .plan import Plan
 from .row import Row
@@ -22,41 +25,44 @@ PARTS: Final = 60
 def overview(directory: Path, plan: Plan, tally: Tally, origin: str) -> Overview:
     """The page of a campaign whose tests were counted. `origin` says which code ran it."""
     groups = list(tally.sorted())
-    code = worst(tally.codes)
+    grades: dict[str, Counter[str]] = {group.system: Counter() for group in groups}
+    for kind, counts in sorted(tally.kinds.items()):
+        grades.setdefault(kind.system, Counter()).update(counts)
+    systems = []
+    for system, counts in grades.items():
+        passed, failed = counts["valid"], counts["invalid"] + counts["crashed"]
+        causes = [_cause(directory, plan, group) for group in groups[:MOST] if group.system == system]
+        systems.append(SystemResults(system, passed, failed, counts.total() - passed - failed, causes))
+    planned = "" if plan.size in (None, tally.count) else f" of {plan.size:,}"
     return Overview(
         name=directory.name,
-        grade={VALID: "valid", INVALID: "invalid", NOT_A_PASS: "unknown"}.get(code, "failed"),
+        extent=f"{tally.count:,}{planned} tests in {length(tally.ended)}",
         sentence=counted(tally),
-        facts=(
-            ("tests", f"{tally.count:,}" + ("" if plan.size in (None, tally.count) else f" of {plan.size:,}")),
-            ("causes of failure", f"{len(groups):,}"),
-            ("took", length(tally.ended)),
-        ),
+        systems=systems,
+        more_causes=max(0, len(groups) - MOST),
         columns=table(tally)[0],
         kinds=table(tally)[1:],
-        causes=[_cause(directory, plan, group) for group in groups[:MOST]],
-        more_causes=max(0, len(groups) - MOST),
         times=_times(directory, tally.ended),
         origin=origin,
     )
 
 
 def _cause(directory: Path, plan: Plan, group: Group) -> Cause:
+    simplest = group.examples[0]
+    sentence, picture = simplest.sentence, None
+    results = read_results(place_of(directory, plan, simplest))
+    if results is not None and results.violation is not None:
+        record, violation = results.record, results.violation
+        # The cause is named after the root, while the violation may be only a later symptom of it.
+        roots = (*(each for each in record.crashes if not each.excuse), *record.findings)
+        sentence, picture = roots[0].sentence if roots else violation.title, picture_of(record.story, violation)
     examples = [_example(directory, plan, row) for row in group.examples]
-    return Cause(group.name, group.examples[0].grade, group.count, marks(group), examples)
+    return Cause(group.name, simplest.grade, group.count, marks(group), sentence, picture, examples)
 
 
 def _example(directory: Path, plan: Plan, row: Row) -> Example:
-    report = place_of(directory, plan, row) / "report.html"
-    return Example(
-        seed=row.seed,
-        kind=f"{row.workload}, {row.faults}",
-        operations=row.operations,
-        faults=row.faults_hit,
-        sentence=row.sentence,
-        command=row.command,
-        report=report.relative_to(directory).as_posix() if report.exists() else "",
-    )
+    report = place_of(directory, plan, row) / REPORT
+    return Example(row.seed, row.command, report.relative_to(directory).as_posix() if report.exists() else "")
 
 
 def _times(directory: Path, ended: float) -> list[tuple[str, tuple[int, int, int]]]:

@@ -23,7 +23,7 @@ from ...reports.words import printable
 from .. import registry
 from ..campaign import words
 from ..campaign.code import changes, code_of
-from ..campaign.examples import missing, put_in_place, remove_others
+from ..campaign.examples import missing, place_of, put_in_place, remove_others
 from ..campaign.job import Job
 from ..campaign.junit import junit as junit_of
 from ..campaign.loop import Executor, work_off
@@ -38,6 +38,7 @@ from ..directories.directory import explained, place
 from ..exits import BAD_INPUT, NOT_A_PASS, worst
 from .campaign_file import Contents, of_tests, read
 from .common_options import runs_dir
+from .json_output import Document, Output, json_option, path_of, tally_document
 from .option_types import length, number, size
 from .run_options import Requested, run_options
 from .terminal import Status, show, shown_path
@@ -79,6 +80,7 @@ LIVE_EVERY, PLAIN_EVERY, SELDOM = 0.2, 5.0, 60.0
 @size("--test-memory", default="4G", help="Memory limit for one test.")
 @run_options
 @runs_dir
+@json_option
 def command(
     what: tuple[str, ...],
     seeds: int | None,
@@ -96,7 +98,7 @@ def command(
     requested: Requested,
     runs_dir: Path,
     **more: int | None,
-) -> int:
+) -> Output:
     """Run many tests on all cores, and sort their failures by cause.
 
     Give SYSTEMS with options as for `splitbrain run`, or a FILE that lists the tests (docs/campaigns.md). A campaign
@@ -164,7 +166,17 @@ def command(
         codes.append(NOT_A_PASS)
     where = f"Report: {shown_path(page)}" if reported else f"Results: {shown_path(directory / ROWS)}"
     show([Line(""), Line(where, "dim")])
-    return worst(codes)
+    return worst(codes), lambda: _document(directory, plan, tally, interrupted)
+
+
+def _document(directory: Path, plan: Plan, tally: Tally, interrupted: bool) -> Document:
+    return {
+        "kind": "campaign",
+        **tally_document(tally, partial(place_of, directory, plan)),
+        "interrupted": interrupted,
+        "report": path_of(directory / PAGE),
+        "results": path_of(directory / ROWS),
+    }
 
 
 class _Campaign:

@@ -42,7 +42,7 @@ def details(checked: Checked, first: Checked) -> Sequence[Line]:
         found.append("interrupted; the verdict holds")
     if checked.instead is not None:
         found.append(hint(checked.instead))
-    told = [Line(f"  {text}") for text in (*found, *beyond(checked.judged.graded))]
+    told = [Line(f"  {text}") for text in (*found, *_beyond(checked))]
     return [*told, *read_as(checked), *(Line(f"  warning: {text}", "unsure") for text in checked.warnings)]
 
 
@@ -78,6 +78,17 @@ def _as_data(reading: Reading) -> Mapping[str, object]:
         for each in reading.questions
     ]
     return msgspec.structs.asdict(reading) | {"options": str(reading), "questions": questions}
+
+
+def _beyond(checked: Checked) -> Sequence[str]:
+    """The weaker guarantees that the history meets, with clients named as in the evidence."""
+    lines = beyond(checked.judged.graded)
+    if not any("process " in line for line in lines):
+        return lines
+    from ...reports.clients import client_names, renamed
+
+    names = client_names(checked.history.operations)
+    return [renamed(line, names) for line in lines]
 
 
 def hint(model: str) -> str:
@@ -131,7 +142,7 @@ def write_report(checked: Checked, report: str) -> None:
         checked.history,
         checked.verdicts,
         facts,
-        beyond(checked.judged.graded),
+        _beyond(checked),
         (*([] if checked.instead is None else [hint(checked.instead)]), *checked.notes, *checked.lints),
         checked.began,
     )

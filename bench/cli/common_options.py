@@ -54,6 +54,24 @@ def budget(command: F) -> F:
     return cast(F, decorated)
 
 
+def shrinking(command: F) -> F:
+    """The options for shrinking a failing run before it is explained. The command gets `shrink_seconds`, 0 for none."""
+
+    @click.option(
+        "--shrink/--no-shrink",
+        default=True,
+        envvar="SPLITBRAIN_SHRINK",
+        show_envvar=True,
+        help="Shrink a failing simulated run before explaining it, which is the default.",
+    )
+    @length("--shrink-time", default="10s", help="Maximum processor time for this shrinking.")
+    @wraps(command)
+    def combined(shrink: bool, shrink_time: int, **others: object) -> object:
+        return command(shrink_seconds=shrink_time / SECOND if shrink else 0.0, **others)
+
+    return cast(F, combined)
+
+
 def hosts(command: F) -> F:
     """The options that say which hosts the remote world has; `remote` is what they come to, None without hosts."""
 

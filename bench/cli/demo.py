@@ -9,7 +9,7 @@ import msgspec
 
 from ...nemesis.effects import sentence
 from ...reports.explain import explain
-from ...reports.summary import TONES, Line
+from ...reports.summary import TONES, Line, story_lines
 from .. import registry
 from ..directories.directory import REPORT, link_latest, place
 from ..exits import OWN_ERROR, VALID
@@ -77,6 +77,7 @@ def story(result: RunResult) -> Iterator[Line]:
         if lines:
             yield Line("")
             yield from (Line(f"  {line}") for line in lines)
+    yield from story_lines(record)
 
 
 def verdict_line(result: RunResult) -> Line:

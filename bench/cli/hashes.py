@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final
 
-SIMULATING: Final = ("run", "replay", "shrink", "demo", "explore", "lab")
+SIMULATING: Final = ("run", "replay", "shrink", "explain", "demo", "explore", "lab")
 HASHES: Final = "PYTHONHASHSEED"
 BEFORE: Final = "SPLITBRAIN_HASHSEED"
 """Says to the process that is started again what the first variable was, for the programs that it will start."""

@@ -15,9 +15,10 @@ from ...nemesis.selection import PATTERNS
 from ...reports.words import printable
 from ...systems.system import System
 from .. import registry
-from ..directories.kept_runs import kept_runs
-from ..exits import SEVERITY
+from ..directories.kept_runs import KeptRun, kept_runs
+from ..exits import SEVERITY, VALID
 from .common_options import runs_dir
+from .json_output import Document, Output, json_option
 from .terminal import shown_path, width
 
 KINDS = ("systems", "options", "workloads", "faults", "models", "levels", "checkers", "bugs", "runs")
@@ -27,7 +28,8 @@ KINDS = ("systems", "options", "workloads", "faults", "models", "levels", "check
 @click.argument("kind", type=click.Choice(KINDS))
 @click.argument("system", required=False)
 @runs_dir
-def command(kind: str, system: str | None, runs_dir: Path) -> None:
+@json_option
+def command(kind: str, system: str | None, runs_dir: Path) -> Output:
     """List the names that other commands take. Runs are listed with failures first, and the newest first.
 
     `list options SYSTEM` shows the options of a system, and the settings for a cluster of it that already runs.
@@ -35,32 +37,32 @@ def command(kind: str, system: str | None, runs_dir: Path) -> None:
     if (kind == "options") != (system is not None):
         raise UsageError("a system belongs after `options` only, as in: splitbrain list options etcd")
     if system is not None:
-        options(system)
+        items = options(system)
     elif kind == "bugs":
-        bugs()
+        items = bugs()
     elif kind == "runs":
-        kept = list(runs(runs_dir))
-        if kept:
-            echo(kept)
-        else:
-            click.echo(f"no run is kept in {runs_dir}", err=True)
+        items = runs(runs_dir)
     else:
-        rows = {
-            "systems": systems,
-            "workloads": workloads,
-            "faults": faults,
-            "models": models,
-            "levels": levels,
-            "checkers": checkers,
-        }
-        echo(list(rows[kind]()))
+        items = names(kind)
+    return VALID, lambda: {"kind": "list", "of": kind, "items": items}
+
+
+def names(kind: str) -> list[Document]:
+    """Show the names of one kind with their summaries, and return them as items."""
+    tables = {each.__name__: each for each in (systems, workloads, faults, models, levels, checkers)}
+    rows = list(tables[kind]())
+    echo(rows)
+    if kind == "models":
+        return [{"name": name, "operations": known.split(", "), "summary": text} for name, known, text in rows]
+    return [{"name": name, "summary": text} for name, text in rows]
 
 
 def systems() -> Iterable[Sequence[str]]:
     return ((name, system.summary) for name, system in loaded())
 
 
-def options(name: str) -> None:
+def options(name: str) -> list[Document]:
+    """Show the options of a system, and return them as items."""
     from ...systems.running.clients import ALIASES, CLIENTS, client_named
     from ...systems.running.description import options_of
     from ...systems.running.settings import COMMON, variables_of
@@ -80,6 +82,7 @@ def options(name: str) -> None:
         click.echo("Settings (in the URL, in the cluster file, or in the environment)")
         settings = {**COMMON, **client.settings}
         echo([(f"  {each}", f"{about} ({', '.join(variables_of(client, each))})") for each, about in settings.items()])
+    return [{"name": option, "values": values} for option, values in system.options.items()]
 
 
 def workloads() -> Iterable[Sequence[str]]:
@@ -122,20 +125,42 @@ def checkers() -> Iterable[Sequence[str]]:
     yield "echo", "every answer equals its request (workload ping)"
 
 
-def runs(directory: Path) -> Iterable[Sequence[str]]:
-    """Where each run is kept, when it ended, its grade, its test, and why."""
+def runs(directory: Path) -> list[Document]:
+    """Show the runs that are kept, and return them as items."""
     found = sorted(kept_runs(directory), key=lambda run: (-SEVERITY.index(run.exit_code), run.ended), reverse=True)
-    for run in found:
-        when = datetime.fromtimestamp(run.ended).strftime("%Y-%m-%d %H:%M")
-        yield shown_path(run.directory), when, run.grade, f"{run.system}, seed {run.seed}: {run.sentence}"
+    if found:
+        echo(list(map(_row, found)))
+    else:
+        click.echo(f"no run is kept in {directory}", err=True)
+    return [
+        {
+            "run": shown_path(run.directory),
+            "ended": round(run.ended, 3),
+            "verdict": run.grade,
+            "reason": run.sentence,
+            "cause": run.cause or None,
+            "system": run.system,
+            "seed": run.seed,
+        }
+        for run in found
+    ]
 
 
-def bugs() -> None:
+def _row(run: KeptRun) -> Sequence[str]:
+    when = datetime.fromtimestamp(run.ended).strftime("%Y-%m-%d %H:%M")
+    return shown_path(run.directory), when, run.grade, f"{run.system}, seed {run.seed}: {run.sentence}"
+
+
+def bugs() -> list[Document]:
+    """Show the planted bugs by system, and return them as items."""
+    items: list[Document] = []
     for name, system in loaded():
         planted = system.bugs.values()
         if planted:
             click.echo(printable(name))
             echo([(f"  {bug.name}", bug.breaks) for bug in planted])
+            items += ({"system": name, "name": bug.name, "summary": bug.breaks} for bug in planted)
+    return items
 
 
 def loaded() -> Iterator[tuple[str, System]]:

@@ -58,4 +58,5 @@ def command(
     probe = Probe(command=tuple(map(masked, words)), undo=masked(undo), before=before, after=after)
     requested = replace(requested, fields={**requested.fields, "probe": probe, "time": time})
     test = requested.test(cluster, draw_seed() if seed is None else seed)
-    return run_one(test, runs_dir, " (drawn)" if seed is None else "", requested.budget, pcap=False, keep_data=False)
+    drawn = " (drawn)" if seed is None else ""
+    return run_one(test, runs_dir, drawn, requested.budget, pcap=False, keep_data=False).exit_code

@@ -18,6 +18,7 @@ from ..lines import opened
 from ..preparation import recorded_now, resolve
 from ..run import Recording
 from .common_options import budget, runs_dir
+from .json_output import Output, json_option, result_document
 from .terminal import run_and_show, shown_path
 
 CAMPAIGN = "replay"
@@ -29,7 +30,8 @@ CAMPAIGN = "replay"
 @click.option("--exact", is_flag=True, help="Refuse if the code is not the same as when RUN was recorded.")
 @budget
 @runs_dir
-def command(recorded: str, exact: bool, runs_dir: Path, budget: Budget) -> int:
+@json_option
+def command(recorded: str, exact: bool, runs_dir: Path, budget: Budget) -> Output:
     """Run the test of RUN again, with the faults that were planned for it, and report whether both runs are equal.
 
     RUN is a run directory, a run id, or `latest`.
@@ -66,7 +68,9 @@ def command(recorded: str, exact: bool, runs_dir: Path, budget: Budget) -> int:
             )
         same += first_difference(path / EVENTS, result.directory / EVENTS)
     click.echo(same)
-    return result.exit_code
+    comparable = record is not None and record.event_log and "interrupted" not in (record.grade, result.record.grade)
+    equal = record.event_log == result.record.event_log if record is not None and comparable else None
+    return result.exit_code, lambda: {**result_document(result), "recorded": shown_path(path), "same": equal}
 
 
 def first_difference(recorded: Path, replayed: Path) -> str:

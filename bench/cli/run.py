@@ -1,8 +1,8 @@
 """`splitbrain run`"""
 
-from collections import Counter
 from collections.abc import Iterator
 from contextlib import suppress
+from functools import partial
 from itertools import islice
 from pathlib import Path
 from typing import Final
@@ -20,17 +20,23 @@ from ..campaign.loop import work_off
 from ..campaign.plan import Plan
 from ..campaign.pool import Pool, cores
 from ..campaign.row import NOT_STARTED, Row
+from ..campaign.tally import Tally
 from ..directories.directory import link_latest, place
-from ..exits import NOT_A_PASS, worst
+from ..exits import INVALID, NOT_A_PASS, worst
 from ..interrupts import PRESSES
-from ..run import Progress
+from ..run import Progress, RunResult
 from ..test import Test
-from .common_options import draw_seed, runs_dir
+from .common_options import draw_seed, runs_dir, shrinking
+from .explain import explain_run
+from .json_output import Document, Output, json_option, result_document, tally_document
 from .option_types import number
 from .run_options import Requested, run_options
 from .terminal import reporter, run_and_show, show
 
 CAMPAIGN = "default"
+SEARCHED: Final = 1000
+"""Number of seeds that --until-failure tries by default."""
+
 FEW: Final = 20
 """So many tests are over sooner than processes for them have started."""
 
@@ -42,10 +48,27 @@ FEW: Final = 20
     low=0,
     help="Seed of all random choices. In the simulator the same seed repeats the same run. [default: random; printed]",
 )
-@number("--seeds", default=1, help="Number of tests to run, with the seeds SEED, SEED + 1, and so on.")
+@number(
+    "--seeds",
+    help="Number of tests to run, with the seeds SEED, SEED + 1, and so on. "
+    f"[default: 1; with --until-failure {SEARCHED}]",
+)
+@click.option(
+    "--until-failure", is_flag=True, help="End at the first seed that is invalid or crashes, and show that run."
+)
+@shrinking
 @run_options
 @runs_dir
-def command(system: str, seed: int | None, seeds: int, requested: Requested, runs_dir: Path) -> int:
+@json_option
+def command(
+    system: str,
+    seed: int | None,
+    seeds: int | None,
+    until_failure: bool,
+    shrink_seconds: float,
+    requested: Requested,
+    runs_dir: Path,
+) -> Output:
     """Run SYSTEM under a workload while faults are injected, and judge what happened.
 
     SYSTEM is a name (see `splitbrain list systems`) or module:attribute. For a cluster that already runs, it is a
@@ -53,28 +76,41 @@ def command(system: str, seed: int | None, seeds: int, requested: Requested, run
     """
     test = requested.test(system, draw_seed() if seed is None else seed)
     drawn = " (drawn)" if seed is None else ""
-    if seeds == 1:
-        return run_one(test, runs_dir, drawn, requested.budget, requested.pcap, requested.keep_data)
-    return run_many(requested.job(test), seeds, runs_dir, drawn)
+    if (seeds or 1) == 1 and not until_failure:
+        result = run_one(test, runs_dir, drawn, requested.budget, requested.pcap, requested.keep_data, shrink_seconds)
+        return result.exit_code, lambda: result_document(result)
+    series = Series(runs_dir, seeds or SEARCHED, until_failure)
+    run_many(requested.job(test), series, runs_dir, drawn)
+    failure: Document | None = None
+    if series.failure is not None and series.failure.directory and not series.failure.warnings:
+        show([Line("")])
+        with suppress(KeyboardInterrupt):  # the verdict holds
+            failure = explain_run(Path(series.failure.directory), shrink_seconds, events=False)[1]()
+    counted = partial(tally_document, series.tally, lambda row: Path(row.directory) if row.directory else None)
+    return series.exit_code, lambda: {"kind": "series", **counted(), "failure": failure}
 
 
-def run_one(test: Test, runs: Path, drawn: str, budget: Budget, pcap: bool, keep_data: bool) -> int:
-    """Run a test, keep it, show it, and return its exit code."""
+def run_one(
+    test: Test, runs: Path, drawn: str, budget: Budget, pcap: bool, keep_data: bool, shrink_seconds: float = 0.0
+) -> RunResult:
+    """Run a test, keep it, and show it."""
     label = f"{test.system}, seed {test.seed}{drawn}"
     click.echo(printable(f"running {label}"), err=True)
-    result = run_and_show(test, place(runs, CAMPAIGN, test), label, budget=budget, pcap=pcap, keep_data=keep_data)
+    where = place(runs, CAMPAIGN, test)
+    result = run_and_show(
+        test, where, label, budget=budget, pcap=pcap, keep_data=keep_data, shrink_seconds=shrink_seconds
+    )
     with PRESSES.held():
         link_latest(runs, result.directory)
-    return result.exit_code
+    return result
 
 
-def run_many(job: Job, seeds: int, runs: Path, drawn: str) -> int:
-    """Run a test with several seeds, one line each; keep those that do not pass, and say how to see them again."""
-    test = job.test
+def run_many(job: Job, series: "Series", runs: Path, drawn: str) -> None:
+    """Run a test with the seeds of the series, and keep the runs that do not pass."""
+    test, seeds = job.test, series.seeds
     click.echo(printable(f"running {test.system}, {seeds} seeds from {test.seed}{drawn}"), err=True)
     plan = Plan(tests=(job,), seeds=seeds)
     jobs = (replace(each, directory=str(place(runs, CAMPAIGN, each.test))) for each in plan.left(()))
-    series = Series(runs)
     with reporter(test.system) as progress, suppress(KeyboardInterrupt):
         here = Here(progress)
 
@@ -86,11 +122,11 @@ def run_many(job: Job, seeds: int, runs: Path, drawn: str) -> int:
         def more() -> bool:
             done = series.count + 1
             progress.label = f"{test.system}, seed {test.seed + series.count} ({done} of {seeds})"
-            return not here.interrupted
+            return not here.interrupted and not series.has_failed
 
         many = seeds > FEW and not job.alone
         work_off(islice(jobs, 1 if many else None), here, tell, more)  # what is wrong with all of them is told at once
-        if many and not here.interrupted:
+        if many and more():
             progress(Progress("running", 0, 0))
             with Pool(cores()) as pool:
                 try:
@@ -99,28 +135,39 @@ def run_many(job: Job, seeds: int, runs: Path, drawn: str) -> int:
                     pool.interrupt()
                     work_off((), pool, tell, more)
     series.close()
-    return worst([*series.codes, *([NOT_A_PASS] if series.count < seeds else [])])
 
 
 class Series:
-    """Shows what became of tests, in their order, whichever is over first."""
+    """Shows the results of tests in the order of their seeds, whichever test ends first.
 
-    def __init__(self, runs: Path) -> None:
-        self.codes: list[int] = []
+    With `until_failure`, valid tests are only counted, and `failure` is the first one that failed. `has_failed` is set
+    as soon as any test has failed, so that no further test begins.
+    """
+
+    def __init__(self, runs: Path, seeds: int, until_failure: bool) -> None:
+        self.seeds = seeds
+        self.tally = Tally(keep=3)
+        self.failure: Row | None = None
+        self.has_failed = False
         self._runs = runs
-        self._grades: Counter[str] = Counter()
+        self._until_failure = until_failure
         self._early: dict[int, Row] = {}
 
     @property
     def count(self) -> int:
-        """How many were shown."""
-        return len(self.codes)
+        """The number of tests that were counted."""
+        return self.tally.count
+
+    @property
+    def exit_code(self) -> int:
+        return worst([*self.tally.codes, *([NOT_A_PASS] if self.count < self.seeds else [])])
 
     def tell(self, row: Row) -> None:
         """Take a test that is over, and show it as soon as all before it were. Raises ContractError if none starts."""
         if row.grade == NOT_STARTED and row.number == 0:
             raise ContractError(row.sentence)  # It has never started, so it will not with the next seed.
         self._early[row.number] = row
+        self.has_failed |= self._until_failure and row.exit_code == INVALID
         while self.count in self._early:
             self._show(self._early.pop(self.count))
 
@@ -128,14 +175,18 @@ class Series:
         """Show those that were over before one that never was, and how many there were of each grade."""
         for _, row in sorted(self._early.items()):
             self._show(row)
-        show([Line(", ".join(f"{count} {grade}" for grade, count in sorted(self._grades.items())), "strong")])
+        show([Line(", ".join(f"{count} {grade}" for grade, count in sorted(self.tally.grades.items())), "strong")])
 
     def _show(self, row: Row) -> None:
-        self.codes.append(row.exit_code)
-        self._grades[row.grade] += 1
+        if self.failure is not None:
+            return
+        self.tally.add(row)
+        if self._until_failure and row.exit_code == INVALID:
+            self.failure = row
         if row.directory:
             link_latest(self._runs, Path(row.directory))
-        show(list(_lines(row)))
+        if not (self._until_failure and row.passed):
+            show(list(_lines(row)))
 
 
 def _lines(row: Row) -> Iterator[Line]:

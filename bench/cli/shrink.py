@@ -9,6 +9,7 @@ from ...errors import UsageError
 from ...histories import output_file
 from ...histories.store import load, save
 from ...reports.explain import explain
+from ...reports.judged_run import reduction
 from ...reports.summary import Line
 from ..campaign.cause import cause
 from ..directories.directory import HISTORY, find_run, link_latest, place, read_plan, read_recorded
@@ -22,6 +23,7 @@ from ..shrinking.history import smallest
 from ..shrinking.search import shrink
 from ..test import Test
 from .common_options import budget, runs_dir
+from .json_output import Output, json_option, path_of, result_document
 from .terminal import reporter, run_and_show, show, shown_path
 
 CAMPAIGN = "shrunk"
@@ -37,7 +39,8 @@ CAMPAIGN = "shrunk"
 )
 @budget
 @runs_dir
-def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budget) -> int:
+@json_option
+def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budget) -> Output:
     """Find the fewest faults and operations with which RUN still fails for the same cause.
 
     RUN is a run directory, a run id, or `latest`. The smallest run is kept in a run directory of its own. Ctrl-C ends
@@ -68,17 +71,20 @@ def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budge
         test = shrunk.result.test
         faults = test.schedule
     where = place(runs_dir, CAMPAIGN, test)
-    again = Recording(plan_of(test) if faults is None else faults, f"splitbrain replay {shown_path(where)}")
+    again = Recording(
+        plan_of(test) if faults is None else faults, f"splitbrain replay {shown_path(where)}", shrunk.minimal
+    )
     result = run_and_show(test, where, "running it again", budget=budget, recording=again)
     link_latest(runs_dir, result.directory)
     show([Line(""), Line(_compared(before, result, shrunk.runs), "strong")])
     if emit_test is not None:
         _write(emit_test, emitted(result))
         show([Line(f"Test: {shown_path(emit_test)}", "dim")])
-    return result.exit_code
+    more = {"recorded": shown_path(path), "attempts": shrunk.runs, "emitted": path_of(emit_test)}
+    return result.exit_code, lambda: {**result_document(result), **more}
 
 
-def _history(path: Path, test: Test, runs: Path, budget: Budget) -> int:
+def _history(path: Path, test: Test, runs: Path, budget: Budget) -> Output:
     """Keep what proves the violation of a run in real time, and show it."""
     history = load(path / HISTORY)
     _, workload = resolve(test)
@@ -98,18 +104,14 @@ def _history(path: Path, test: Test, runs: Path, budget: Budget) -> int:
     show([Line(line) for verdict in judged.verdicts for line in explain(verdict, history)])
     what = f"{len(history):,} operations became {len(small):,}. The run was in real time, and was not repeated."
     show([Line(""), Line(what, "strong"), Line(f"History: {shown_path(where)}", "dim")])
-    return INVALID
+    files = {"recorded": shown_path(path), "history": shown_path(where)}
+    return INVALID, lambda: {"kind": "history", "verdict": "invalid", "operations": len(small), **files}
 
 
 def _compared(before: RunResult, after: RunResult, runs: int) -> str:
     """How much smaller the test has become."""
-    faults = [sum(effect.started is not None for effect in result.record.effects) for result in (before, after)]
-    operations = _of(len(after.history), len(before.history), "operation")
-    return f"Left are {operations} and {_of(faults[1], faults[0], 'fault')}, after {runs:,} runs"
-
-
-def _of(left: int, before: int, what: str) -> str:
-    return f"{left:,} of {before:,} {what}{'' if before == 1 else 's'}"
+    small, recorded = ((len(result.history), result.record.faults_begun) for result in (after, before))
+    return f"Left are {reduction(small, recorded)}, after {runs:,} runs"
 
 
 def _write(file: Path, text: str) -> None:

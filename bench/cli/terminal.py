@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 import click
 
 from ...checkers.checker import Budget
+from ...errors import SplitbrainError
 from ...histories.units import SECOND
 from ...reports.summary import Line, details, headline, paint
 from ...reports.words import printable
@@ -21,6 +22,8 @@ if TYPE_CHECKING:
 
     from rich.live import Live
 
+    from ...reports.judged_run import JudgedRun
+    from ...reports.record import RunRecord
     from ..run import Progress, Recording, RunResult
     from ..test import Test
 
@@ -146,6 +149,7 @@ def run_and_show(
     pcap: bool = False,
     keep_data: bool = False,
     recording: "Recording | None" = None,
+    shrink_seconds: float = 0.0,
 ) -> "RunResult":
     """Run a test, and show it: the verdict as soon as it is known, then what shows it. After the verdict neither Ctrl-C
     nor a reader that has gone away changes what comes of it."""
@@ -165,16 +169,62 @@ def run_and_show(
 
     with reporter(label) as progress:
         try:
-            result = run(test, place, progress, budget, pcap, tell=tell, keep_data=keep_data, recording=recording)
+            result = run(
+                test,
+                place,
+                progress,
+                budget,
+                pcap,
+                tell=tell,
+                keep_data=keep_data,
+                recording=recording,
+                trials=not shrink_seconds,
+            )
         except KeyboardInterrupt:
             if not told:
                 raise
-            result = told[-1]
+            result, shrink_seconds = told[-1], 0.0
+        smallest, remarks = None, list[Line]()
+        can_shrink = test.world == "simulated" and result.found_by and not (result.interrupted or result.unwritten)
+        if shrink_seconds and can_shrink and result.directory is not None and not failed:
+            smallest, remarks = shrunk(result, result.directory, shrink_seconds, progress)
     if failed:
         raise failed[0]
     with suppress(KeyboardInterrupt):
-        show((*details(result.record, result.history, result.verdicts), *where(result)))
+        show((*details(result.record, result.history, result.verdicts, smallest), *remarks, *where(result)))
     return result
+
+
+def shrunk(
+    result: "RunResult", directory: "Path", seconds: float, progress: Reporter
+) -> "tuple[JudgedRun | None, list[Line]]":
+    """Shrink a failing run. Returns the smallest run, and remarks for the user if the search did not end."""
+    from ...reports.judged_run import JudgedRun
+    from ..shrinking.smallest import keep_smallest
+
+    try:
+        small, finished = keep_smallest(result, directory, seconds, progress)
+    except KeyboardInterrupt:
+        small, finished = None, False
+    except SplitbrainError as error:
+        return None, [Line(f"warning: the run was not shrunk: {error}", "unsure")]
+    advice = [
+        Line(f"Shrinking did not finish (its time limit is {seconds:g} s). This shrinks without a time limit:", "dim"),
+        Line(f"  {_command('shrink', directory)}", "command"),
+    ]
+    return None if small is None else JudgedRun(small.record, small.history, small.verdicts), [] if finished else advice
+
+
+def explain_hint(record: "RunRecord", directory: "Path") -> list[Line]:
+    """The line that names `splitbrain explain`, if that command has more to show."""
+    has_events = record.story is not None and record.story.events
+    return [Line(f"Events and state changes: {_command('explain', directory)}", "dim")] if has_events else []
+
+
+def _command(name: str, directory: "Path") -> str:
+    from shlex import join
+
+    return join(["splitbrain", name, shown_path(directory)])
 
 
 def show(lines: Sequence[Line]) -> None:
@@ -221,7 +271,8 @@ def where(result: "RunResult") -> Sequence[Line]:
     if result.test.world != "simulated":
         beside.append(("Logs", LOGS))
     more = (Line(f"{what}: {shown_path(result.directory / name)}", "dim") for what, name in beside)
-    return (*lost, Line(""), Line(f"Report: {shown_path(result.directory / REPORT)}", "dim"), *more)
+    events = explain_hint(result.record, result.directory)
+    return (*lost, Line(""), *events, Line(f"Report: {shown_path(result.directory / REPORT)}", "dim"), *more)
 
 
 def width() -> int:

@@ -6,11 +6,12 @@ runs/<campaign>/<run id>/       the next run of the same test is <run id>-2, and
     history.jsonl               what happened, written while it happens
     faults.jsonl                the plan, with what each fault hit and did; `replay` takes it from here
     messages.jsonl              every event of the simulation; messages.jsonl.gz if there are more than 100,000
-    servers.json                of databases: the server of each operation, roles over time, log lines with times
+    servers.json                the server of each operation, roles over time, log lines with times
     nodes/<node>.log            what nodes logged
     data/<node>/                what a program had in its directory in the end, where it was asked for
     network.pcap                the packets that arrived, where they were asked for
     results.json                the verdicts
+    smallest/                   the run directory of the smallest run that fails in the same way
     report.html                 all of it to look at
 """
 
@@ -31,10 +32,13 @@ from ...histories.formats.jsonl import to_header
 from ...histories.journal import FileJournal
 from ...nemesis.fault import Fault
 from ...reports.record import RunRecord
+from ...reports.server_record import ServerRecord
+from ...reports.violation import Violation
 from ...reports.words import printable
 from ..lines import as_json, as_line
 from ..test import Test, as_data, run_id
-from .names import FAULTS, TEST
+from .kept_runs import decoded
+from .names import FAULTS, SERVERS, TEST
 from .names import HISTORY as HISTORY
 from .names import REPORT as REPORT
 from .names import RESULTS as RESULTS
@@ -50,8 +54,19 @@ class Recorded(msgspec.Struct, frozen=True, kw_only=True):
     provenance: Provenance
 
 
-class _Results(msgspec.Struct):
+class Results(msgspec.Struct, frozen=True, kw_only=True):
+    """The content of `results.json`, apart from the verdicts. Format 1 has only the `record` of these fields."""
+
+    format: int = 1
     record: RunRecord
+    operations: int = 0
+    cause: str = ""
+    violation: Violation | None = None
+
+    @property
+    def size(self) -> tuple[int, int]:
+        """The number of operations, and of faults that began."""
+        return self.operations, self.record.faults_begun
 
 
 class _Planned(msgspec.Struct):
@@ -185,12 +200,20 @@ def _unknown(found: object, known: object) -> Iterator[str]:
             yield from (f"{number}.{inner}" for inner in _unknown(value, its))
 
 
+def read_results(directory: Path) -> Results | None:
+    """The results of a run; None if it did not get so far, or they cannot be read."""
+    return decoded(directory / RESULTS, Results)
+
+
 def read_record(directory: Path) -> RunRecord | None:
-    """What came of the run of a run directory, None if it did not get so far."""
-    try:
-        return msgspec.json.decode((directory / RESULTS).read_bytes(), type=_Results).record
-    except (OSError, msgspec.DecodeError):
-        return None
+    """The record in the results of a run, if there are any."""
+    results = read_results(directory)
+    return None if results is None else results.record
+
+
+def read_servers(directory: Path) -> ServerRecord | None:
+    """The server of each operation and the roles of the servers; None if they were not kept."""
+    return decoded(directory / SERVERS, ServerRecord)
 
 
 def read_checkers(directory: Path, validity: str = "") -> tuple[str, ...]:

@@ -8,7 +8,7 @@ from typing import TypeVar
 import msgspec
 
 from ..exits import of_grade
-from .names import RESULTS, TEST
+from .names import RESULTS, SMALLEST, TEST
 
 T = TypeVar("T")
 
@@ -23,6 +23,8 @@ class KeptRun:
     seed: int
     grade: str
     sentence: str
+    cause: str
+    violation: str
 
     @property
     def exit_code(self) -> int:
@@ -31,16 +33,18 @@ class KeptRun:
 
 def kept_runs(runs: Path) -> Iterator[KeptRun]:
     """All runs below the folder, whatever wrote them. One that did not come to results is `interrupted`."""
-    for path in runs.glob(f"*/*/{TEST}"):
-        directory = path.parent
-        test = _read(path, _Recorded)
-        results = _read(directory / RESULTS, _Results)
-        if test is not None:
-            record = _Record("interrupted", "the run did not finish") if results is None else results.record
-            last = path if results is None else directory / RESULTS
-            yield KeptRun(
-                directory, last.stat().st_mtime, test.test.system, test.test.seed, record.grade, record.sentence
-            )
+    return filter(None, (kept_run(path.parent) for path in runs.glob(f"*/*/{TEST}") if path.parent.name != SMALLEST))
+
+
+def kept_run(directory: Path) -> KeptRun | None:
+    """The run in a directory; None if its test cannot be read."""
+    recorded, results = decoded(directory / TEST, _Recorded), decoded(directory / RESULTS, _Results)
+    if recorded is None:
+        return None
+    ended = (directory / (TEST if results is None else RESULTS)).stat().st_mtime
+    results = results or _Results(_Record("interrupted", "the run did not finish"))
+    test, record, violation = recorded.test, results.record, results.violation.sentence if results.violation else ""
+    return KeptRun(directory, ended, test.system, test.seed, record.grade, record.sentence, results.cause, violation)
 
 
 class _Test(msgspec.Struct):
@@ -57,13 +61,19 @@ class _Record(msgspec.Struct):
     sentence: str
 
 
+class _Violation(msgspec.Struct):
+    sentence: str
+
+
 class _Results(msgspec.Struct):
     record: _Record
+    cause: str = ""
+    violation: _Violation | None = None
 
 
-def _read(path: Path, kind: type[T]) -> T | None:
+def decoded(path: Path, kind: type[T]) -> T | None:
     """The part of a file that is of interest, None if it cannot be read."""
     try:
         return msgspec.json.decode(path.read_bytes(), type=kind)
-    except (OSError, msgspec.DecodeError):
+    except (OSError, UnicodeError, msgspec.DecodeError):
         return None

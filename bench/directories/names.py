@@ -9,6 +9,7 @@ EVENTS: Final = "messages.jsonl"
 COMPRESSED_EVENTS: Final = f"{EVENTS}.gz"
 SERVERS: Final = "servers.json"
 RESULTS: Final = "results.json"
+SMALLEST: Final = "smallest"
 REPORT: Final = "report.html"
 
 CAMPAIGN: Final = "campaign.json"

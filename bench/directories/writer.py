@@ -3,22 +3,37 @@
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from types import TracebackType
+from typing import Final
+
+from msgspec.structs import asdict
 
 from ...checkers.grading import as_data
+from ...checkers.verdict import Verdict
 from ...errors import RunDirectoryError
 from ...histories.event import Event
 from ...histories.formats import jsonl
 from ...histories.history import History
 from ...histories.journal import Journal
+from ...reports.judged_run import JudgedRun
 from ...reports.page import render
 from ...reports.record import RunRecord
-from ...reports.story.steps import Step, recorded
+from ...reports.server_record import ServerRecord
+from ..campaign.cause import cause
 from ..driver import Played
 from ..exits import of_grade
 from ..interrupts import PRESSES
 from ..judging.stages import Judged
-from .directory import HISTORY, REPORT, RESULTS, Recorded, RunDirectory
+from .directory import HISTORY, REPORT, RESULTS, Recorded, Results, RunDirectory
 from .names import COMPRESSED_EVENTS, EVENTS, FAULTS, SERVERS
+
+FORMAT: Final = 2
+"""The format of `results.json`."""
+
+
+def results_of(record: RunRecord, history: History, verdicts: Sequence[Verdict]) -> Results:
+    """The results of a run, as they are stored."""
+    run = JudgedRun(record, history, verdicts)
+    return Results(format=FORMAT, record=record, operations=len(history), cause=cause(run), violation=run.violation)
 
 
 class Keeper:
@@ -82,7 +97,7 @@ class Keeper:
         """The directory for what nodes log, for worlds that write it themselves."""
         return None if self._place is None else self._place.logs()
 
-    def results(self, record: RunRecord, judged: Judged, events: Sequence[Event]) -> None:
+    def results(self, record: RunRecord, judged: Judged, history: History, events: Sequence[Event]) -> None:
         """Write what is known by now; again when more is."""
         if self._late and self._wanted is not None and self._place is None and of_grade(record.grade):
             self._late = False
@@ -92,11 +107,13 @@ class Keeper:
                 self.unwritten += (str(error),)
             for event in events:
                 self.write(event)
-        data = {"record": record, "verdicts": judged.verdicts, "beyond": judged.graded and as_data(judged.graded)}
-        self._write(lambda place: place.write_json(RESULTS, data))
+        data = {"verdicts": judged.verdicts, "beyond": judged.graded and as_data(judged.graded)}
+        self._write(
+            lambda place: place.write_json(RESULTS, asdict(results_of(record, history, judged.verdicts)) | data)
+        )
 
-    def rest(self, record: RunRecord, judged: Judged, played: Played, steps: Sequence[Step] = ()) -> None:
-        """Write everything else, what matters most first. Ctrl-C ends that. `steps` are those of an observed run."""
+    def rest(self, record: RunRecord, judged: Judged, played: Played, servers: ServerRecord | None) -> None:
+        """Write everything else, what matters most first. Ctrl-C ends that."""
         if self._place is None:
             return
         world, effects = played.world, {effect.unit: effect for effect in played.effects}
@@ -107,10 +124,8 @@ class Keeper:
         try:
             PRESSES.hear()
             self._complete_journal(played.history)
-            servers = world.server_record()
             compressed = world.compressed_trace
-            known = steps or (() if compressed else recorded(world.trace))
-            self._write(lambda place: place.write(REPORT, render(record, played.history, judged.verdicts, known)))
+            self._write(lambda place: place.write(REPORT, render(record, played.history, judged.verdicts, servers)))
             self._write(lambda place: place.write_lines(FAULTS, rows))
             if servers is not None:
                 self._write(lambda place: place.write_lines(SERVERS, [servers]))

@@ -13,7 +13,7 @@ from ..preparation import resolve
 from ..run import RunResult, run
 from ..test import Test
 from .recorded import chosen
-from .steps import FINE, LARGE, SMALL, Proposals, Step, earlier_end, later_begin, timed_faults
+from .steps import FINE, LARGE, SMALL, Proposals, Step, earlier_end, fewer_faults, later_begin, timed_faults
 
 Cause = Callable[[RunResult], object]
 
@@ -46,12 +46,14 @@ CONFIGURATIONS: Final = 100_000
 class Shrunk:
     """What came of the smallest test found, None if there is none, and how many runs that took.
 
-    `interrupted`: the user did not wait for the end (Ctrl-C).
+    `interrupted`: the user did not wait for the end (Ctrl-C). `minimal`: the test was tried without each of its faults,
+    and then did not fail for the same cause.
     """
 
     result: RunResult | None
     runs: int
     interrupted: bool
+    minimal: bool
 
 
 class Search:
@@ -149,7 +151,10 @@ def shrink(
         search.improve(*ROUNDS[-1])
     search.left = POLISH * cost
     search.improve(FINE, 4)
-    return Shrunk(search.result, search.runs, search.interrupted)
+    search.left, test = POLISH * cost, None
+    while search.result is not None and test != (test := search.result.test):
+        search.improve((fewer_faults,), 0)
+    return Shrunk(search.result, search.runs, search.interrupted, minimal=test is not None and not search.over)
 
 
 def _size(test: Test) -> tuple[int, ...]:

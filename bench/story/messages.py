@@ -8,6 +8,8 @@ from ...checkers.verdict import Validity, Verdict
 from ...histories.event import Event, Invocation
 from ...histories.operation import Value
 from ...reports.story.account import Account
+from ...reports.story.details import detailed
+from ...reports.story.events import Narrator
 from ...reports.story.message_steps import overheard
 from ...reports.story.missed_messages import Fates
 from ...reports.story.steps import MOST
@@ -17,7 +19,7 @@ from ...reports.story.trace import Trace
 from ...reports.words import Clock
 from ..driver import Played
 
-NOTE: Final = "This is what their messages tell. What the nodes made of them is in their logs."
+NOTE: Final = "This account rests on messages alone. For the state of the nodes, read their logs."
 FORGETFUL: Final = ("seq-kv", "lww-kv")
 """Services that may answer with what was there before, as Maelstrom's do."""
 
@@ -44,8 +46,9 @@ def story_of(
         if told := account.of(evidence):
             lines = (heard.lines[position] for position in account.messages if position in heard.lines)
             node = told[-1].node
-            note = f"{node} may answer with an old state: that is how Maelstrom has it. {NOTE}"
-            return Story(sentences=told, note=note if node in FORGETFUL else NOTE, messages=tuple(sorted(lines)))
+            note = f"{node} may answer with an old state, as it does in Maelstrom. {NOTE}"
+            story = Story(sentences=told, note=note if node in FORGETFUL else NOTE, messages=tuple(sorted(lines)))
+            return detailed(story, Narrator(trace, ""), played.history, evidence.operations, ())
     return None
 
 

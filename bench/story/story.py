@@ -1,6 +1,7 @@
 """Explains the failure of a simulated run. Repeats the run with every step recorded, and finds the needed faults."""
 
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import chain, islice
 from math import inf
 from time import monotonic, process_time
 from typing import Final
@@ -13,19 +14,21 @@ from ...histories.operation import Operation, Value
 from ...nemesis.fault import Effect
 from ...reports.record import RunRecord
 from ...reports.story.account import Account
+from ...reports.story.details import detailed
 from ...reports.story.event_sentences import listed
+from ...reports.story.events import Narrator
 from ...reports.story.interleaved import in_vain
 from ...reports.story.missed_messages import Fates
+from ...reports.story.repeats import repeats
 from ...reports.story.steps import Step
 from ...reports.story.story import Sentence, Story, shortened
 from ...reports.story.suspects import named_operations, proven
 from ...reports.story.trace import Trace
-from ...reports.story.walk import back_from, breaks
-from ...reports.words import Clock, plain
+from ...reports.story.walk import back_from
+from ...reports.words import Clock, plain, show
 from ..driver import event_log_of
 from ..judging.watch import Watch
 from ..preparation import Prepared
-from ..runner import Summary
 from ..worlds.simulated.world import Simulation
 from .rerun import observed
 from .trials import Trials
@@ -58,12 +61,13 @@ class Inquiry:
         self._keys: tuple[Value, ...] = ()
         self._culprit: Operation | None = None
         self.steps: tuple[Step, ...] = ()
-        """The steps of the observed run, once there was one that was the same."""
+        """The steps of the observed run, once a repeat was equal to the run."""
 
-    def story(self, *, tried: bool = True) -> Story | None:
-        """What led to the first violation; None if nothing can be said of it.
+    def story(self, *, tried: bool = True, minimal: bool = False) -> Story | None:
+        """The steps that led to the first violation; None if nothing can be said of it.
 
-        `tried` has the run repeated without each fault that is named, to tell whether the fault matters.
+        With `tried`, the run is repeated without each fault that the story names, to find out whether it is needed.
+        `minimal` says that shrinking has shown all faults to be needed.
         """
         if self._record.grade not in ("invalid", "crashed"):
             return None
@@ -77,35 +81,53 @@ class Inquiry:
         if event_log_of(world) != self._record.event_log:
             return Story(
                 sentences=(),
-                note="That is not known: run once more, the test did not do the same. `splitbrain replay` shows where.",
+                note="The cause is not known, because a repeat of the run differed. `splitbrain replay` shows where.",
             )
-        found = self._told(world, summary)
         self.steps = world.steps
+        deployment = prepared.deployment
+        trace = Trace(self.steps, tuple(deployment.servers), deployment.groups)
+        suspects = chain(proven(self._verdicts, self._history), named_operations(self._verdicts, self._history))
+        evidence = [each for first in islice(suspects, 1) for each in first.operations]
+        keys = (show(each.input if each.key is None else each.key) for each in evidence)
+        narrator = Narrator(trace, " ".join((*keys, *(what for _, _, what in islice(self._seen(), 1)))))
+        found = self._told(narrator, Fates(trace, summary.units, world.effects, Clock()))
         if not found.sentences:
             return None
-        can_fail_again = self._verdicts or self._record.findings or self._record.crashes
-        return (
-            self._confirmed(found, world)
-            if tried and can_fail_again and not (prepared.test.trace or prepared.workload.script)
-            else found
-        )
+        found = self._with_repeat(found, trace)
+        if minimal:
+            found = replace(found, needs=tuple(each.unit for each in world.effects), note=_all_needed(world.effects))
+        is_steered = prepared.test.trace or prepared.workload.script
+        if tried and not is_steered and (self._verdicts or self._record.findings or self._record.crashes):
+            found = self._confirmed(found, world, minimal)
+        needed = [each for each in world.effects if each.unit in found.needs]
+        return detailed(found, narrator, self._history, evidence, needed)
 
     def _wait(self) -> None:
         if monotonic() > self._until or process_time() > self._most:
             raise OutOfTimeError
 
-    def _told(self, world: Simulation, summary: Summary) -> Story:
-        deployment = self._prepared.deployment
-        trace = Trace(world.steps, tuple(deployment.servers), deployment.groups)
-        account = Account(trace, Fates(trace, summary.units, world.effects, Clock()))
+    def _with_repeat(self, story: Story, trace: Trace) -> Story:
+        """The story with the latest operation on its key that was carried out again, if there is one."""
+        *earlier, final = story.sentences
+        concerned = [each for each in self._history.operations if not self._keys or each.key in (None, *self._keys)]
+        last = trace.before(final.node, trace.at(final.time))
+        repeat = None if last is None else next(repeats(trace, concerned, last), None)
+        if repeat is None:
+            return story
+        others = [each for each in earlier if each.repeats != repeat.repeats and each.position != repeat.position]
+        return replace(story, sentences=(*shortened([*others, repeat], 1), final))
+
+    def _told(self, narrator: Narrator, fates: Fates) -> Story:
+        trace = narrator.trace
+        account = Account(trace, fates)
         for evidence in proven(self._verdicts, self._history):
             if told := account.of(evidence):
                 self._keys = (evidence.key,) if evidence.key is not None else ()
                 index = {operation.index: operation for operation in self._history.operations}
                 self._culprit = index.get(evidence.culprit)
-                return Story(sentences=self._with_invariant(told, trace), messages=account.messages)
+                return Story(sentences=self._with_invariant(told, narrator), messages=account.messages)
         for node, time, what in self._seen():
-            story = back_from(trace, node, time, what)
+            story = back_from(narrator, node, time, what)
             if story.sentences:
                 return story
         for evidence in named_operations(self._verdicts, self._history):
@@ -122,12 +144,14 @@ class Inquiry:
         first = next(waiting, None)
         return () if first is None else in_vain(trace, first)
 
-    def _with_invariant(self, told: tuple[Sentence, ...], trace: Trace) -> tuple[Sentence, ...]:
+    def _with_invariant(self, told: tuple[Sentence, ...], narrator: Narrator) -> tuple[Sentence, ...]:
         """The sentences, with the first invariant that was broken before clients could see anything."""
         first = min(self._record.findings, default=None, key=lambda finding: finding.time)
         if first is None or first.time > told[-1].time:
             return told
-        text = f"{breaks(trace, first.node, first.time)}the invariant {first.monitor} breaks: {plain(first.sentence)}"
+        step = narrator.trace.before(first.node, narrator.trace.at(first.time))
+        done = "" if step is None else f"{narrator.brief(step)}. "
+        text = f"{done}The invariant {first.monitor} breaks: {plain(first.sentence)}"
         return (*shortened([*told[:-1], Sentence(time=first.time, node=first.node, text=text)], 1), told[-1])
 
     def _seen(self) -> Iterator[tuple[str, int, str]]:
@@ -137,10 +161,10 @@ class Inquiry:
 
     # Which faults matter
 
-    def _confirmed(self, story: Story, world: Simulation) -> Story:
+    def _confirmed(self, story: Story, world: Simulation, minimal: bool) -> Story:
         """Leave out what is aside and speaks of faults that do not matter; say which do, and since when it was lost."""
         found, effects = story.sentences, {effect.unit: effect for effect in world.effects}
-        named = sorted({fault for each in found for fault in each.faults})
+        named = [] if minimal else sorted({fault for each in found for fault in each.faults})
         told = (found[0].time, found[-1].time)
         trials = Trials(
             self._prepared, self._record, self._verdicts, self._keys, told, self._culprit, self._until, self._wait
@@ -158,7 +182,19 @@ class Inquiry:
         spared = {fault for fault, does in matters.items() if does is False}
         kept = (replace(each, faults=tuple(fault for fault in each.faults if fault not in spared)) for each in found)
         left = [now for now, old in zip(kept, found, strict=True) if now.faults == old.faults or not now.aside]
-        return replace(story, sentences=tuple(left), note=" ".join((*_said(matters, effects), *notes)), lost=lost)
+        note = " ".join(filter(None, (story.note, *_said(matters, effects), *notes)))
+        needs = (*story.needs, *(fault for fault in matters if fault not in spared))
+        return replace(story, sentences=tuple(left), note=note, lost=lost, needs=needs)
+
+
+def _all_needed(effects: Sequence[Effect]) -> str:
+    """The note on the faults of a run from which no fault can be removed."""
+    names = [f"{each.family} {each.detail} ({Clock().between(each.started, each.stopped)})" for each in effects]
+    if not names:
+        return "No fault is needed for this failure."
+    if len(names) == 1:
+        return f"One fault is needed: {names[0]}. Without it, this run does not fail in this way."
+    return f"{len(names)} faults are needed: {'; '.join(names)}. Without any one, this run does not fail in this way."
 
 
 def _said(matters: Mapping[int, bool | None], effects: Mapping[int, Effect]) -> Iterator[str]:

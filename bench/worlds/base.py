@@ -111,7 +111,7 @@ class BaseWorld(Generic[C]):
         return ()
 
     def server_record(self) -> ServerRecord | None:
-        """The server of each operation, and the servers' roles and logs; None unless the system is a database."""
+        """The server of each operation, and the servers' roles and logs; None if the world does not record them."""
         return None
 
     def event_log_hash(self) -> str:

@@ -1,23 +1,14 @@
-"use strict";
-
-// The copy button beside the command.
-(() => {
-  const button = document.getElementById("copy");
-  const code = document.getElementById("command");
-  if (!button) return;
-
-  async function copy() {
-    try {
-      await navigator.clipboard.writeText(code.textContent);
-      return true;
-    } catch {
-      getSelection().selectAllChildren(code);
-      return document.execCommand("copy");
-    }
+// The page is complete without this script, which only adds the buttons that copy a command.
+document.documentElement.classList.add("scripted");
+document.addEventListener("click", async ({ target }) => {
+  if (!target.matches(".copy")) return;
+  const command = target.previousElementSibling;
+  try {
+    await navigator.clipboard.writeText(command.textContent);
+    target.textContent = "Copied";
+  } catch {
+    getSelection().selectAllChildren(command);
+    target.textContent = "Selected";
   }
-
-  button.addEventListener("click", async () => {
-    button.textContent = (await copy()) ? "Copied" : "Press Ctrl+C";
-    setTimeout(() => { button.textContent = "Copy"; }, 1500);
-  });
-})();
+  setTimeout(() => (target.textContent = "Copy"), 1500);
+});

@@ -19,12 +19,10 @@ from .event_sentences import (
     MOVES,
     acknowledges,
     asks,
-    begins,
     denied,
     invoked_operation,
     kind,
     listed,
-    sets,
     value,
     written,
 )
@@ -73,7 +71,7 @@ class Account:
         found = list(self._twice(evidence.operations, culprit, route[-1]))
         # What was done twice explains itself.
         missing = [] if found else [each for each in done if each not in in_it and each.outcome == "ok"][-MISSING:]
-        found += [self._known(each, route[-1]) for each in in_it[-1:]]
+        found += [self._known(each) for each in in_it[-1:]]
         found += [self._operation(each) for each in others if each in missing or denied(each)]
         found += self._causes(others, missing, culprit, route[-1])
         answered = self._answer(culprit, missing, route)
@@ -86,7 +84,7 @@ class Account:
             it = self._written(each)
             if again := [*repeated(self._trace, self._fates, each, it, last)]:
                 yield from again
-                yield None if each is culprit else self._known(each, last)
+                yield None if each is culprit else self._known(each)
             elif denied(each):
                 yield from took_effect(self._trace, self._fates, each, it, last)
 
@@ -106,8 +104,6 @@ class Account:
         yield from causes
         if not causes:
             yield from self._restarted(others, last)
-        if all(written(each) is None and each.f not in MOVES for each in others):
-            yield from self._lately(last)
         served = [step for each in others for step in self._trace.route(each)[-1:]]
         yield from leaders(self._trace, served, last)
 
@@ -118,36 +114,37 @@ class Account:
         if begun is None:
             return None
         if not route:
-            first = self._received(begun)
-            at = "" if first is None else f" at {self._trace.server(first)}"
-            text = f"{begun.node} {asks(operation)}{at}, and gets no answer in time"
-            return Sentence(time=begun.time, node=begun.node, text=text, aside=True)
+            text = f"{begun.node} {asks(operation)}, {self._unanswered(operation)}"
+            return Sentence(time=begun.time, node=begun.node, text=text, aside=True, operation=operation.index)
         last = route[-1]
         sends, when = self._spread(operation, begun, last)
         text = f"{self._asked_at(operation, begun, route)} {sends}{acknowledges(operation)}{when}"
-        it = self._written(operation)
-        steps = self._trace.of(last.node, begun.position, last.position)
-        came = next((step for step in steps if self._trace.tells(step.subject, operation.key, it)), last)
-        return Sentence(time=last.time if denied(operation) else came.time, node=last.node, text=text)
+        came = last if denied(operation) else self._trace.request(operation) or last
+        return Sentence(time=came.time, node=last.node, text=text, operation=operation.index)
+
+    def _unanswered(self, operation: Operation) -> str:
+        """How an operation ended that no message of a server completed."""
+        return "and gets no answer in time" if operation.outcome == "info" else f"with the result: {answer(operation)}"
 
     def _asked_at(self, operation: Operation, begun: Step, route: Sequence[Step]) -> str:
-        """Who asked for what, and who answers: `c1 reads x at s2, which`, or `c1 reads x at s2, and s1 (leader)`."""
-        first, last = route[0], route[-1]
+        """Who asked for what, and who answers: `c1 reads x at s2, which`, or `c1 reads x through s2, and s1`."""
+        first, last = self._trace.request(operation), route[-1]
+        if first is None:
+            return f"{begun.node} {asks(operation)}, and {self._trace.server(last)}"
         if first.node == last.node:
             return f"{begun.node} {asks(operation)} at {self._trace.server(last)}, which"
-        return f"{begun.node} {asks(operation)} at {self._trace.server(first)}, and {self._trace.server(last)}"
+        return f"{begun.node} {asks(operation)} through {self._trace.server(first)}, and {self._trace.server(last)}"
 
-    def _known(self, operation: Operation, last: Step) -> Sentence | None:
+    def _known(self, operation: Operation) -> Sentence | None:
         """An operation whose effect was seen: it only says where the value comes from."""
         begun, route = self._trace.invoked(operation), self._route(operation)
         if begun is None:
             return None
-        first = route[0] if route else self._received(begun)
-        at = f" at {self._trace.server(first)}" if first is not None else ""
-        has = self._trace.knows(last.node, operation.key, self._written(operation), last.position)
-        also = f", and {last.node} hears of it" if has and first is not None and first.node != last.node else ""
-        text = f"{begun.node} {asks(operation)}{at}{also}"
-        return Sentence(time=begun.time, node=begun.node, text=text, aside=True)
+        if not route:
+            return self._operation(operation)
+        text = f"{self._asked_at(operation, begun, route)} {acknowledges(operation)}"
+        came = self._trace.request(operation) or route[-1]
+        return Sentence(time=came.time, node=came.node, text=text, aside=True, operation=operation.index)
 
     def _spread(self, operation: Operation, begun: Step, last: Step) -> tuple[str, str]:
         """Whom servers told of what was written before they answered, and who had heard of it by then."""
@@ -168,7 +165,7 @@ class Account:
         if knowing:
             when = f" when {listed(knowing)} {'has' if len(knowing) == 1 else 'have'} it too"
         else:
-            when = " before anybody else has it" if told else ""
+            when = " before any other server has it" if told else ""
         return f"sends {told} and " if told else "", when
 
     def _consulted(self, operation: Operation, it: Value, begun: Step, last: Step) -> tuple[str, str]:
@@ -185,11 +182,6 @@ class Account:
         it = self._written(operation)
         first = next((n for n, step in enumerate(route) if self._trace.tells(step.subject, operation.key, it)), 0)
         return route[first:]
-
-    def _received(self, begun: Step) -> Step | None:
-        """The first step in which a server got what a client sent when it was given the operation."""
-        fates = (fate for dst, message in begun.sends for fate in self._trace.fates(begun, dst, message))
-        return min((fate for fate in fates if fate.kind == "deliver"), default=None, key=lambda step: step.position)
 
     def _left(self, step: Step, client: str) -> int:
         """The position of the last step before the answer left: it may have waited for a sync."""
@@ -227,22 +219,14 @@ class Account:
         first = min((step.position for each in others for step in self._trace.route(each)[-1:]), default=last.position)
         killed = self._trace.killed(last.node, first, last.position)
         if killed is not None:
-            text = f"{killed.node} is killed, and starts again"
+            text = f"{killed.node} is killed"
             yield Sentence(time=killed.time, node=killed.node, text=text, faults=self._fates.kills(killed), aside=True)
-
-    def _lately(self, last: Step) -> Iterator[Sentence]:
-        """What the server that answered had heard of others last, where one answer alone is wrong."""
-        steps = [step for step in self._trace.of(last.node, 0, last.position) if step.src in self._trace.servers]
-        for step in [step for step in steps if step.changes and step is not last][-MISSING:]:
-            self._messages[step.position] = None
-            text = listed([f"{self._trace.server(step)} {begins(step, self._trace, full=True)}", *sets(step)])
-            yield Sentence(time=step.time, node=step.node, text=text)
 
     def _answer(self, culprit: Operation, missing: Sequence[Operation], route: Sequence[Step]) -> Sentence:
         begun, last = self._trace.invoked(culprit), route[-1]
         assert begun is not None
         heard = [each for each in missing if self._knows(last.node, each, last.position)]
-        though = f", though it has heard of {value(heard[-1], self._written(heard[-1]))}" if heard else ""
+        though = self._although(heard[-1], last) if heard else ""
         sends, when, seen = "", "", shown(culprit)
         if self._trace.is_overheard:
             though += replied(self._trace, culprit.key, self._written(heard[-1]), last) if heard else ""
@@ -252,7 +236,20 @@ class Account:
         without = f", without {listed(lacks)}" if lacks and isinstance(culprit.output, tuple) else ""
         who, found = self._asked_at(culprit, begun, route), self._found(culprit, last)
         text = f"{who} {sends}{found}{acknowledges(culprit)}{when}{without}{though}"
-        return Sentence(time=last.time, node=last.node, text=text)
+        return Sentence(time=last.time, node=last.node, text=text, operation=culprit.index, position=last.position)
+
+    def _although(self, missed: Operation, last: Step) -> str:
+        """That the answering server had received a newer value, and whether it had applied it to the key."""
+        it = self._written(missed)
+        applied = {
+            node
+            for node in self._trace.servers
+            for _, change in self._trace.assignments(node, missed.key, 0, last.position)
+            if mentions(change.after, it)
+        }
+        if applied and last.node not in applied:
+            return f": it has received {value(missed, it)}, but has not applied it"
+        return f", although it has received {value(missed, it)}"
 
     def _found(self, culprit: Operation, last: Step) -> str:
         """What the server had when it carried out an operation that asks for what it replaces."""
@@ -272,8 +269,8 @@ class Account:
             time=origin.time, node=origin.node, text=f"{origin.node} {asks(invoked_operation(origin.subject))}"
         )
         yield Sentence(time=begun.time, node=begun.node, text=f"Later {begun.node} {asks(culprit)}")
-        text = f"{begun.node} gets an answer to the former, and takes it for one to the latter: {answer(culprit)}"
-        yield Sentence(time=culprit.completed or begun.time, node=begun.node, text=text)
+        text = f"{begun.node} gets the answer to its earlier request, and uses it for the later one: {answer(culprit)}"
+        yield Sentence(time=culprit.completed or begun.time, node=begun.node, text=text, operation=culprit.index)
 
     # Values
 

@@ -70,7 +70,8 @@ def asks(operation: Operation) -> str:
     if operation.f in WRITERS:
         return f"writes {value(operation, given)}"
     if operation.f == "cas" and isinstance(given, tuple) and len(given) == 2:
-        return f"replaces {value(operation, given[0])} with {show(given[1], SHOWN)}"
+        verb = "tries to replace" if refused(operation) else "replaces"
+        return f"{verb} {value(operation, given[0])} with {show(given[1], SHOWN)}"
     if operation.f == "append":
         return f"appends {show(given, SHOWN)}{key and f' to {key}'}"
     what = plain(operation.f) if given is None else request(operation, SHOWN)
@@ -131,18 +132,6 @@ def _is_plain(it: object) -> bool:
     return all(map(_is_plain, it)) if isinstance(it, tuple) else it is None or isinstance(it, bool | int | float | str)
 
 
-def sets(step: Step) -> list[str]:
-    """What a step has changed in memory, two plain values at most: `sets total from 3 to 8`."""
-    plainly = [
-        f"sets {plain(str(change.path[-1]), SHOWN)} from {show(change.before, SHOWN)} to {show(change.after, SHOWN)}"
-        for change in step.changes
-        if not (change.stored or change.added)
-        and isinstance(change.before, int | float)
-        and isinstance(change.after, int | float)
-    ]
-    return plainly[:2]
-
-
 def fields(parts: Mapping[str, object]) -> str:
     """The parts that are plain, four at most: `count 8, token 3`."""
     plainly = [f"{name} {it!r}" for name, it in parts.items() if isinstance(it, bool | int | float | str)]
@@ -198,24 +187,24 @@ def begins(step: Step, trace: "Trace | None" = None, *, full: bool = False) -> s
     """
     match step.kind:
         case "deliver":
-            what = f"{kind(step.subject)}{_text(step.subject) or (with_fields(step.subject) if full else '')}"
-            return f"gets {what} from {step.src}{'' if trace is None else _oddly(step, trace)}"
+            what = f"{kind(step.subject)}{payload(step.subject) or (with_fields(step.subject) if full else '')}"
+            return f"gets {what} from {step.src}{'' if trace is None else oddity(step, trace)}"
         case "timer":
-            return f"has its timer {plain(str(step.subject))} go off"
+            return f"runs its timer {plain(str(step.subject))}"
         case "start":
-            return "starts" if not step.subject else "starts again"
+            return "starts" if not step.subject else "restarts"
         case _:
             return step.kind
 
 
-def _text(message: object) -> str:
+def payload(message: object) -> str:
     """What a service has written into a connection, if that is a text: ` ["get", "x"]`."""
     data = getattr(message, "data", None)
     text = data.decode(errors="replace").strip() if isinstance(data, bytes) else ""
     return f" {plain(text, SHOWN)}" if text.isprintable() and text else ""
 
 
-def _oddly(step: Step, trace: "Trace") -> str:
+def oddity(step: Step, trace: "Trace") -> str:
     """Whether a message comes for the second time, or long after it was sent."""
     came = [] if step.caused_by is None else trace.fates(trace.steps[step.caused_by], step.node, step.subject)
     if any(fate.kind == "deliver" and fate.position < step.position for fate in came):

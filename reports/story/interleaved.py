@@ -14,7 +14,7 @@ from .steps import Step
 from .story import Sentence, shortened
 from .trace import Trace, is_place_of
 
-VISITS: Final = 7
+VISITS: Final = 4
 """How many requests of others are told of that came in between."""
 
 
@@ -101,8 +101,8 @@ def rounds(trace: Trace, culprit: Operation) -> tuple[Sentence, ...]:
         Sentence(time=one.server.time, node=one.server.node, text=one.text, aside=one.server.node != place)
         for one in (*told, *between[-VISITS:])
     ]
-    text = f"The {culprit.f} of {begun.node} is done: {answer(culprit)}"
-    return (*sentences, Sentence(time=end, node=begun.node, text=text))
+    text = f"{begun.node}'s {culprit.f} ends with the result {answer(culprit)}"
+    return (*sentences, Sentence(time=end, node=begun.node, text=text, operation=culprit.index))
 
 
 def in_vain(trace: Trace, operation: Operation) -> tuple[Sentence, ...]:
@@ -118,12 +118,13 @@ def in_vain(trace: Trace, operation: Operation) -> tuple[Sentence, ...]:
             what = (step.node, kind(step.subject), answered)
             said[what] += 1
             since.setdefault(what, step.time)
-    first = Sentence(time=begun.time, node=begun.node, text=f"{begun.node} {asks(operation)}, and waits in vain")
+    first = Sentence(time=begun.time, node=begun.node, text=f"{begun.node} {asks(operation)}, and gets no answer")
     told = [first]
     for what, times in said.most_common(VISITS):
         node, asked, answered = what
+        reaction = f"answers {answered}" if answered else "does not answer at once"
         often = f"{times} times" if times > 1 else "once"
-        text = f"{node} gets {asked} from {begun.node} {often}, and answers {answered or 'nothing at once'}"
+        text = f"{node} gets {asked} from {begun.node} {often}, and {reaction}"
         told.append(Sentence(time=since[what], node=node, text=text))
     return shortened(told)
 

@@ -22,7 +22,7 @@ def leaders(trace: Trace, served: Sequence[Step], last: Step) -> Iterator[Senten
         if 0 <= began <= last.position:
             still = trace.role(old.node, began) == old.role
             text = f"{new.node} becomes {new.role}"
-            text += f", while {old.node} still takes itself for {old.role}" if still else ""
+            text += f", while {old.node} still acts as {old.role}" if still else ""
             yield Sentence(time=trace.steps[began].time, node=new.node, text=text)
 
 

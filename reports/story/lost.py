@@ -43,16 +43,16 @@ def _forgot(trace: Trace, fates: Fates, operation: Operation, it: Value, last: S
         return None
     step = turns[-1].step
     done = "is killed" if step.kind == "kill" else begins(step, trace)
-    text = f"{step.node} {done}, and has nothing left that tells of {value(operation, it)}"
+    text = f"{step.node} {done}, and loses {value(operation, it)}"
     return Sentence(time=step.time, node=step.node, text=text, faults=fates.kills(step))
 
 
 def _killed(fates: Fates, operation: Operation, step: Step, it: Value, now: object) -> Sentence:
     """What a server had lost when it was killed, and what it has `now`. `it` is what its disk still tells of."""
     if it is not None:
-        text = f"{step.node} is killed, and starts without {value(operation, it)}, of which its disk still tells"
+        text = f"{step.node} is killed, and restarts without {value(operation, it)}, although its disk has it"
     else:
-        lost = "what is not on disk yet" if any(change.stored for change in step.changes) else "what is in its memory"
+        lost = "its memory and some disk writes" if any(change.stored for change in step.changes) else "its memory"
         left = _nothing(operation) if now == ABSENT else f"has {value(operation, now)} again"
         text = f"{step.node} is killed, loses {lost}, and {left}"
     return Sentence(time=step.time, node=step.node, text=text, faults=fates.kills(step))
@@ -67,4 +67,4 @@ def _is_older(operation: Operation, change: Change, older: set[str]) -> bool:
 
 
 def _nothing(operation: Operation) -> str:
-    return "knows nothing any more" if operation.key is None else f"knows nothing of {name(operation.key)} any more"
+    return "has no value any more" if operation.key is None else f"has no value for {name(operation.key)} any more"

@@ -32,13 +32,13 @@ class Fates:
         fates = [fate for step, message in told for fate in self._trace.fates(step, server, message)]
         self.messages |= {fate.position for fate in fates}
         if not told:
-            text = f"No message that tells of {what} goes to {server}"
+            text = f"No server sends {what} to {server}"
             return self._nearer(operation, it, last) or Sentence(time=last.time, node=server, text=text)
         came = next((fate for fate in fates if fate.kind == "deliver" and fate.position < last.position), None)
         if came is not None:
-            text = f"{server} {begins(came, self._trace)} with {what}, and does not take it over"
+            text = f"{server} {begins(came, self._trace)} with {what}, and does not store it"
             return Sentence(time=came.time, node=server, text=text)
-        return self._fate(*told[0], server, len(told) - 1, what, last)
+        return self._fate(*told[0], server, self._lost(told[1:], server), what, last)
 
     def of_request(self, operation: Operation, last: Step) -> Iterator[Sentence]:
         """Why the server of the step `last` had not heard of a request that writes no value, such as a delete."""
@@ -56,22 +56,29 @@ class Fates:
         """What became of the first message that was to tell another server, which never heard of it either."""
         for node in self._trace.servers:
             told = list(self._told(operation, it, last, node))
+            fates = (fate for step, message in told for fate in self._trace.fates(step, node, message))
+            if any(fate.kind == "deliver" and fate.position < last.position for fate in fates):
+                continue
             if told and node != last.node and not self._trace.knows(node, operation.key, it, last.position):
-                found = self._fate(*told[0], node, len(told) - 1, value(operation, it), last)
-                return replace(found, text=f"{found.text}; nobody tells {last.node}")
+                found = self._fate(*told[0], node, self._lost(told[1:], node), value(operation, it), last)
+                return replace(found, text=f"{found.text}; no server sends it to {last.node}")
         return None
 
+    def _lost(self, messages: Sequence[tuple[Step, object]], server: str) -> int:
+        """The number of these messages to the server that were lost."""
+        return sum(any(fate.kind == "drop" for fate in self._trace.fates(step, server, it)) for step, it in messages)
+
     def _fate(self, step: Step, message: object, server: str, later: int, what: str, last: Step) -> Sentence:
-        """What became of a message to a server, and of so many later ones."""
+        """What became of a message to a server, of which `later` successors were lost too."""
         carried = f"{kind(message)} with {what} from {step.node} to {server}"
-        fate = next(iter(self._trace.fates(step, server, message)), None)
+        fate = next((each for each in self._trace.fates(step, server, message) if each.kind != "hold"), None)
         if fate is not None:
             self.messages.add(fate.position)
         if fate is None or fate.kind != "drop":
-            late = "" if fate is None else f": it comes at {self._clock.at(fate.time)}"
+            late = "" if fate is None else f": it arrives at {self._clock.at(fate.time)}"
             is_late = fate is not None and fate.time - fate.sent >= LATE
             slowed = self._in_force(step.time, step.node, server) if is_late else ()
-            text = f"{carried} is still on its way{late}" if late else f"{carried} has not come"
+            text = f"{carried} is still on its way{late}" if late else f"{carried} has not arrived"
             return Sentence(time=last.time, node=server, text=text, faults=tuple(one.fault.unit for one in slowed))
         again = "" if not later else ", and so is a later one" if later == 1 else f", and so are {later} later ones"
         before = self._trace.before(server, fate.position)
@@ -80,9 +87,10 @@ class Fates:
         else:
             units = [unit for unit in self._in_force(fate.time, fate.src, server) if (fate.src, server) in unit.grudge]
             cuts = [unit.fault.unit for unit in units if unit.fault.family == "partition"]
-            why = f": the link from {fate.src} to {server} is cut" if cuts else ""
             faults = tuple(cuts or (unit.fault.unit for unit in units if unit.fault.family == "messages.loss"))
-        return Sentence(time=fate.time, node=server, text=f"{carried} is lost{again}{why}", faults=faults)
+            why = f": the link from {fate.src} to {server} is cut" if cuts else " (messages.loss)" if faults else ""
+        text = f"{carried} is lost{again}{why}"
+        return Sentence(time=fate.time, node=server, text=text, faults=faults, position=fate.position)
 
     def kills(self, step: Step) -> tuple[int, ...]:
         """The faults that have the node of the step down."""

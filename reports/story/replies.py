@@ -35,13 +35,17 @@ def messages_about(trace: Trace, key: Value, it: Value, begun: Step, last: Step)
 def in_words(messages: Sequence[Told]) -> tuple[str, str]:
     """To whom they went, and which answers came: what goes before and after a server's answer in a sentence.
 
-    As in `sends copy to s2, and in vain to s3 and s4, and ` and ` after copy_ok from s2`.
+    As in `sends copy to s2, and without success to s3 and s4, and ` and ` after copy_ok from s2`.
     """
     if not messages:
         return "", ""
     reached = {each.server for each in messages if each.fate is None or each.fate.kind != "drop"}
     lost = {each.server for each in messages} - reached
-    to = [f"{how} {listed(sorted(servers))}" for how, servers in (("to", reached), ("in vain to", lost)) if servers]
+    to = [
+        f"{how} {listed(sorted(servers))}"
+        for how, servers in (("to", reached), ("without success to", lost))
+        if servers
+    ]
     said: dict[str, list[str]] = {}
     for server, reply in sorted({each.server: each.reply for each in messages if each.reply is not None}.items()):
         said.setdefault(_shown(reply), []).append(server)

@@ -2,8 +2,7 @@
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from itertools import islice
-from typing import Any, Final, Literal, cast
+from typing import Final, Literal
 
 Kind = Literal[
     "deliver",
@@ -76,6 +75,7 @@ class Step:
     sends: tuple[tuple[str, object], ...] = ()
     answers: bool = False
     synced: bool = False
+    handler: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,23 +87,4 @@ class Sent:
 
 
 MOST: Final = 100_000
-"""Of how many events a report tells, if nobody has observed them."""
-
-
-def recorded(events: Iterable[Mapping[str, Any]]) -> tuple[Step, ...]:
-    """The steps as far as the lines of `messages.jsonl` tell; none if there are too many."""
-    known = list(islice(events, MOST + 1))
-    if len(known) > MOST:
-        return ()
-    return tuple(
-        Step(
-            position=position,
-            time=event["time"],
-            kind=cast(Kind, event["kind"]),
-            node=event["dst"],
-            src=event["src"] or "",
-            subject=Sent(event["type"], event["fields"]) if isinstance(event["fields"], dict) else event["type"],
-            sent=event.get("sent", event["time"]),
-        )
-        for position, event in enumerate(known)
-    )
+"""Maximum number of events that are kept uncompressed, and from which a story is told."""

@@ -1,7 +1,7 @@
 """How a violation came about, in a few sentences that name servers, messages and values."""
 
 from collections.abc import Sequence
-from typing import Final
+from typing import Final, Literal
 
 import msgspec
 
@@ -9,11 +9,33 @@ MOST: Final = 10
 """How many sentences there are at most."""
 
 
-class Sentence(msgspec.Struct, frozen=True, kw_only=True):
-    """One thing that led to the violation, at a time (nanoseconds), at a node.
+Scalar = bool | int | float | str | None
 
-    `faults` are the numbers of the faults that made it happen. `aside` says that it only helps to understand the
-    others.
+
+class Mark(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """One row of the picture: a message from `sender` to `node`, a note or a new state at `node`, or a fault.
+
+    `text` has the details. `operation` is set for the request and the answer of an operation, and the request has
+    the time at which it was `invoked`. A `minor` mark is left out when the picture has no room for it.
+    """
+
+    time: int
+    kind: Literal["message", "lost", "note", "state", "fault"]
+    node: str
+    label: str
+    sender: str = ""
+    text: str = ""
+    operation: int | None = None
+    invoked: int | None = None
+    minor: bool = False
+
+
+class Sentence(msgspec.Struct, frozen=True, kw_only=True):
+    """One step of the story, at a time (nanoseconds) and a node.
+
+    `faults` are the numbers of the faults that caused it. An `aside` only helps to understand the other sentences. The
+    sentence speaks of the `operation` with that index, or of the event at that `position`. `repeats` is the index of an
+    operation that is carried out again here.
     """
 
     time: int
@@ -21,19 +43,55 @@ class Sentence(msgspec.Struct, frozen=True, kw_only=True):
     text: str
     faults: tuple[int, ...] = ()
     aside: bool = False
+    operation: int | None = None
+    position: int | None = None
+    repeats: int | None = None
+    marks: tuple[Mark, ...] = ()
+
+
+class StateChange(msgspec.Struct, frozen=True):
+    """A change of one variable of a node. If elements were `added` to a collection, `after` has only these."""
+
+    place: str
+    before: Scalar
+    after: Scalar
+    added: bool = False
+    on_disk: bool = False
+
+
+class Event(msgspec.Struct, frozen=True, kw_only=True):
+    """One observed event at a node; docs/json.md describes the fields."""
+
+    time: int
+    node: str
+    kind: str
+    text: str
+    position: int
+    role: str = ""
+    sender: str = ""
+    message: str = ""
+    fields: dict[str, Scalar] = {}
+    changed: tuple[StateChange, ...] = ()
+    sent: tuple[tuple[str, str], ...] = ()
+    handler: str = ""
 
 
 class Story(msgspec.Struct, frozen=True, kw_only=True):
-    """What led to the first violation of a run, in order, and in `note` what else is to be said of it.
+    """The steps that led to the first violation of a run, in order, and a `note` on them.
 
-    `messages` are the places in `messages.jsonl`, counted from 0, of the messages that took part. `lost` is the time of
-    the sentence after which the run nearly always fails, however long messages take; None if that is not known.
+    `messages` are the lines of `messages.jsonl`, counted from 0, of the messages that took part. `lost` is the time of
+    the sentence after which the run nearly always fails, whatever the message delays; None if that is not known.
+    `events` are the relevant events in detail, and `look_at` the positions of those to read first. `needs` are the
+    numbers of the faults without which the run did not fail in this way.
     """
 
     sentences: tuple[Sentence, ...]
     note: str = ""
     messages: tuple[int, ...] = ()
     lost: int | None = None
+    events: tuple[Event, ...] = ()
+    look_at: tuple[int, ...] = ()
+    needs: tuple[int, ...] = ()
 
     @property
     def turning(self) -> int:

@@ -77,6 +77,38 @@ class Trace:
             step = None if step.caused_by is None else self.steps[step.caused_by]
         return tuple(reversed(found))
 
+    def requests(self, operation: Operation) -> Sequence[Step]:
+        """The steps in which a server received a message that the client sent during the operation."""
+        return self._requests.get(operation.index, ())
+
+    def request(self, operation: Operation) -> Step | None:
+        """The last request of the operation that the answering server received before it answered."""
+        route = self.route(operation)
+        before = [step for step in self.requests(operation) if route and step.position <= route[-1].position]
+        there = [step for step in before if step.node == route[-1].node] or before
+        return ([step for step in there if step in route] or there or [None])[-1]
+
+    @cached_property
+    def _requests(self) -> dict[int, list[Step]]:
+        current: dict[str, int] = {}
+        during: dict[int | None, int] = {}
+        found: dict[int, list[Step]] = {}
+        for step in self.steps:
+            if isinstance(step.subject, Invocation):
+                current[step.node] = step.subject.operation
+            if step.node in current:
+                during[step.position] = current[step.node]
+            elif step.kind == "deliver" and step.caused_by in during:
+                found.setdefault(during[step.caused_by], []).append(step)
+        return found
+
+    def causes(self, step: Step) -> Iterator[Step]:
+        """The step, then the step that sent its message or set its timer, and so on."""
+        yield step
+        while step.caused_by is not None:
+            step = self.steps[step.caused_by]
+            yield step
+
     def since(self, node: str, position: int) -> Step | None:
         """The step with which the node took the role that it had at a position; None if it never had another."""
         steps = [step for step in self._of[node] if step.position <= position]

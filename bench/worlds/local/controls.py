@@ -23,6 +23,7 @@ from ..nodes.clock import MonotonicClock
 from ..processes.resource_faults import Hampered
 from .boot import Boot
 from .frames import (
+    Became,
     Cut,
     Disturb,
     Drift,
@@ -315,11 +316,13 @@ class LocalControls:
         assert isinstance(host, Client)
         host.local.restart_empty()
 
-    def answered(self, op: Invocation, outcome: Outcome, value: Value, error: str | None) -> None:
-        """A client has answered."""
+    def answered(self, op: Invocation, outcome: Outcome, value: Value, error: str | None, server: str) -> None:
+        """A client has completed an operation, after a message from `server` if that is not empty."""
         if op.operation < 0:
             self._faults.administered(op, outcome, value, error)
         else:
+            if server:
+                self.answerers[op.operation] = server
             self.reports.append(Completed(op.operation, outcome, value, error))
             self.wake()
 
@@ -367,7 +370,7 @@ class LocalControls:
         if not server.running and server.stopped_by is None:
             self.start(server)
 
-    def _take_in(self, server: Server, said: Port | Reached | State) -> None:
+    def _take_in(self, server: Server, said: Port | Reached | Became | State) -> None:
         match said:
             case Port(port):
                 self._introduce(server, port)
@@ -376,6 +379,8 @@ class LocalControls:
                 self._faults.fire(moment, event, server)
                 self.refresh_watch()
                 server.tell(Thaw())
+            case Became(role):
+                self.roles.append((self.now, server.name, role))
             case State():
                 raise ContractError(f"{server.name} sent its state without a request")
 

@@ -102,6 +102,12 @@ class Reached(Frame, frozen=True):
     role: str
 
 
+class Became(Frame, frozen=True):
+    """The node has a new role. It does not wait for an answer."""
+
+    role: str
+
+
 class State(Frame, frozen=True):
     """The node's role, how often each unit had an effect there, and of its memory what was asked for (memory.py)."""
 
@@ -118,7 +124,7 @@ class Failed(Frame, frozen=True):
 
 ToNode = Meet | Cut | Disturb | Mend | Watch | Drift | Jump
 Command = Boot | Start | Freeze | Thaw | ToNode
-Said = Port | Reached | State | Failed
+Said = Port | Reached | Became | State | Failed
 
 
 def carry_out(command: ToNode, node: LocalNode) -> None:

@@ -11,6 +11,7 @@ import os
 import socket
 import sys
 import zlib
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import NoReturn
@@ -30,7 +31,7 @@ from ..nodes.links import chance
 from ..processes.workspace import die_with
 from .boot import Boot, codec_of
 from .disk import FileDisk, read, save
-from .frames import Command, Failed, Freeze, Port, Reached, Start, State, Thaw, carry_out
+from .frames import Became, Command, Failed, Freeze, Port, Reached, Start, State, Thaw, carry_out
 from .memory import memory_excerpt
 from .node import LocalNode
 
@@ -51,6 +52,7 @@ class NodeProcess:
         self._channel = channel
         self._loop = loop
         self._frozen = 0
+        self._reported = ""
         system = system_called(boot.system)
         self._model = system.fault_model
         deployment = system.deploy(boot.servers, boot.bug)
@@ -62,7 +64,14 @@ class NodeProcess:
             save(Path(boot.disk), after_kill(read(Path(boot.disk)), boot.died, draw))
         host.disk = FileDisk(Path(boot.disk))
         self._node = LocalNode(
-            host, codec_of(deployment), boot.links, clock, loop, moment=self._moment, failed=self._failed
+            host,
+            codec_of(deployment),
+            boot.links,
+            clock,
+            loop,
+            moment=self._moment,
+            failed=self._failed,
+            handled=self._report_role,
         )
         listening = self._node.listen(boot.address, new_socket, boot.secret)
         channel.send(Port(loop.run_until_complete(listening)))
@@ -108,6 +117,13 @@ class NodeProcess:
 
     def _role(self) -> str:
         return str(self._node.host.believes()) if self._node.host.up else ""
+
+    def _report_role(self) -> None:
+        """Send the role if a handler has changed it. Errors are raised later, when the bench asks for the state."""
+        with suppress(ClosedError, ContractError):
+            if (role := self._role()) != self._reported:
+                self._reported = role
+                self._channel.send(Became(role))
 
     def _moment(self, moment: Moment, type_: str) -> None:
         try:

@@ -70,7 +70,10 @@ class Links:
 
 
 class LocalNode:
-    """One node. `answered` is told what a client answers, `failed` which error ended a handler."""
+    """One node. `failed` gets the error that ended a handler, and `handled` is called after each handler.
+
+    `answered` gets the result of a client's operation, with the sender of the message that completed it, if any.
+    """
 
     def __init__(
         self,
@@ -82,7 +85,8 @@ class LocalNode:
         *,
         moment: Callable[[Moment, str], None],
         failed: Callable[[ContractError], None],
-        answered: Callable[[Invocation, Outcome, Value, str | None], None] | None = None,
+        answered: Callable[[Invocation, Outcome, Value, str | None, str], None] | None = None,
+        handled: Callable[[], None] = lambda: None,
     ) -> None:
         self.host = host
         self.watched: tuple[Watched, ...] = ()
@@ -93,6 +97,8 @@ class LocalNode:
         self._moment = moment
         self._failed = failed
         self._answered = answered
+        self._handled = handled
+        self._sender = ""
         self._incoming: dict[str, Link] = {}
         self._outgoing: dict[str, Way] = {}
         self._connections: set[Incoming] = set()
@@ -259,7 +265,9 @@ class LocalNode:
             self._failed(ContractError(f"{name} for the nested node {path!r} that it does not handle"))
         else:
             self._handle(handler, part.instance, part.context, src, message)
+            self._sender = src
             self._settle(message)
+            self._sender = ""
 
     def _expire(self, ticket: int) -> None:
         _, name, _ = self._timers.pop(ticket)
@@ -288,6 +296,7 @@ class LocalNode:
         host = self.host
         if isinstance(host.disk, FileDisk):
             host.disk.write()
+        self._handled()
         if self.watched and host.up:
             role = host.believes()
             if role != host.role:
@@ -387,7 +396,7 @@ class LocalNode:
         if op.operation != self.host.open or self._answered is None:
             return
         self.host.open = None
-        self._answered(op, outcome, output, error)
+        self._answered(op, outcome, output, error, self._sender)
         if op.operation >= 0:
             self._fire("complete", op.f)
 

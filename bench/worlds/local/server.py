@@ -16,7 +16,7 @@ from ..processes.launch import PATIENCE
 from ..processes.limits import tree
 from ..processes.workspace import Process as Known
 from .boot import Boot
-from .frames import Command, Failed, Port, Reached, Said, State
+from .frames import Became, Command, Failed, Port, Reached, Said, State
 from .machines import Process
 from .memory import Reader
 
@@ -97,7 +97,7 @@ class Server:
             with suppress(ClosedError):
                 self._channel.send(command)
 
-    def hear(self) -> Port | Reached | State:
+    def hear(self) -> Port | Reached | Became | State:
         """The next thing that it says.
 
         Raises ContractError if that is that it failed, or nothing that a server says, if it ended, or if it hangs, and

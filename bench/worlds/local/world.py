@@ -15,6 +15,7 @@ from typing import Any
 
 from ....errors import ContractError, UsageError
 from ....histories.units import SECOND
+from ....reports.server_record import ServerRecord, role_spans
 from ....systems.codec import Codec
 from ....systems.node import Node
 from ....systems.streams import derive
@@ -96,6 +97,7 @@ class LocalWorld(BaseWorld[LocalControls]):
         self._waits = False
         self._before: Any = None
         self._restart = 0
+        self._ended = 0
 
     def __enter__(self) -> "LocalWorld":
         if threading.current_thread() is threading.main_thread():
@@ -154,6 +156,11 @@ class LocalWorld(BaseWorld[LocalControls]):
         """A warning if the fault model could not ask about the memory of servers."""
         return (WARNING,) if self._blind else ()
 
+    def server_record(self) -> ServerRecord:
+        """The server that answered each operation, and the roles that servers reported."""
+        roles = role_spans(self._controls.roles, self._ended)
+        return ServerRecord(names=tuple(self._deployment.servers), asked=self._controls.answerers, roles=roles, logs=())
+
     def pids(self) -> dict[str, int]:
         """The numbers of the servers' processes, by name."""
         servers = (handle for handle in self._handles.values() if isinstance(handle, Server))
@@ -169,6 +176,7 @@ class LocalWorld(BaseWorld[LocalControls]):
 
     @PRESSES.held()
     def _end(self) -> None:
+        self._ended = self.now
         self._controls.relieve_all()
         for handle in self._handles.values():
             if isinstance(handle, Server):

@@ -55,6 +55,8 @@ class Answers:
     def __init__(self, workload: str) -> None:
         self.invoked = 0
         self.ok = 0
+        self.servers: dict[int, str] = {}
+        """The node that answered each operation, by its number."""
         self.warnings: dict[str, str] = {}
         self.everywhere = Everywhere(ADDED[workload]) if workload in ADDED else None
         self._workload = workload
@@ -80,6 +82,7 @@ class Answers:
             return None
         op = client.asked[1]
         client.asked = None
+        self.servers[op.operation] = src
         completed, problem, odd = answer(self._workload, op, body)
         reports: list[Report] = [completed]
         if problem and (src, op.f) not in self._problems:

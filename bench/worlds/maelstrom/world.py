@@ -11,6 +11,7 @@ from typing import Any
 from ....errors import ContractError, UsageError
 from ....histories.units import SECOND
 from ....reports.record import Finding
+from ....reports.server_record import ServerRecord
 from ....systems.maelstrom import OPTIONS, nanoseconds
 from ....systems.streams import derive, stream
 from ....systems.system import Deployment, FaultModel
@@ -172,6 +173,11 @@ class MaelstromWorld(BaseWorld[MaelstromControls]):
         return (Finding(monitor="availability", sentence=missing, node="the clients", time=self.now),)
 
     @PRESSES.held()
+    def server_record(self) -> ServerRecord:
+        """The node that answered each operation. The protocol has no roles."""
+        asked = self._answers.servers
+        return ServerRecord(names=tuple(sorted(set(asked.values()))), asked=asked, roles=(), logs=())
+
     def close(self) -> None:
         """End all processes, and remove what was on disk. Nothing happens the second time."""
         self._controls.close()

@@ -6,6 +6,8 @@ the run, and the event log has the same hash.
 
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
+from inspect import isfunction, unwrap
+from pathlib import PurePath
 from typing import Any, Final
 
 import msgspec
@@ -26,6 +28,7 @@ class Observation(msgspec.Struct, frozen=True, gc=False):
     changes: tuple[Change, ...]
     outputs: tuple[tuple[Any, ...], ...]
     synced: bool
+    handler: str = ""
 
 
 NOTHING: Final = Observation("", (), (), False)
@@ -61,10 +64,10 @@ class ObservedSimulator(Simulator):
     def _settle(self, host: Host, event: object) -> None:
         position = self._begun.pop(host.name, len(self._log) - 1)
         if host.parts:
-            self._observe(host, position)
+            self._observe(host, position, event)
         super()._settle(host, event)
 
-    def _observe(self, host: Host, position: int) -> None:
+    def _observe(self, host: Host, position: int, event: object) -> None:
         seen = {id(part.instance) for part in host.parts.values()}
         memory: dict[str, object] = {
             f"{path}/{name}" if path else name: frozen(value, seen)
@@ -79,11 +82,32 @@ class ObservedSimulator(Simulator):
         role = "" if host.is_client else host.believes()
         before = self.observations.get(position, NOTHING)
         self.observations[position] = Observation(
-            role, before.changes + found, before.outputs + tuple(host.outputs), before.synced or host.mark is not None
+            role,
+            before.changes + found,
+            before.outputs + tuple(host.outputs),
+            before.synced or host.mark is not None,
+            "" if self._platform else _handler(host, event),
         )
 
     def _memory(self, node: Node) -> Mapping[str, object]:
         return vars(node) if self._platform is None else self._platform.memory(node)
+
+
+def _handler(host: Host, event: object) -> str:
+    """Where the code is that handled an event, as in `store/server.py:92 on_Put`; "" if that is not certain."""
+    parts = host.parts.values()
+    functions: list[Any]
+    if isinstance(event, Message):
+        functions = [part.handlers[type(event)] for part in parts if type(event) in part.handlers]
+    else:
+        functions = [function for part in parts for name, function in part.timers.values() if name == event]
+        functions = functions or [getattr(type(host.node), "start" if event == "start" else "on_invoke", None)]
+    function = unwrap(functions[0]) if len(set(functions)) == 1 else None
+    if not isfunction(function):
+        return ""
+    depth = function.__module__.removeprefix("splitbrain.").count(".") + 1
+    file = "/".join(PurePath(function.__code__.co_filename).parts[-depth:])
+    return f"{file}:{function.__code__.co_firstlineno} {function.__name__}"
 
 
 def steps_of(records: Sequence[Record], observations: Mapping[int, Observation]) -> tuple[Step, ...]:
@@ -120,6 +144,7 @@ def steps_of(records: Sequence[Record], observations: Mapping[int, Observation])
                 sends=tuple((output[1].dst, output[2]) for output in outputs if output[0] == SEND),
                 answers=any(output[0] == ANSWER for output in outputs),
                 synced=seen is not None and seen.synced,
+                handler="" if seen is None else seen.handler,
             )
         )
     return tuple(steps)

@@ -11,8 +11,9 @@ from ...verdict import Evidence, Validity, weakened
 from ..engines import choose
 from ..engines.engine import Conflict
 from ..remaining_budget import Clock
+from .allowed_answers import allowed_answers
 from .confirm import LOOK, is_evidence, when
-from .states_before import with_states_before
+from .states_before import states_before
 
 MANY: Final = 2_000
 """Operations of an object from which on a name depends on the values in the evidence only."""
@@ -61,7 +62,8 @@ def with_anomaly(
             firm = replace(found, operations=more)
             context = replace(firm, context=firm.context | {operation.index})
             found = firm if is_evidence(model, operations, firm, clock) else context
-    return with_states_before(model, found, clock)
+    states = tuple(sorted(map(model.describe_state, states_before(model, found, clock))))
+    return replace(found, states=states, answers=allowed_answers(model, operations, culprit, clock))
 
 
 def _refused(

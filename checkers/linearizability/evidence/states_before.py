@@ -1,10 +1,9 @@
 """Computes the states that an object can have had just before a violation."""
 
-from dataclasses import replace
 from typing import Final
 
-from ...models.model import ANY, Model, State
-from ...models.values import canonical, same, show
+from ...models.model import Model, State
+from ...models.values import canonical
 from ...verdict import Evidence
 from ..remaining_budget import Clock
 
@@ -44,21 +43,3 @@ def states_before(model: Model, evidence: Evidence, clock: Clock) -> tuple[State
             if not done >> place & 1 and not before[place] & ~done:
                 work += [(done | 1 << place, following) for following in model.after(state, operation)]
     return tuple(found.values()) if len(found) <= MOST else ()
-
-
-def with_states_before(model: Model, evidence: Evidence, clock: Clock) -> Evidence:
-    """The evidence with the states before its culprit returned, and what the culprit should have answered in them."""
-    states = states_before(model, evidence, clock)
-    culprit = next(each for each in evidence.operations if each.index == evidence.culprit)
-    if any(model.after(state, culprit) for state in states):
-        return evidence  # its answer is wrong only together with others, for example with the rest of its drain
-    answers: set[str] = set()
-    for state in states:
-        for output, _ in model.step(state, culprit):
-            if output is not ANY and (output is not None or culprit.output is None or culprit.f in ("read", "get")):
-                if output == state:
-                    answers.add(model.describe_state(state))
-                elif model.agrees is same:  # else an output is no value, but what the model understands
-                    answers.add(show(output))
-    words = tuple(sorted(map(model.describe_state, states)))
-    return replace(evidence, states=words, answers=tuple(sorted(answers)))

@@ -1,0 +1,105 @@
+"""`splitbrain explain`"""
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import click
+
+from ...checkers.checker import budget_of
+from ...errors import RunDirectoryError, SplitbrainError
+from ...histories.store import load
+from ...reports.summary import Line, event_lines, finding_lines, headline, shrunk_lines, story_lines, violation_lines
+from ...reports.words import printable
+from ..directories.directory import Results, find_run, read_plan, read_recorded, read_results
+from ..directories.names import HISTORY, REPORT, RESULTS, SMALLEST
+from ..directories.writer import results_of
+from ..exits import of_grade
+from ..judging.stages import judging
+from ..preparation import resolve
+from ..run import Recording, run
+from ..test import Test
+from .common_options import runs_dir, shrinking
+from .json_output import Output, json_option, run_document
+from .terminal import explain_hint, reporter, show, shown_path, shrunk
+
+
+@click.command()
+@click.argument("recorded", metavar="[RUN]", default="latest")
+@shrinking
+@runs_dir
+@json_option
+def command(recorded: str, shrink_seconds: float, runs_dir: Path) -> Output:
+    """Explain why RUN failed: the violation, the faults that it needs, and the events with their state changes.
+
+    RUN is a run directory, a run id, or `latest`, which is the default. A simulated run that has not been shrunk yet
+    is shrunk first. The exit code is that of the run.
+    """
+    return explain_run(find_run(recorded, runs_dir), shrink_seconds, events=True)
+
+
+def explain_run(directory: Path, shrink_seconds: float, *, events: bool) -> Output:
+    """Show the explanation of a kept run. Without `events`, it names the command that lists the events."""
+    path = Path(shown_path(directory))
+    test = read_recorded(path).test
+    results = _results(path, test)
+    remarks: list[Line] = []
+    can_shrink = results.violation is not None and test.world == "simulated" and not test.requests
+    if can_shrink and shrink_seconds and read_results(path / SMALLEST) is None:
+        remarks = _shrink(path, test, results, shrink_seconds)
+    smallest = read_results(path / SMALLEST)
+    show([*_lines(path, results, smallest, events), *remarks])
+    return of_grade(results.record.grade), lambda: run_document(test, path, results, smallest)
+
+
+def _results(path: Path, test: Test) -> Results:
+    """The stored results. Format 1 has no violation, so its history is judged again."""
+    results = read_results(path)
+    if results is None:
+        raise RunDirectoryError(
+            f"{path / RESULTS}: missing or damaged: judge the history with `splitbrain check {path}`"
+        )
+    if results.format > 1:
+        return results
+    history = load(path / HISTORY)
+    *_, judged = judging(history, resolve(test)[1].checkers, budget_of(None), answers_are_judged=True)
+    return results_of(results.record, history, judged.verdicts)
+
+
+def _shrink(path: Path, test: Test, results: Results, seconds: float) -> list[Line]:
+    """Repeat the run, and shrink it if the code still does the same."""
+    with reporter(f"{test.system}, seed {test.seed}") as progress:
+        try:
+            faults = read_plan(path)
+            recording = None if faults is None else Recording(faults, results.record.command)
+            again = run(test, progress=progress, recording=recording)
+        except SplitbrainError as error:
+            problem = str(error)
+        else:
+            if again.record.grade == "interrupted":
+                raise KeyboardInterrupt
+            if again.found_by and again.record.event_log == results.record.event_log:
+                return shrunk(again, path, seconds, progress)[1]
+            problem = f"the present code gives another run, which is {again.record.grade}"
+    click.echo(printable(f"warning: the run is explained as recorded, without shrinking: {problem}"), err=True)
+    return []
+
+
+def _lines(path: Path, results: Results, smallest: Results | None, events: bool) -> Iterator[Line]:
+    yield headline(results.record)
+    yield Line(f"  {'; '.join(f'{name} {value}' for name, value in results.record.facts)}", "dim")
+    shown = smallest or results
+    yield from (Line(""),) if smallest is None else shrunk_lines(smallest.size, results.size)
+    if shown.violation is None:
+        yield Line("No violation was found, so there is nothing to explain.")
+        yield from (Line(f"warning: {text}", "unsure") for text in results.record.warnings)
+    else:
+        yield from violation_lines(shown.violation)
+        yield from (line for line in finding_lines(shown.record) if shown.violation.sentence not in line.text)
+        yield from story_lines(shown.record)
+        yield from event_lines(shown.record) if events else ()
+    yield Line("")
+    yield Line(f"This {shown.record.again}:", "dim")
+    yield Line(f"  {shown.record.command}", "command")
+    yield from () if events else explain_hint(shown.record, path)
+    if (path / REPORT).exists():
+        yield Line(f"Report: {path / REPORT}", "dim")

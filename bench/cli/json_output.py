@@ -1,0 +1,157 @@
+"""The option `--json`, and the documents that it prints. docs/json.md describes them.
+
+Programs rely on these documents: a field may be added, but none may be removed or change its meaning.
+"""
+
+import os
+from collections.abc import Callable, Mapping
+from contextlib import redirect_stdout
+from functools import wraps
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
+
+import click
+import msgspec
+
+from ...histories.units import SECOND
+from ...reports.story.story import Event, Story
+from ...reports.words import printable_json
+from ..campaign.row import Row
+from ..campaign.tally import Tally
+from ..directories.directory import Results, read_results
+from ..directories.names import REPORT, SMALLEST
+from ..directories.writer import results_of
+from ..exits import of_grade
+from ..lines import as_json
+from ..test import Test
+from .terminal import shown_path
+
+if TYPE_CHECKING:
+    from ..run import RunResult
+
+SCHEMA: Final = 1
+
+Document = Mapping[str, object]
+Output = tuple[int, Callable[[], Document]]
+"""The exit code of a command, and a function that builds its document."""
+
+
+def json_option(command: Callable[..., Output]) -> Callable[..., int]:
+    """Adds `--json` to a command: standard output then has the command's document, and nothing else."""
+
+    @click.option("--json", "as_data", is_flag=True, help="Print one JSON object in place of text (docs/json.md).")
+    @wraps(command)
+    def chosen(as_data: bool, **options: Any) -> int:
+        if not as_data:
+            return command(**options)[0]
+        with open(os.devnull, "w", encoding="utf-8", errors="replace") as nowhere, redirect_stdout(nowhere):
+            code, document = command(**options)
+            data = {"schema": SCHEMA, **document(), "exit_code": code}
+        click.echo(printable_json(as_json(data).decode()).encode())
+        return code
+
+    return chosen
+
+
+def run_document(test: Test, directory: Path | None, results: Results, smallest: Results | None = None) -> Document:
+    """One run. Its explanation is that of the smallest run, if there is one."""
+    record = results.record
+    explained = directory if smallest is None or directory is None else directory / SMALLEST
+    return {
+        "kind": "run",
+        "verdict": record.grade,
+        "exit_code": of_grade(record.grade),
+        "reason": record.sentence,
+        "cause": results.cause or None,
+        "system": test.system,
+        "workload": test.workload,
+        "seed": test.seed,
+        **_files(directory, results),
+        "violation": results.violation,
+        "warnings": record.warnings,
+        "explanation": results.violation and _explanation(explained, smallest or results, smallest is not None),
+    }
+
+
+def result_document(result: "RunResult") -> Document:
+    """A run that has just ended."""
+    smallest = None if result.directory is None else read_results(result.directory / SMALLEST)
+    results = results_of(result.record, result.history, result.verdicts)
+    return run_document(result.test, result.directory, results, smallest)
+
+
+def tally_document(tally: Tally, place_of: Callable[[Row], Path | None]) -> Document:
+    """Many tests: their verdicts, and the causes of those that did not pass. `place_of` finds a test's directory."""
+    causes = [
+        {
+            "system": group.system,
+            "cause": group.cause,
+            "verdict": group.examples[0].grade,
+            "count": group.count,
+            "new": group.new,
+            "known": group.known,
+            "examples": [
+                {"seed": row.seed, "reason": row.sentence, "run": path_of(place_of(row)), "replay": row.command}
+                for row in group.examples
+            ],
+        }
+        for group in tally.sorted()
+    ]
+    return {"tests": tally.count, "verdicts": dict(tally.grades), "causes": causes}
+
+
+def path_of(path: Path | None) -> str | None:
+    """The path as text; None if nothing is there."""
+    return shown_path(path) if path is not None and path.exists() else None
+
+
+def _files(directory: Path | None, results: Results) -> Document:
+    return {
+        "run": path_of(directory),
+        "report": path_of(directory and directory / REPORT),
+        "replay": results.record.command,
+        "operations": results.operations,
+        "faults": results.record.faults_begun,
+    }
+
+
+def _explanation(directory: Path | None, results: Results, shrunk: bool) -> Document:
+    record, story = results.record, results.record.story or Story(sentences=())
+    numbers = {event.position: number for number, event in enumerate(story.events, 1)}
+    steps = list(enumerate(story.sentences, 1))
+
+    def seconds(time: int | None) -> float | None:
+        return None if time is None else round((time - record.started_at) / SECOND, 6)
+
+    needed = [
+        {"fault": each.family, "on": each.detail, "start": seconds(each.started), "stop": seconds(each.stopped)}
+        for each in record.effects
+        if each.unit in story.needs
+    ]
+    return {
+        "shrunk": shrunk,
+        **_files(directory, results),
+        "violation": results.violation,
+        "needs_faults": needed,
+        "note": story.note,
+        "steps": [{"n": n, "t": seconds(each.time), "node": each.node or None, "text": each.text} for n, each in steps],
+        "no_way_back_after": story.turning or None,
+        "done_twice": [{"operation": each.repeats, "step": n} for n, each in steps if each.repeats is not None],
+        "events": [{"n": numbers[each.position], "t": seconds(each.time), **_event(each)} for each in story.events],
+        "look_at": [numbers[position] for position in story.look_at],
+    }
+
+
+def _event(event: Event) -> Document:
+    return {
+        "node": event.node,
+        "role": event.role or None,
+        "type": event.kind,
+        "text": event.text,
+        "got": event.message or None,
+        "from": event.sender or None,
+        "fields": event.fields,
+        "changed": msgspec.to_builtins(event.changed),
+        "sent": [{"message": message, "to": node} for message, node in event.sent],
+        "handler": event.handler or None,
+    }

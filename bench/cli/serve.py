@@ -1,0 +1,46 @@
+"""`splitbrain serve`"""
+
+from contextlib import suppress
+from pathlib import Path
+
+import click
+
+from ...errors import UsageError
+from ...reports.words import printable
+from ..serving.server import RunServer
+
+
+@click.command()
+@click.argument("directory", default="runs", type=click.Path(file_okay=False, path_type=Path))
+@click.option(
+    "--host",
+    default="127.0.0.1",
+    show_default=True,
+    metavar="ADDRESS",
+    help="Address to listen on. Everybody who can reach it can read the runs.",
+)
+@click.option(
+    "--port",
+    default=8080,
+    show_default=True,
+    type=click.IntRange(0, 65535),
+    metavar="N",
+    help="Port to listen on; 0 chooses a free one.",
+)
+def command(directory: Path, host: str, port: int) -> None:
+    """Show the runs in DIRECTORY (by default `runs`) in a browser, also while a campaign is running.
+
+    Failures come first. Runs can be filtered by system and cause, and two can be shown side by side. Ctrl-C ends it.
+    """
+    try:
+        server = RunServer(directory, host, port)
+    except (OSError, UnicodeError) as error:
+        reason = getattr(error, "strerror", error)
+        raise UsageError(f"cannot listen on {host}, port {port}: {reason}: choose another --port or --host") from None
+    with server, suppress(KeyboardInterrupt):
+        if not directory.is_dir():
+            click.echo(printable(f"warning: {directory} does not exist yet"), err=True)
+        if not server.is_private:
+            click.echo(printable(f"warning: other machines can read {directory}, without a password"), err=True)
+        click.echo(printable(f"Serving {directory} at {server.url} (Ctrl-C ends it)"))
+        server.serve_forever()

@@ -1,0 +1,1 @@
+"""Shows the runs of a directory in a browser."""

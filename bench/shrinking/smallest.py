@@ -1,0 +1,61 @@
+"""Shrinks a failing run within a time limit, and keeps the smallest run inside the directory of the recorded one."""
+
+import shlex
+import shutil
+from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
+from time import process_time
+from typing import Final
+
+from ...histories import output_file
+from ...reports.judged_run import JudgedRun
+from ...reports.page import render
+from ..campaign.cause import cause
+from ..directories.directory import explained, read_plan, read_servers
+from ..directories.names import REPORT, SMALLEST
+from ..driver import Progress
+from ..preparation import plan_of
+from ..run import Recording, RunResult, run
+from .search import shrink
+
+EVENTS_PER_SECOND: Final = 10_000
+"""A run with more events for each second of the time limit is not shrunk: too few attempts would fit in."""
+
+
+def keep_smallest(
+    result: RunResult, directory: Path, seconds: float, progress: Callable[[Progress], None]
+) -> tuple[RunResult | None, bool]:
+    """The smallest run found within `seconds` of processor time, and whether the search ended before that limit.
+
+    The run is kept in `smallest/` of the directory, and the report there is written again to show it. Raises
+    RunDirectoryError if that is not possible.
+    """
+    if result.events > seconds * EVENTS_PER_SECOND:
+        return None, False
+
+    def tell(smaller: RunResult) -> None:
+        progress(Progress(f"shrinking (at most {seconds:g} s of processor time)", 0, len(smaller.history)))
+
+    tell(result)
+    plan, end = read_plan(directory), process_time() + seconds
+    plan = plan_of(result.test) if plan is None else plan
+    shrunk = shrink(result, plan, cause, over=lambda: process_time() > end, tell=tell)
+    finished = process_time() <= end and not shrunk.interrupted
+    if shrunk.result is None:
+        return None, finished
+    test, where = shrunk.result.test, directory / SMALLEST
+    command = shlex.join(["splitbrain", "replay", str(where)])
+    small = run(test, where, recording=Recording(test.schedule, command, shrunk.minimal), trials=finished)
+    assert small.directory is not None
+    if not small.found_by or small.unwritten:
+        shutil.rmtree(small.directory, ignore_errors=True)
+        return None, False
+    with explained(where):
+        if small.directory != where:  # an earlier search, with another time limit, left its result there
+            shutil.rmtree(where)
+            small.directory.rename(where)
+        shown = JudgedRun(small.record, small.history, small.verdicts, read_servers(where))
+        page = render(result.record, result.history, result.verdicts, read_servers(directory), shown)
+        output_file.write(directory / REPORT, [page.encode("utf-8", "backslashreplace")])
+    return replace(small, directory=where), finished

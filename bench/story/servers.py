@@ -1,0 +1,22 @@
+"""Finds which server answered each operation of a simulated run, and which roles the servers had."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+from ...reports.server_record import ServerRecord, role_spans
+from ...reports.story.steps import Step
+from ...reports.story.trace import HANDLED
+
+
+def servers_of(names: Sequence[str], events: Iterable[Mapping[str, Any]], steps: Sequence[Step]) -> ServerRecord:
+    """`events` are the lines of `messages.jsonl`. Roles are known only from `steps`, if the run was observed."""
+    senders: dict[str, str] = {}
+    asked: dict[int, str] = {}
+    for event in events:
+        if event["kind"] in HANDLED:
+            senders[event["dst"]] = event["src"]
+        elif event["kind"] == "complete" and event["fields"][0] >= 0 and senders.get(event["dst"]) in names:
+            asked[event["fields"][0]] = senders[event["dst"]]
+    roles = ((each.time, each.node, each.role) for each in steps if each.kind in (*HANDLED, "kill"))
+    end = steps[-1].time if steps else 0
+    return ServerRecord(names=tuple(names), asked=asked, roles=role_spans(roles, end), logs=())

@@ -1,0 +1,84 @@
+"""Finds the answers that an operation could have given, given all other answers up to its return."""
+
+from collections.abc import Iterator, Sequence
+from json import dumps
+from typing import Final
+
+from ....histories.operation import Operation
+from ...models.model import ANY, Model, State
+from ...models.values import canonical, same
+from ..clock import Clock
+from ..prepare import relevant
+
+MOST: Final = 8
+"""Maximum number of answers that are reported."""
+
+WORK: Final = 20_000
+"""Maximum number of steps of the search."""
+
+LONGEST: Final = 2_000
+"""Maximum number of operations of an object whose answers are searched."""
+
+
+def allowed_answers(model: Model, operations: Sequence[Operation], culprit: Operation, clock: Clock) -> tuple[str, ...]:
+    """Every answer of the culprit with which the operations of its object can be ordered up to its return, in words.
+
+    The evidence alone cannot decide this, because it omits writes that another answer might have come from. The result
+    is empty unless the search was complete and the recorded answer is not among those found.
+    """
+    end = culprit.return_
+    if end is None or len(operations) > LONGEST:
+        return ()
+    before = sorted((each for each in relevant(model, operations) if each.call < end), key=lambda each: each.call)
+    required = sum(1 << place for place, each in enumerate(before) if each.return_ is not None and each.return_ <= end)
+    found: set[str] = set()
+    seen: set[object] = set()
+    work: list[tuple[int, State, str | None]] = [(0, model.initial, None)]
+    for _ in range(WORK):
+        if not work:
+            return tuple(sorted(found, key=lambda text: (len(text), text)))
+        if len(found) > MOST or clock.spent():
+            break
+        done, state, answer = work.pop()
+        if (configuration := (done, canonical(state), answer)) in seen:
+            continue
+        seen.add(configuration)
+        if not required & ~done:
+            if answer is None:
+                break
+            found.add(answer)
+            continue
+        for place in _next(before, done):
+            if before[place].index == culprit.index:
+                work += [(done | 1 << place, after, said) for said, after in _answers(model, state, culprit)]
+            else:
+                work += [(done | 1 << place, after, answer) for after in model.after(state, before[place])]
+    return ()
+
+
+def _next(operations: Sequence[Operation], done: int) -> Iterator[int]:
+    """The places of the operations that real time allows to come next."""
+    left, deadline = ~done & ((1 << len(operations)) - 1), float("inf")
+    while left:
+        place = (left & -left).bit_length() - 1
+        operation = operations[place]
+        if operation.call > deadline:
+            return
+        yield place
+        left &= left - 1
+        deadline = deadline if operation.return_ is None else min(deadline, operation.return_)
+
+
+def _answers(model: Model, state: State, operation: Operation) -> Iterator[tuple[str | None, State]]:
+    """The answers in this state, each with the next state. None stands for the recorded answer, or one without words."""
+    steps = model.step(state, operation)
+    for output, following in steps:
+        is_optional = not model.is_read(operation) and any(it is not None and at == following for it, at in steps)
+        if output is None and operation.output is not None and is_optional:
+            continue  # The model lets a system leave this answer out, but this system gives one.
+        if output is ANY or model.agrees(operation.output, output):
+            yield None, following
+        elif model.agrees is same:
+            yield dumps(output, ensure_ascii=False, default=repr), following
+        else:
+            yield model.describe_state(state) if output == state else None, following

@@ -1,0 +1,21 @@
+// Keeps the list of runs up to date. Ticked boxes and the keyboard focus survive an update.
+async function refresh() {
+  const status = document.getElementById("status");
+  try {
+    const response = await fetch(location.href);
+    const fresh = new DOMParser().parseFromString(await response.text(), "text/html");
+    const ticked = [...document.querySelectorAll("input:checked")].map((box) => box.id);
+    const focused = document.activeElement;
+    for (const part of document.querySelectorAll("[data-live]")) {
+      const content = fresh.getElementById(part.id).innerHTML;
+      if (part !== focused && part.innerHTML !== content) part.innerHTML = content;
+    }
+    for (const box of document.querySelectorAll("input")) box.checked = ticked.includes(box.id);
+    if (!focused.isConnected) document.getElementById(focused.id)?.focus({ preventScroll: true });
+    status.textContent = "live";
+  } catch {
+    status.textContent = "the server does not answer";
+  }
+  setTimeout(refresh, 2000);
+}
+if (document.getElementById("status")) refresh();

@@ -1,0 +1,191 @@
+"""Describes single steps of an observed run: what a node received, what it changed, and what it sent."""
+
+import re
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from math import isfinite
+from typing import Final
+
+from ...histories.event import Invocation
+from ..words import clipped, counted, duration
+from .event_sentences import asks, begins, invoked_operation, kind, listed, oddity
+from .state_changes import briefly, changes_of, describe, fields_of, in_words, lost_in_restart, place
+from .steps import ABSENT, Change, Step
+from .story import Event, Scalar, StateChange
+from .trace import Trace
+
+FULL: Final = 130
+"""Number of characters of a value in the text of an event."""
+
+MOST_CHANGES: Final = 7
+"""Number of state changes in the text of an event."""
+
+Variable = tuple[object, ...]
+
+
+class Narrator:
+    """Describes the steps of a trace. Changes that use words of the `violation` come first, then the rare ones."""
+
+    def __init__(self, trace: Trace, violation: str) -> None:
+        self.trace = trace
+        self._words = _words(violation) - {"the", "and", "not", "has", "for", *trace.servers}
+        self.named_servers = set(re.findall(r"[\w/-]+", violation)) & set(trace.servers)
+        self._frequency = Counter(
+            variable(change) for step in trace.steps if step.kind not in ("start", "kill") for change in step.changes
+        )
+        self._is_layered = len(set(trace.groups.values())) > 2
+        """Whether several groups of servers work together. Their nested nodes then only replicate each group."""
+
+    def changes(self, step: Step) -> list[Change]:
+        """The changes of a step in memory, the most relevant first. For a restart, they are what the server lost."""
+        if step.kind == "kill":
+            return []
+        if step.kind != "start":
+            return sorted(changes_of(step), key=self._rank)
+        killed = self.trace.before(step.node, step.position - 1)
+        return sorted(lost_in_restart(killed, step), key=self._rank) if killed and killed.kind == "kill" else []
+
+    def is_named(self, change: Change) -> bool:
+        """Whether the violation uses a word of the place of this change."""
+        return not self._is_routine(change) and bool(self._words & _words(place(change)))
+
+    def brief(self, step: Step, *more: str) -> str:
+        """The step in a short sentence, with its two most relevant changes. `more` are further verb phrases."""
+        if isinstance(step.subject, Invocation):
+            return f"{step.node} {asks(invoked_operation(step.subject))}"
+        if step.kind in ("kill", "drop"):
+            return self._loss(step, kind(step.subject))
+        found = [each for each in self.changes(step) if each.after != step.role and not self._is_routine(each)]
+        changes = [briefly(each) for each in [*filter(self.is_named, found)] or found][:2]
+        return listed([f"{self._who(step)} {begins(step, self.trace)}", *self._new_role(step), *changes, *more])
+
+    def event(self, step: Step) -> Event:
+        """The step with all its details."""
+        changes = [] if self.trace.is_overheard else [*self.changes(step), *_stored(step)]
+        is_message = step.kind in ("deliver", "drop")
+        return Event(
+            time=step.time,
+            node=step.node,
+            kind=step.kind,
+            text=self.full(step),
+            position=step.position,
+            role=step.role,
+            sender=step.src,
+            message=kind(step.subject) if is_message else "",
+            fields={name: _scalar(it) for name, it in fields_of(step.subject).items()} if is_message else {},
+            changed=tuple(map(_state_change, changes[: 3 * MOST_CHANGES])),
+            sent=tuple((kind(message), dst) for dst, message in step.sends),
+            handler=step.handler,
+        )
+
+    def full(self, step: Step) -> str:
+        """The step in a long sentence, with the contents of messages."""
+        if step.kind in ("kill", "drop"):
+            return self._loss(step, _message(step.subject))
+        if isinstance(step.subject, Invocation):
+            first = asks(invoked_operation(step.subject))
+        elif step.kind == "deliver":
+            first = f"gets {_message(step.subject)} from {step.src}{oddity(step, self.trace)}"
+        else:
+            first = begins(step)
+        if self.trace.is_overheard:
+            return f"{step.node} {first}"
+        changes = self.changes(step)
+        own = [each for each in changes if not self._is_routine(each)]
+        said = [in_words(each, FULL) for each in (own or changes)[:MOST_CHANGES]]
+        if len(changes) > len(said):
+            said.append(f"makes {counted(len(changes) - len(said), 'more change')}")
+        if step.kind == "deliver" and step.node in self.trace.servers and step.handler and not step.changes:
+            said.append("changes nothing")
+        parts = (*self._new_role(step), *said, *_disk(step), *self._sends(step))
+        return "; ".join((f"{self._who(step)} {first}", *parts, *(["completes its operation"] * step.answers)))
+
+    def _is_routine(self, change: Change) -> bool:
+        return self._is_layered and is_nested(change)
+
+    def _loss(self, step: Step, message: str) -> str:
+        if step.kind == "drop":
+            return f"{message} from {step.src} to {step.node} is lost"
+        lost = [place(change) for change in _stored(step)]
+        return f"{step.node} is killed" + (
+            f", and its disk loses the latest writes of {clipped(listed(lost), 60)}" if lost else ""
+        )
+
+    def _who(self, step: Step) -> str:
+        """The node, with the role that it had before the step."""
+        before = self.trace.before(step.node, step.position - 1)
+        return step.node if before is None else self.trace.server(before)
+
+    def _new_role(self, step: Step) -> list[str]:
+        old = self.trace.role(step.node, step.position - 1)
+        return [f"becomes {step.role}"] if step.role and old and old != step.role else []
+
+    def _sends(self, step: Step) -> Iterator[str]:
+        receivers: dict[str, list[str]] = {}
+        for dst, message in step.sends:
+            fates = self.trace.fates(step, dst, message)
+            lost = bool(fates) and all(fate.kind == "drop" for fate in fates)
+            waited = fates[0].sent - step.time if fates else 0
+            remark = " (lost)" if lost else f" (after {duration(waited)})" if waited and not step.synced else ""
+            receivers.setdefault(_message(message), []).append(dst + remark)
+        yield from (f"sends {message} to {listed(nodes)}" for message, nodes in list(receivers.items())[:4])
+        if len(receivers) > 4:
+            yield f"sends {len(receivers) - 4} more messages"
+
+    def _rank(self, change: Change) -> tuple[bool, bool, bool, int]:
+        return not self.is_named(change), is_nested(change), _is_time(change), self._frequency[variable(change)]
+
+
+def variable(change: Change) -> Variable:
+    """The variable that a change belongs to: the names at the start of its path, without keys such as `s1` or 7."""
+    return (*change.path[:1], *(each for each in change.path[1:2] if isinstance(each, str) and _is_name(each)))
+
+
+def is_nested(change: Change) -> bool:
+    """Whether the change is in a nested node, such as the consensus layer under a store."""
+    return bool(change.path) and "/" in str(change.path[0])
+
+
+def _is_name(text: str) -> bool:
+    return len(text) > 2 and text.replace("_", "").isalpha()
+
+
+def _is_time(change: Change) -> bool:
+    return any(type(each) is int and abs(each) > 1_000_000 for each in (change.before, change.after))
+
+
+def _words(text: str) -> set[str]:
+    """The words of a text, cut to four letters so that `vote` matches `voted`."""
+    return {word[:4] for word in re.findall(r"[a-z][a-z0-9]*", text.lower()) if len(word) != 2 and word != "a"}
+
+
+def _message(message: object) -> str:
+    return clipped(kind(message) + describe(message).removesuffix("()"), FULL + 50)
+
+
+def _stored(step: Step) -> Sequence[Change]:
+    return [change for change in step.changes if change.stored]
+
+
+def _disk(step: Step) -> Iterator[str]:
+    if written := _stored(step):
+        places = (
+            f"{place(each)} {'+=' if each.added else '='} {clipped(describe(each.after), 40)}" for each in written
+        )
+        yield f"writes to disk ({clipped(', '.join(places), FULL)}) {'and syncs' if step.synced else 'without a sync'}"
+    elif step.synced:
+        yield "syncs its disk"
+
+
+def _state_change(change: Change) -> StateChange:
+    before = None if change.added else _scalar(change.before)
+    return StateChange(place(change), before, _scalar(change.after), added=change.added, on_disk=change.stored)
+
+
+def _scalar(thing: object) -> Scalar:
+    """The value itself if JSON has it, else its description."""
+    if thing is None or thing is ABSENT:
+        return None
+    if type(thing) is bool or type(thing) is int or (type(thing) is float and isfinite(thing)):
+        return thing
+    return thing if type(thing) is str and f'"{thing}"' == describe(thing) else clipped(describe(thing), 200)

@@ -1,0 +1,98 @@
+"""Chooses the arrows and notes that the picture of a story has for each sentence."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Final
+
+from msgspec.structs import replace
+
+from ...histories.event import Invocation
+from ...histories.operation import Operation
+from ...nemesis.cluster import PRIMARY_ROLES
+from ..words import answer, clipped, duration, keyed_request
+from .event_sentences import LATE, invoked_operation, kind, payload
+from .events import Narrator
+from .state_changes import describe, place
+from .steps import ABSENT, Step
+from .story import Mark, Sentence
+
+BETWEEN: Final = 2
+"""Number of messages that are drawn between the request of an operation and its answer."""
+
+
+def with_marks(
+    narrator: Narrator, sentences: Sequence[Sentence], operations: Mapping[int, Operation]
+) -> tuple[Sentence, ...]:
+    """The sentences with their marks. A message is drawn once, even if several sentences speak of it."""
+    drawn: set[Mark] = set()
+    marked = {}
+    for sentence in sorted(sentences, key=lambda each: each.operation is None):
+        if sentence.operation is not None and sentence.operation in operations:
+            marks = list(_of_operation(narrator, operations[sentence.operation]))
+        else:
+            step = anchor(narrator, sentence)
+            marks = list(sentence.marks if step is None else _of_step(narrator, step))
+        plain = [Mark(time=each.time, kind=each.kind, node=each.node, sender=each.sender, label="") for each in marks]
+        new = tuple(mark for mark, same in zip(marks, plain, strict=True) if same not in drawn or mark.kind == "fault")
+        drawn.update(plain)
+        marked[sentence] = replace(sentence, marks=new)
+    return tuple(marked[sentence] for sentence in sentences)
+
+
+def anchor(narrator: Narrator, sentence: Sentence) -> Step | None:
+    """The step that a sentence speaks of, if there is one."""
+    trace = narrator.trace
+    if sentence.position is not None:
+        return trace.steps[sentence.position]
+    step = trace.before(sentence.node, trace.at(sentence.time))
+    return step if step is not None and step.time == sentence.time else None
+
+
+def _of_operation(narrator: Narrator, operation: Operation) -> Iterator[Mark]:
+    """The request that led to the answer, a few of the messages in between, and the answer."""
+    trace = narrator.trace
+    begun, asked = trace.invoked(operation), clipped(keyed_request(operation), 44)
+    if begun is None:
+        return
+    messages = [step for step in trace.chain(operation) if step.kind in ("deliver", "drop")]
+    request = trace.request(operation) or next((step for step in messages if step.src == begun.node), None)
+    if request is None:
+        yield Mark(time=begun.time, kind="note", node=begun.node, label=asked, operation=operation.index)
+    else:
+        yield replace(_arrow(narrator, request, asked), operation=operation.index, invoked=begun.time)
+    if messages and messages[-1].node == begun.node:
+        between = [step for step in messages[:-1] if request is None or step.position > request.position]
+        yield from (replace(_arrow(narrator, step), minor=True) for step in between[-BETWEEN:])
+        yield replace(_arrow(narrator, messages[-1], clipped(answer(operation, 200), 40)), operation=operation.index)
+
+
+def _of_step(narrator: Narrator, step: Step) -> Iterator[Mark]:
+    def note(label: str) -> Mark:
+        return Mark(time=step.time, kind="note", node=step.node, label=label, text=narrator.full(step))
+
+    if step.kind in ("deliver", "drop"):
+        yield _arrow(narrator, step)
+    if isinstance(step.subject, Invocation):
+        yield note(clipped(keyed_request(invoked_operation(step.subject)), 44))
+    elif step.kind in ("kill", "start"):
+        yield note("killed" if step.kind == "kill" else "restarts" if step.subject else "starts")
+    elif step.role in PRIMARY_ROLES and step.role != narrator.trace.role(step.node, step.position - 1):
+        yield note(step.role)
+    elif changes := narrator.changes(step):
+        where, now = place(changes[0]).rpartition("/")[2], clipped(describe(changes[0].after), 20)
+        label = f"drops {where}" if changes[0].after == ABSENT else f"{where} {'+=' if changes[0].added else '='} {now}"
+        yield replace(note(label), kind="state", minor=step.kind == "deliver")
+    elif step.kind == "timer":
+        yield note(f"timer {step.subject}")
+
+
+def _arrow(narrator: Narrator, step: Step, label: str = "") -> Mark:
+    delay = step.time - step.sent
+    late = f" (sent {duration(delay)} earlier)" if delay >= LATE else ""
+    return Mark(
+        time=step.time,
+        kind="lost" if step.kind == "drop" else "message",
+        node=step.node,
+        sender=step.src,
+        label=(label or payload(step.subject).strip() or kind(step.subject)) + late,
+        text=narrator.full(step),
+    )

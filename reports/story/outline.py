@@ -1,0 +1,84 @@
+"""The story of a violation where no messages are known: its operations, their servers, the faults and the leaders."""
+
+from collections.abc import Iterator, Sequence
+from itertools import chain
+from typing import Final
+
+from msgspec.structs import replace
+
+from ...checkers.verdict import Verdict
+from ...histories.history import History
+from ...histories.operation import Operation
+from ...nemesis.cluster import PRIMARY_ROLES
+from ..clients import client_names
+from ..faults import active, spans
+from ..server_record import ServerRecord
+from ..words import answer, clipped, keyed_request, plain
+from .details import of_fault
+from .event_sentences import acknowledges, asks
+from .story import Mark, Sentence, Story
+from .suspects import named_operations
+
+SYSTEM: Final = "system"
+"""The lane that stands for all servers, where the server of an operation is not known."""
+
+OPERATIONS, FAULTS, LEADERS = 6, 2, 2
+"""Maximum number of sentences of each kind."""
+
+
+def outline(history: History, verdicts: Sequence[Verdict], servers: ServerRecord | None) -> Story | None:
+    """The story of the first evidence; None if no verdict names any operation."""
+    proofs = (evidence for verdict in verdicts for evidence in verdict.evidence)
+    evidence = next(chain(proofs, named_operations(verdicts, history)), None)
+    if evidence is None or not evidence.operations:
+        return None
+    indexes = {each.index for each in evidence.operations}
+    recorded = [each for each in history.operations if each.index in indexes]
+    shown = sorted(recorded, key=lambda each: (each.index == evidence.culprit, each.outcome == "ok"))[-OPERATIONS:]
+    names = client_names(history.operations)
+    first, last = min(each.invoked for each in shown), max(each.completed or each.invoked for each in shown)
+    faults = [
+        replace(of_fault(each.start, each.family, each.detail or " ".join(each.targets), ()), aside=True)
+        for each in active(spans(history.nemesis), first, last)[-FAULTS:]
+    ]
+    leaders = [] if servers is None else list(_leaders(servers, first, last))[-LEADERS:]
+    told = [*faults, *leaders, *(_operation(each, names[each.process], servers) for each in shown)]
+    notes = (
+        f"The evidence has {len(recorded):,} operations; {len(shown)} are shown." * (len(recorded) > len(shown)),
+        "The faults shown were active at that time; it is not known whether the failure needs them." * bool(faults),
+    )
+    return Story(sentences=tuple(sorted(told, key=lambda each: each.time)), note=" ".join(filter(None, notes)))
+
+
+def _operation(operation: Operation, client: str, servers: ServerRecord | None) -> Sentence:
+    server = "" if servers is None else plain(servers.asked.get(operation.index, ""), 40)
+    text, end = f"{client} {asks(operation)}", operation.completed
+    if servers is not None and server:
+        text += f" at {server}{_role(servers, server, operation)}"
+    if operation.outcome == "info":
+        text += ", and gets no answer"
+    else:
+        text += f", {'which' if server else 'and the system'} {acknowledges(operation)}"
+    lane, asked = server or SYSTEM, clipped(keyed_request(operation), 44)
+    request = Mark(
+        time=operation.invoked, kind="message", sender=client, node=lane, label=asked, operation=operation.index
+    )
+    marks = [request]
+    if end is not None and operation.outcome != "info":
+        marks.append(replace(request, time=end, sender=lane, node=client, label=clipped(answer(operation, 200), 40)))
+    return Sentence(time=operation.invoked, node=lane, text=text, operation=operation.index, marks=tuple(marks))
+
+
+def _role(servers: ServerRecord, server: str, operation: Operation) -> str:
+    """The role in brackets, if the server had it during the whole operation."""
+    end = operation.completed or operation.invoked
+    roles = (each for each in servers.roles if each.server == server and each.start <= operation.invoked)
+    return next((f" ({plain(each.role, 40)})" for each in roles if each.role and end <= each.end), "")
+
+
+def _leaders(servers: ServerRecord, first: int, last: int) -> Iterator[Sentence]:
+    for span in sorted(servers.roles, key=lambda each: each.start):
+        if span.role in PRIMARY_ROLES and first < span.start <= last:
+            mark = Mark(time=span.start, kind="note", node=span.server, label=span.role)
+            text = f"{span.server} reports that it is {span.role}"
+            yield Sentence(time=span.start, node=span.server, text=text, marks=(mark,))

@@ -1,0 +1,76 @@
+"""Ranks the steps of an observed run by how much they explain its violation.
+
+The ranking only chooses what is shown. Every step that is shown is described as it was observed.
+"""
+
+from collections import Counter
+from collections.abc import Collection, Sequence
+from itertools import islice
+from typing import Final
+
+from ...histories.operation import Operation
+from ...nemesis.cluster import PRIMARY_ROLES
+from .event_sentences import kind, oddity
+from .events import Narrator, is_nested, variable
+from .steps import Step
+from .trace import Trace
+
+WINDOW: Final = 3_000
+"""Number of steps before the violation that are ranked."""
+
+CAUSES: Final = 10
+"""Number of steps that count as direct causes, along the messages back from the violation."""
+
+LEAST: Final = 1.5
+"""A step with a lower score is routine."""
+
+
+def ranked(narrator: Narrator, last: Step, nodes: Collection[str], operations: Sequence[Operation]) -> list[Step]:
+    """The relevant steps up to `last`, best first. `nodes` and `operations` are those that the violation concerns."""
+    trace = narrator.trace
+    steps = [step for step in trace.steps[max(0, last.position - WINDOW) : last.position + 1] if _counts(trace, step)]
+    changes = {step.position: narrator.changes(step) for step in steps}
+    frequency = Counter(each for found in changes.values() for each in set(map(variable, found)))
+    kinds = Counter(_kind(step) for step in steps)
+    causes = {step.position for step in islice(trace.causes(last), CAUSES)}
+    served = {step.position for each in operations for step in trace.chain(each)}
+    broken = set(map(variable, narrator.changes(last)[:3]))
+    later: Counter[object] = Counter()
+    scores: dict[int, float] = {}
+    for step in reversed(steps):
+        found = changes[step.position]
+        own = [change for change in found if not is_nested(change)]
+        score = 4.0 * (step.position in causes) + 3 * (step.position in served) + _notable(trace, step)
+        score += 3 / min([kinds[_kind(step)], *(frequency[variable(each)] for each in found)]) ** 0.5
+        score += 2 * any(variable(each) in broken for each in found) + 2 * any(map(narrator.is_named, found))
+        score += 1.5 * bool(own)
+        if found and step.node in nodes:
+            later[step.node] += 1
+            score += 1 + 12 / (3 + later[step.node])
+        # Steps like one that is ranked already count less: heartbeats, retries, and replicas that do the same.
+        alike = (step.node, _kind(step), frozenset(map(variable, found)))
+        same = repr((_kind(step), own or found or step.subject, step.kind in ("kill", "start") and step.node))
+        scores[step.position] = score / (1 + later[alike] / 4 + later[same] * (0.5 if step.node in nodes else 1.5))
+        later.update((alike, same))
+    return sorted((step for step in steps if scores[step.position] >= LEAST), key=lambda step: -scores[step.position])
+
+
+def _counts(trace: Trace, step: Step) -> bool:
+    if step.kind == "start":
+        return bool(step.subject) and step.node in trace.servers
+    if step.kind == "timer":
+        return bool(step.changes or step.sends)
+    return step.kind in ("deliver", "drop", "invoke") or (step.kind == "kill" and step.node in trace.servers)
+
+
+def _notable(trace: Trace, step: Step) -> float:
+    """The score of a step that is of interest in any run."""
+    if step.kind in ("kill", "start"):
+        return 4
+    if step.kind == "invoke" or (step.role in PRIMARY_ROLES and step.role != trace.role(step.node, step.position - 1)):
+        return 3
+    return 1.5 if step.kind == "deliver" and oddity(step, trace) else 0
+
+
+def _kind(step: Step) -> tuple[str, str]:
+    return step.kind, str(step.subject) if step.kind == "timer" else kind(step.subject)

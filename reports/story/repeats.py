@@ -1,0 +1,110 @@
+"""Finds operations that a server carried out more than once, in any system whose state names the keys.
+
+An operation counts as repeated if its request arrived more than once, and a server changed the key in its way more
+often than all operations of the history can account for.
+"""
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from ...histories.operation import Operation, Value
+from ..words import keyed_request
+from .event_sentences import ASKS, written
+from .state_changes import briefly, changes_of
+from .steps import ABSENT, Change, Step
+from .story import Sentence
+from .trace import Trace, is_place_of, occurrences
+
+MOST: Final = 200
+"""Number of operations before the violation that are examined."""
+
+
+def repeats(trace: Trace, operations: Sequence[Operation], last: Step) -> Iterator[Sentence]:
+    """A sentence for each operation that was carried out again up to the step `last`, the latest operation first."""
+    writes = [each for each in operations if each.f not in ASKS and each.invoked <= last.time]
+    for operation in reversed(writes[-MOST:]):
+        copies = _copies(trace, operation, last)
+        found = next(_second_times(trace, operation, writes, last), None) if len(copies) > 1 else None
+        if found is None or found[0].position < copies[1].position:
+            continue
+        step, change = found
+        client = copies[0].src
+        sendings = {each.caused_by for each in copies if each.position <= step.position}
+        why = f"{client} had no answer and sent it again" if len(sendings) > 1 else "the request arrived twice"
+        text = (
+            f"{client}'s {keyed_request(operation, 40)} is carried out again, since {why}: "
+            f"{trace.server(step)} {briefly(change)}"
+        )
+        yield Sentence(time=step.time, node=step.node, text=text, position=step.position, repeats=operation.index)
+
+
+def _copies(trace: Trace, operation: Operation, last: Step) -> list[Step]:
+    """The steps in which a server received the first request of the operation, or one of the same type."""
+    requests = [step for step in trace.requests(operation) if step.position <= last.position]
+    return [step for step in requests if type(step.subject) is type(requests[0].subject)]
+
+
+def _second_times(
+    trace: Trace, operation: Operation, writes: Sequence[Operation], last: Step
+) -> Iterator[tuple[Step, Change]]:
+    """The changes that repeat an earlier effect of the operation, and that no other operation can have made."""
+    begun = trace.invoked(operation)
+    if begun is None:
+        return
+    for node in sorted(trace.servers, key=lambda node: node != last.node):
+        done: dict[tuple[object, ...], Change] = {}
+        for step in trace.of(node, begun.position, last.position):
+            if step.kind in ("kill", "start"):
+                # A server may redo what it lost. So an effect counts only if the restart brings it back.
+                back = {each.path: each.after for each in step.changes if not each.stored}
+                done = {at: each for at, each in done.items() if step.kind == "kill" or back.get(at) == each.after}
+                continue
+            for change in changes_of(step):
+                if change.after == ABSENT:
+                    done.pop(change.path, None)
+                elif _is_effect(change, operation):
+                    others = (each for each in writes if each is not operation and each.invoked <= step.time)
+                    if change.path in done and not any(_may_cause(change, each) for each in others):
+                        yield step, change
+                    done[change.path] = change
+
+
+def _is_effect(change: Change, operation: Operation) -> bool:
+    """Whether the change is exactly what the operation does to one of its keys."""
+    before, after = change.before, change.after
+    for key, value in _writes(operation):
+        if key is not None and not any(is_place_of(each, key) for each in change.path[-2:]):
+            continue
+        if operation.f == "append" and isinstance(after, str) and isinstance(value, str):
+            return after == f"{'' if before in (ABSENT, None) else before}{value}"
+        if change.added:
+            return after == (value,)
+        if operation.f in ("add", "transfer"):
+            return type(after) is int and (0 if before == ABSENT else before) == _minus(after, value)
+        return key is not None and is_place_of(change.path[-1], key) and (operation.f == "swap" or after == value)
+    return False
+
+
+def _may_cause(change: Change, operation: Operation) -> bool:
+    """Whether another operation may be the cause of the change, alone or applied together with others."""
+    if operation.f in ("add", "transfer") and not change.added:
+        return any(key is None or is_place_of(change.path[-1], key) for key, _ in _writes(operation))
+    if operation.f == "append" and isinstance(change.after, str) and isinstance(operation.input, str):
+        return change.after.endswith(operation.input) and occurrences(change.after, operation.input) > 0
+    return _is_effect(change, operation)
+
+
+def _writes(operation: Operation) -> list[tuple[Value, Value]]:
+    """The keys that the operation changes, each with the value that it writes or adds."""
+    parts = operation.input if isinstance(operation.input, tuple) else ()
+    if operation.f == "multi_put":
+        return [(pair[0], pair[1]) for pair in parts if isinstance(pair, tuple) and len(pair) == 2]
+    if operation.f == "swap":
+        return [(key, None) for key in parts]
+    if operation.f == "transfer" and len(parts) == 3:
+        return [(parts[0], _minus(0, parts[2])), (parts[1], parts[2])]
+    return [] if written(operation) is None else [(operation.key, written(operation))]
+
+
+def _minus(number: int, amount: Value) -> int | None:
+    return number - amount if isinstance(amount, int) else None

@@ -1,0 +1,140 @@
+"""Puts the state changes of a step into words: `sets token from 0 to 2`, `drops 3, 6 from values`."""
+
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from enum import Enum
+from itertools import islice
+from typing import Final
+
+import msgspec
+
+from ..words import clipped, show
+from .steps import ABSENT, Change, FieldTuple, Sent, Step
+
+MOST_PARTS: Final = 12
+"""Number of elements of a collection that are shown."""
+
+BRIEF: Final = 56
+"""Number of characters of values in a short phrase."""
+
+_ADDRESS: Final = re.compile(r" at 0x[0-9a-f]+")
+
+
+def changes_of(step: Step) -> list[Change]:
+    """The changes of a step in memory, field by field. A client's copies of its requests are left out."""
+    return [
+        part
+        for change in step.changes
+        if not change.stored and "…" not in (change.before, change.after)
+        if not (step.kind == "invoke" or step.answers) or not _has_record((change.before, change.after))
+        for part in _by_field(change)
+    ]
+
+
+def lost_in_restart(killed: Step, started: Step) -> list[Change]:
+    """How the memory of a server after its restart differs from the memory before it was killed."""
+    now = {change.path: change.after for change in started.changes if not change.stored}
+    net = (replace(change, after=now.get(change.path, ABSENT)) for change in killed.changes if not change.stored)
+    return [part for each in net if describe(each.before) != describe(each.after) for part in _by_field(each)]
+
+
+def in_words(change: Change, limit: int) -> str:
+    """The change as a verb phrase, with at most `limit` characters of each value."""
+    words, values, _ = _phrase(change)
+    return words.format(place(change), *(clipped(each, limit) for each in values))
+
+
+def briefly(change: Change) -> str:
+    """The change as a short verb phrase, without its values if they are long."""
+    words, values, without = _phrase(change)
+    return (words if sum(map(len, values)) <= BRIEF else without).format(place(change), *values)
+
+
+def place(change: Change) -> str:
+    """Where the change is: `store.data.x`, or `log[3]`."""
+    keys = (tuple(fields_of(each).values()) or each for each in change.path)
+    parts = (f".{key}" if isinstance(key, str) else describe(key if isinstance(key, tuple) else (key,)) for key in keys)
+    return clipped("".join(parts).removeprefix("."), 60)
+
+
+def describe(thing: object) -> str:
+    """A message or a part of a state as text. Equal runs give equal texts."""
+    if thing is ABSENT:
+        return ABSENT
+    if isinstance(thing, Enum):
+        return thing.name
+    if isinstance(thing, bytes):
+        return clipped(thing.decode(errors="backslashreplace").strip(), 200)
+    if thing is None or isinstance(thing, bool | int | float | str):
+        return _ADDRESS.sub("", show(thing, 200))
+    if isinstance(thing, msgspec.Struct | Sent | FieldTuple):
+        return f"({_named(fields_of(thing))})"
+    if isinstance(thing, dict):
+        return f"{{{_named(thing)}}}"
+    if isinstance(thing, tuple | list | frozenset):
+        return f"[{_joined(_ordered(thing))}]"
+    return _ADDRESS.sub("", clipped(repr(thing), 200))
+
+
+def fields_of(thing: object) -> Mapping[str, object]:
+    """The fields of a message or a record by name; empty for other values."""
+    if isinstance(thing, msgspec.Struct):
+        return msgspec.structs.asdict(thing)
+    if isinstance(thing, FieldTuple):
+        return dict(zip(thing.names, thing, strict=True))
+    return thing.fields if isinstance(thing, Sent) else {}
+
+
+def _phrase(change: Change) -> tuple[str, tuple[str, ...], str]:
+    """A format for the place and the values, these values, and a format for the place alone."""
+    before, after = change.before, change.after
+    if change.added and isinstance(after, tuple):
+        return "adds {1} to {0}", (_joined(after),), "adds to {0}"
+    if before is ABSENT:
+        return "sets {0} to {1}", (describe(after),), "sets {0}"
+    if after is ABSENT:
+        return "drops {0} (was {1})", (describe(before),), "drops {0}"
+    if isinstance(before, tuple | frozenset) and isinstance(after, tuple | frozenset) and not fields_of(before):
+        gone, new = _without(before, after), _without(after, before)
+        if gone and not new and len(before) - len(after) == len(gone):
+            return "drops {1} from {0}", (_joined(gone),), "drops elements from {0}"
+        if gone and new and (len(before) != len(after) or len(describe(before)) > BRIEF):
+            return "drops {1} from {0} in exchange for {2}", (_joined(gone), _joined(new)), "replaces elements of {0}"
+    return "sets {0} from {1} to {2}", (describe(before), describe(after)), "changes {0}"
+
+
+def _has_record(thing: object) -> bool:
+    return any(map(_has_record, thing)) if isinstance(thing, tuple) else isinstance(thing, msgspec.Struct)
+
+
+def _by_field(change: Change) -> Iterator[Change]:
+    """A record in which one or two fields differ gives a change for each of these fields."""
+    before, after = fields_of(change.before), fields_of(change.after)
+    differing = [name for name in before if before[name] != after[name]] if before.keys() == after.keys() else []
+    if 0 < len(differing) <= 2 and len(differing) < len(before):
+        for name in differing:
+            yield from _by_field(Change((*change.path, name), before[name], after[name]))
+    else:
+        yield change
+
+
+def _without(these: Iterable[object], those: Iterable[object]) -> list[object]:
+    known = set(map(repr, those))
+    return [each for each in _ordered(these) if repr(each) not in known]
+
+
+def _ordered(things: Iterable[object]) -> list[object]:
+    if isinstance(things, frozenset):
+        return sorted(things, key=lambda each: (len(text := describe(each)), text))
+    return list(things)
+
+
+def _joined(things: Sequence[object]) -> str:
+    return ", ".join(map(describe, things[:MOST_PARTS])) + (", …" if len(things) > MOST_PARTS else "")
+
+
+def _named(fields: Mapping[str, object]) -> str:
+    shown = islice(fields.items(), MOST_PARTS)
+    text = ", ".join(f"{name if isinstance(name, str) else describe(name)} {describe(it)}" for name, it in shown)
+    return text + (", …" if len(fields) > MOST_PARTS else "")

@@ -1,0 +1,61 @@
+"""Renders the templates of pages. A page is one file with its style sheet and script inside, and loads nothing else."""
+
+import hashlib
+from base64 import b64encode
+from functools import cache
+from pathlib import Path
+from typing import Final
+
+from jinja2 import Environment, FileSystemLoader, StrictUndefined
+from markupsafe import Markup
+
+from .summary import TONES
+from .words import answer, clipped, counted, duration, keyed_request, plain
+
+HERE: Final = Path(__file__).parent
+
+
+def render_template(template: str, *, served: bool = False, **values: object) -> str:
+    """The page as HTML; all values are escaped. A `served` page may load pages from its own server."""
+    css = _static("page.css") + ("" if template == "report.html" else _static("lists.css"))
+    script = _static("page.js") + (_static("live.js") if served else "")
+    policy = (
+        f"default-src 'none'; img-src data:; style-src {_hash(css)}; style-src-attr 'unsafe-inline'; "
+        f"script-src {_hash(script)}" + ("; connect-src 'self'; frame-src 'self'" if served else "")
+    )
+    return _environment().get_template(template).render(css=Markup(css), script=Markup(script), policy=policy, **values)
+
+
+@cache
+def _environment() -> Environment:
+    made = Environment(
+        loader=FileSystemLoader(HERE / "templates"),
+        autoescape=True,
+        undefined=StrictUndefined,
+        trim_blocks=True,
+        lstrip_blocks=True,
+        finalize=_printable,
+    )
+    made.filters.update(answer=answer, clipped=clipped, counted=counted, duration=duration, request=keyed_request)
+    made.filters.update(tone=lambda grade: TONES.get(grade, "unsure"), number="{:,}".format, sentence=_sentence)
+    return made
+
+
+def _sentence(text: str) -> str:
+    """The text with a capital letter, if it begins with a word that cannot be the name of a node."""
+    first = text.partition(" ")[0]
+    words = ("a", "after", "at", "faults", "in", "no", "process", "request", "slots", "the", "transaction", "two")
+    return text[0].upper() + text[1:] if first in words else text
+
+
+def _printable(value: object) -> object:
+    return plain(value, 2_000) if isinstance(value, str) and not isinstance(value, Markup) else value
+
+
+@cache
+def _static(name: str) -> str:
+    return (HERE / "static" / name).read_text(encoding="utf-8")
+
+
+def _hash(source: str) -> str:
+    return f"'sha256-{b64encode(hashlib.sha256(source.encode()).digest()).decode()}'"

@@ -1,0 +1,102 @@
+"""The first violation of a run, as one sentence and as data."""
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import Final
+
+import msgspec
+
+from ..checkers.verdict import Evidence, Validity, Verdict
+from ..histories.history import History
+from .clients import client_names
+from .explain import explanations
+from .record import RunRecord
+from .story.suspects import named_operations
+from .words import answer, clipped, either, keyed_request, name, plain
+
+_TIMES: Final = re.compile(r'("(?:[^"\\]|\\.)*")| \(at [\d.]+ s, at [\d.]+ s\)| at [\d.]+ s\b')
+
+
+class Violation(msgspec.Struct, frozen=True, kw_only=True):
+    """One thing that was wrong; docs/json.md describes the fields."""
+
+    kind: str
+    found_by: str
+    sentence: str
+    key: str | None = None
+    node: str | None = None
+    operation: int | None = None
+    contradicts: int | None = None
+    answered: str | None = None
+    allowed: tuple[str, ...] = ()
+    evidence: tuple[str, ...] = ()
+
+    @property
+    def title(self) -> str:
+        """The sentence without the times of operations."""
+        return _TIMES.sub(lambda found: found[1] or "", self.sentence)
+
+    @property
+    def expected(self) -> str:
+        """A sentence on the answers that would have been right; "" if they are unknown, or in `sentence` already."""
+        if not self.allowed or "it had to be" in self.sentence:
+            return ""
+        return f"Given the other answers, it had to be {either(self.allowed)}."
+
+    @property
+    def heading(self) -> str:
+        """The kind, with the name of the invariant or checker where the kind alone says little."""
+        return f"{self.kind} {self.found_by}" if self.kind in ("invariant", "checker") else self.kind
+
+
+def violation_of(record: RunRecord, history: History, verdicts: Sequence[Verdict]) -> Violation | None:
+    """The violation that the story of the run explains; None unless the run is invalid or crashed."""
+    return next(_violations(record, history, verdicts), None) if record.grade in ("invalid", "crashed") else None
+
+
+def _violations(record: RunRecord, history: History, verdicts: Sequence[Verdict]) -> Iterator[Violation]:
+    told = {each.operation for each in record.story.sentences} if record.story else set()
+    proofs = [(verdict, evidence) for verdict in verdicts for evidence in verdict.evidence]
+    for verdict, evidence in sorted(proofs, key=lambda proof: proof[1].culprit not in told):
+        (words,) = explanations(replace(verdict, evidence=(evidence,)), history, record.started_at)
+        sentence, *lines = words.lines()
+        yield _wrong_answer(verdict, evidence, evidence.anomaly, sentence, lines)
+    for crash in record.crashes:
+        if not crash.excuse:
+            yield Violation(kind="crash", found_by="crash", sentence=crash.sentence, node=crash.node or None)
+    for finding in record.findings:
+        yield Violation(kind="invariant", found_by=finding.monitor, sentence=finding.sentence, node=finding.node)
+    for verdict in verdicts:
+        for evidence in named_operations([verdict], history):
+            wrong = next(each for each in evidence.operations if each.index == evidence.culprit)
+            first = re.split(r"; |(?<=\d\)), ", verdict.reason)[0]
+            finding_text = re.sub(r" \(operations? [\d, ]+\)", "", first)
+            client = client_names(history.operations)[wrong.process]
+            asked = f"{client} was answered {clipped(answer(wrong, 200), 40)} to “{clipped(keyed_request(wrong), 30)}”"
+            yield _wrong_answer(verdict, evidence, "checker", f"{asked} ({finding_text})")
+        if verdict.validity is Validity.INVALID:
+            yield Violation(kind="checker", found_by=verdict.checker, sentence=verdict.reason)
+    if record.liveness.promised and not record.liveness.met:
+        sentence = f"the system did not recover after the faults had ended: {plain(record.liveness.sentence)}"
+        yield Violation(kind="liveness", found_by="liveness", sentence=sentence)
+
+
+def _wrong_answer(
+    verdict: Verdict, evidence: Evidence, kind: str, sentence: str, lines: Sequence[str] = ()
+) -> Violation:
+    culprit = next((each for each in evidence.operations if each.index == evidence.culprit), None)
+    unneeded = {evidence.culprit, *evidence.context, *evidence.optional}
+    others = [each for each in evidence.operations if each.index not in unneeded and each.return_ is not None]
+    earlier = [each for each in others if culprit is not None and each.precedes(culprit)] or others
+    return Violation(
+        kind=kind,
+        found_by=verdict.checker,
+        sentence=sentence,
+        key=None if evidence.key is None else name(evidence.key),
+        operation=evidence.culprit,
+        contradicts=max(earlier, key=lambda each: each.return_ or 0).index if earlier else None,
+        answered=None if culprit is None else answer(culprit, 200),
+        allowed=evidence.answers,
+        evidence=tuple(lines),
+    )
