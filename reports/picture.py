@@ -124,8 +124,8 @@ def _in_order(sentences: dict[int, Sentence]) -> list[tuple[int, Mark]]:
         earliest = max((number for number, each in sentences.items() if each.time < mark.time), default=0)
         latest = min((number for number, each in sentences.items() if each.time > mark.time), default=own)
         placed.append((max(min(own, latest), earliest, placed[-1][0] if placed else 0), mark))
-    for number in sentences.keys() - {number for number, _ in placed}:
-        placed.append((number, Mark(time=sentences[number].time, kind="note", node="", label="")))
+    empty = sentences.keys() - {number for number, _ in placed}
+    placed += [(number, Mark(time=sentences[number].time, kind="note", node="", label="")) for number in empty]
     return sorted(placed, key=lambda pair: pair[0])
 
 

@@ -231,7 +231,11 @@ class Deployment:
 
 @dataclass(frozen=True)
 class Broken:
-    """A monitor's finding: an invariant does not hold."""
+    """A monitor's finding: an invariant does not hold.
+
+    The sentence is the title of the report. Say in plain words what happened, as in "the primary s1 answered before its
+    backup had accepted the request".
+    """
 
     sentence: str
 

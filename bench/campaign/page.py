@@ -54,8 +54,9 @@ def _cause(directory: Path, plan: Plan, group: Group) -> Cause:
     if results is not None and results.violation is not None:
         record, violation = results.record, results.violation
         # The cause is named after the root, while the violation may be only a later symptom of it.
-        roots = (*(each for each in record.crashes if not each.excuse), *record.findings)
-        sentence, picture = roots[0].sentence if roots else violation.title, picture_of(record.story, violation)
+        roots = [each.sentence for each in record.crashes if not each.excuse]
+        roots += [each.sentence for each in record.findings]
+        sentence, picture = roots[0] if roots else violation.title, picture_of(record.story, violation)
     examples = [_example(directory, plan, row) for row in group.examples]
     return Cause(group.name, simplest.grade, group.count, marks(group), sentence, picture, examples)
 

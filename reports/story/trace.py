@@ -86,7 +86,7 @@ class Trace:
         route = self.route(operation)
         before = [step for step in self.requests(operation) if route and step.position <= route[-1].position]
         there = [step for step in before if step.node == route[-1].node] or before
-        return ([step for step in there if step in route] or there or [None])[-1]
+        return next(reversed([step for step in there if step in route] or there), None)
 
     @cached_property
     def _requests(self) -> dict[int, list[Step]]:

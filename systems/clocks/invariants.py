@@ -62,10 +62,10 @@ def delivered(past: Past, post: Post, earlier: set[Id], own: bool) -> str:
         if wrong:
             return wrong
     if past.stamps.get(key) != (post.lamport, post.vector):
-        return "another one had this number"
+        return "another post had the same number"
     late = past.before[key] - earlier
     if late:
-        return f"{min(late)} happened before it, and was not delivered yet"
+        return f"{_named(min(late))} happened before it, and was not delivered yet"
     if not own:
         past.heard.add(key)
     return ""
@@ -82,9 +82,9 @@ def against_stamps(past: Past, post: Post) -> str:
         smaller = vector != post.vector and not any(map(gt, vector, post.vector))
         if happened != smaller:
             said = "smaller" if smaller else "not smaller"
-            return f"{other} {verb(happened)} it, but its vector is {said}"
+            return f"{_named(other)} {verb(happened)} it, but has a vector that is {said}"
         if happened and lamport >= post.lamport:
-            return f"{other} happened before it, but its Lamport stamp is {lamport}"
+            return f"{_named(other)} happened before it, but has the Lamport stamp {lamport}"
     return ""
 
 
@@ -95,7 +95,11 @@ def verb(happened: bool) -> str:
 
 def show(post: Post) -> str:
     """A post in a sentence."""
-    return f"post {post.number} of process {post.origin} (Lamport {post.lamport}, vector {post.vector})"
+    return f"post {post.number} of origin {post.origin} (Lamport {post.lamport}, vector {post.vector})"
 
 
 MONITORS: tuple[Monitor, ...] = (HappensBefore(),)
+
+
+def _named(key: tuple[int, int]) -> str:
+    return f"post {key[1]} of origin {key[0]}"

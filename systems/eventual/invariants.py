@@ -29,9 +29,13 @@ class NeverOlder:
         now = {key: entry.stamp for key, entry in node.data.items()}
         for key, stamp in before.items():
             if key not in now:
-                return Broken(f"{node_id} has forgotten {key!r}, which it had of {stamp.count}/{stamp.node}")
+                return Broken(
+                    f"{node_id} has forgotten the key {key!r}, which had the stamp {stamp.count}/{stamp.node}"
+                )
             if _later(stamp, now[key]):
-                return Broken(f"{node_id} has {key!r} of {now[key].count}, and had it of {stamp.count}")
+                return Broken(
+                    f"{node_id} went back to an older value of {key!r}: stamp {now[key].count} after {stamp.count}"
+                )
         return state if now == state.get(node_id) else {**state, node_id: now}
 
 
@@ -47,7 +51,7 @@ class Complete:
         for entry in node.data.values():
             for seen in entry.depends:
                 if _later(seen.stamp, node.stamp(seen.key)):
-                    return Broken(f"{node_id} shows {entry.key!r} without the {seen.key!r} that it depends on")
+                    return Broken(f"{node_id} shows {entry.key!r} without the write of {seen.key!r} that it depends on")
         return None
 
 
@@ -64,7 +68,7 @@ class SiblingsStay:
         before = frozenset() if event == "start" else state.get(node_id, frozenset())
         now = frozenset(node.values)
         for server, number in sorted(before - now):
-            return Broken(f"{node_id} has dropped value {number} of {server}")
+            return Broken(f"{node_id} has dropped a value that it must keep: write number {number} of {server}")
         return state if now == state.get(node_id) else {**state, node_id: now}
 
 
@@ -91,7 +95,7 @@ class OneOrder:
                 both = stamps.keys() & others.keys()
                 if len(both) > 1 and len({_later(stamps[key], others[key]) for key in both}) > 1:
                     key = next(key for key in stamps if key in both)
-                    return Broken(f"transactions {name} and {other} are in one order on {key!r}, not on another key")
+                    return Broken(f"transactions {name} and {other} are ordered differently on {key!r} and another key")
         state.update(new)
         return state
 

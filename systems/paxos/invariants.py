@@ -41,7 +41,7 @@ class PromisesKept:
         replica, known = node.replica, state.get(node_id)
         if known is not None and replica.durable:
             if replica.promised < known.ballot:
-                return Broken(f"{node_id} has promised {shown(known.ballot)}, now goes by {shown(replica.promised)}")
+                return Broken(f"the promise of {node_id} fell from {shown(known.ballot)} to {shown(replica.promised)}")
             if type(event) is Accept and event.ballot < known.ballot and self.has_voted(event, known, replica):
                 return Broken(f"{node_id} votes in {shown(event.ballot)}, but has promised {shown(known.ballot)}")
         if type(event) is Promise:
@@ -126,8 +126,8 @@ class ChosenByMajority:
         for proposal in proposals.values():
             if len(proposal.voters) >= needed:
                 return state
-        votes = "; ".join(f"in {shown(ballot)} {', '.join(sorted(p.voters))}" for ballot, p in proposals.items())
-        return Broken(f"{node_id} takes slot {slot} for chosen, but no majority has voted: {votes}")
+        votes = "; ".join(f"{', '.join(sorted(p.voters))} in {shown(ballot)}" for ballot, p in proposals.items())
+        return Broken(f"{node_id} treats slot {slot} as chosen without the votes of a majority: {votes}")
 
     @staticmethod
     def voted(state: Cast, accept: Accept, replica: PaxosReplica, node_id: str) -> Cast | Broken:
@@ -190,9 +190,11 @@ class OneValue:
                 continue  # it came with a snapshot
             command = replica.chosen[slot]
             if commands.setdefault(slot, command) != command:
-                return Broken(f"in slot {slot}, {node_id} executes {command}, another replica {commands[slot]}")
+                return Broken(
+                    f"in slot {slot}, {node_id} executes {command}, but another replica executed {commands[slot]}"
+                )
             if isinstance(command, tuple) and command[1] not in state.requested:
-                return Broken(f"in slot {slot}, {node_id} executes {command}, which nobody has asked for")
+                return Broken(f"in slot {slot}, {node_id} executes {command}, which no client requested")
         state.upto[node_id] = now
         return state
 
@@ -222,7 +224,7 @@ class ClearedLast:
             for peer in replica.peers:
                 saved = state.executed.get(peer, 0)
                 if saved < event.cleared:
-                    return Broken(f"slots up to {event.cleared} are cleared, but {peer} has executed {saved} only")
+                    return Broken(f"slots up to {event.cleared} are cleared, but {peer} has saved only {saved} slots")
             state.upto = event.cleared
         return state
 
@@ -250,7 +252,7 @@ class SameState:
         if known == (store.data, store.replies):
             return state
         what = different(store.data, known[0]) or f"last replies: {different(store.replies, known[1])}"
-        return Broken(f"after slot {slot}, {node_id} and another replica differ: {what}")
+        return Broken(f"after slot {slot}, {node_id} and another replica have different states: {what}")
 
 
 MONITORS: tuple[Monitor, ...] = (

@@ -134,10 +134,9 @@ class AcceptedFirst:
         if isinstance(event, Accept) and event.view == view.number:
             accepted = max(accepted, event.sequence)
         if len(node.held) != node.sequence - accepted:
-            return Broken(
-                f"{node_id}, primary of {described(view)}, does not hold just the replies that its backup has yet to "
-                f"accept: carried out {node.sequence}, accepted {accepted}, held {len(node.held)}"
-            )
+            early = len(node.held) < node.sequence - accepted
+            did = "answered before" if early else "still holds a reply after"
+            return Broken(f"the primary {node_id} {did} its backup had accepted the request")
         newer = (view.number, accepted)
         return state if newer == state else newer
 

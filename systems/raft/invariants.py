@@ -33,7 +33,7 @@ class OneLeader:
             return state
         leader = state.setdefault(replica.term, node_id)
         if leader != node_id:
-            return Broken(f"in term {replica.term}, {leader} leads, and {node_id} does")
+            return Broken(f"{leader} and {node_id} are both leader in term {replica.term}")
         return state
 
 
@@ -60,7 +60,9 @@ class OneVote:
         if replica.term < term:
             return Broken(f"{node_id} has voted in term {term}, and is back in term {replica.term}")
         if replica.term == term and replica.voted_for != candidate:
-            return Broken(f"{node_id} has voted for {candidate} in term {term}, but goes by {replica.voted_for}")
+            return Broken(
+                f"{node_id} has voted for {candidate} in term {term}, but its vote is now {replica.voted_for}"
+            )
         if type(event) is RequestVote and replica.voted_for is not None:
             state.cast[node_id] = (replica.term, replica.voted_for)
         return self.count(state, replica) if type(event) is Vote else state
@@ -75,7 +77,7 @@ class OneVote:
         for voter in sorted(candidate.votes - {candidate.me}):
             cast = state.cast.get(voter, NO_VOTE)
             if cast != mine and cast[0] <= candidate.term:
-                return Broken(f"{candidate.me} counts a vote of {voter} in term {candidate.term} that it has not given")
+                return Broken(f"{candidate.me} counts a vote of {voter} in term {candidate.term} that was never cast")
             if state.counted.get(voter, NO_VOTE)[0] < candidate.term:
                 state.counted[voter] = mine
         return state
@@ -106,7 +108,9 @@ class LogMatching:
                 forget(state, (log.base + 1, 0))
                 state[index, entry.term] = here
             elif there != here:
-                return Broken(f"at index {index}, {node_id} and another have different entries of term {entry.term}")
+                return Broken(
+                    f"at index {index}, {node_id} and another server have different entries of term {entry.term}"
+                )
         return state
 
 
@@ -174,7 +178,7 @@ class LeaderCompleteness:
             ]
             if 2 * len(voters) > len(candidate.members):
                 return Broken(
-                    f"{name} has not the entry {state.upto} of term {state.term}, which is committed, but "
+                    f"{name} lacks the committed entry {state.upto} of term {state.term}, but "
                     f"{', '.join(sorted(voters))} would elect it"
                 )
         return None
@@ -206,8 +210,8 @@ class Replicated:
                 return Broken(f"{node_id} has answered in term {known.term}, and is back in term {term}")
             if not log.holds(known.upto, known.entry_term):
                 return Broken(
-                    f"{node_id} has said in term {known.term} that its log has the entry {known.upto} of term "
-                    f"{known.entry_term}, which is not there"
+                    f"{node_id} lost an entry that it acknowledged in term {known.term}: entry {known.upto} of term "
+                    f"{known.entry_term}"
                 )
         if type(event) is Appended and replica.state == "leader":
             for name, follower in replica.followers.items():
@@ -233,12 +237,12 @@ class CommitInLog:
         replica = node.replica
         commit, known = replica.commit, state.get(node_id, 0)
         if commit > replica.log.last:
-            return Broken(f"{node_id} takes entries up to {commit} for committed; its log ends at {replica.log.last}")
+            return Broken(f"{node_id} has the commit index {commit}, but its log ends at {replica.log.last}")
         if replica.applied > commit:
-            return Broken(f"{node_id} has applied {replica.applied} entries, of which {commit} are committed")
+            return Broken(f"{node_id} has applied {replica.applied} entries, but only {commit} are committed")
         if commit != known:
             if commit < known and event != "start":
-                return Broken(f"{node_id} took entries up to {known} for committed, now {commit}")
+                return Broken(f"the commit index of {node_id} went back from {known} to {commit}")
             state[node_id] = commit
         return state
 
@@ -276,9 +280,9 @@ class OneCommand:
             if commands.setdefault(index, command) != command:
                 others = (name for name, upto in state.upto.items() if name != node_id and upto >= index)
                 other = next(others, "another server")
-                return Broken(f"at index {index}, {node_id} applies {command}, {other} {commands[index]}")
+                return Broken(f"at index {index}, {node_id} applies {command}, but {other} applied {commands[index]}")
             if isinstance(command, tuple) and command[1] not in state.requested and command[2] not in CHANGES:
-                return Broken(f"at index {index}, {node_id} applies {command}, which nobody has asked for")
+                return Broken(f"at index {index}, {node_id} applies {command}, which no client requested")
         state.upto[node_id] = now
         return state
 
@@ -305,7 +309,7 @@ class SameState:
     def observe(self, state: dict[int, Machine], event: object, node: Server, node_id: str) -> object | Broken:
         store, log, index = node.store, node.replica.log, node.replica.applied
         if index < log.base:
-            return Broken(f"{node_id} has applied {index} entries, and forgotten {log.base}")
+            return Broken(f"{node_id} discarded its log up to entry {log.base}, but applied only {index} entries")
         members, known = log.members_at(index), state.get(index)
         if known is None:
             forget(state, log.base + 1)
@@ -314,7 +318,7 @@ class SameState:
         if known.data == store.data and known.replies == store.replies and known.members == members:
             return state
         what = different(store.data, known.data) or different(store.replies, known.replies) or f"members: {members}"
-        return Broken(f"after entry {index}, {node_id} and {known.server} differ: {what}")
+        return Broken(f"after entry {index}, {node_id} and {known.server} have different states: {what}")
 
 
 class OneChange:
@@ -337,7 +341,7 @@ class OneChange:
         if before > replica.commit:
             return Broken(f"{node_id} has changed the members at {before} and {changed}, and committed neither")
         if log.term(replica.commit) != replica.term:
-            return Broken(f"{node_id} has changed the members in term {replica.term}, and committed nothing of it yet")
+            return Broken(f"{node_id} changed the members before it committed an entry of its term {replica.term}")
         return state
 
 

@@ -106,7 +106,7 @@ class InOrder:
         if now.number not in (known.number, known.number + 1):
             return Broken(f"{node.group} goes from configuration {known.number} to {now.number}")
         if node.store.configuration not in state.history:
-            return Broken(f"{node.group} goes by {shown(node.store.configuration)}, which the master has not made")
+            return Broken(f"{node.group} uses {shown(node.store.configuration)}, which the master never made")
         return replace(state, fronts={**state.fronts, node.group: now})
 
     @staticmethod
@@ -114,7 +114,7 @@ class InOrder:
         """The state after a server of the master has this history."""
         common = min(len(history), len(state.history))
         if history[common - 1] != state.history[common - 1]:
-            return Broken(f"at {node_id}, {shown(history[common - 1])}: it was {shown(state.history[common - 1])}")
+            return Broken(f"{node_id} has {shown(history[common - 1])} instead of {shown(state.history[common - 1])}")
         return replace(state, history=history) if len(history) > common else state
 
 
@@ -180,7 +180,7 @@ class MovesWhole:
                 return Broken(f"{where}, before its old owner has given it away")
             if given != arrived:
                 what = "values" if given[0] != arrived[0] else "last replies"
-                return Broken(f"{where} with other {what} than it was given away with")
+                return Broken(f"{where} with other {what} than its old owner had")
         contents = {**state.contents, **{move: store.leaving[move] for move in now.leaving - known.leaving}}
         return Given({**state.fronts, node.group: now}, contents)
 
@@ -218,7 +218,7 @@ class Deleted:
                 over.add(told)
             elif executed(node.replica) >= slot:
                 number, shard = told[1]
-                return Broken(f"{node.group} keeps shard {shard}, which was received for configuration {number}")
+                return Broken(f"{node.group} keeps shard {shard} after its handover in configuration {number}")
         return {told: due for told, due in state.items() if told not in over} if over else state
 
 
@@ -246,7 +246,7 @@ class SameState:
         store = node.store.snapshot()
         known, other = state.after.setdefault((node.group, slot), (store, node_id))
         if known != store:
-            return Broken(f"after slot {slot}, {node_id} and {other} of {node.group} differ")
+            return Broken(f"after slot {slot}, {node_id} and {other} of {node.group} have different states")
         state.seen[node_id] = slot
         return state
 

@@ -68,7 +68,7 @@ class AllPrepared:
         for name in sorted(store.decided.keys() - state.decided):
             for due in store.decided[name]:
                 if name not in state.prepared.get(due.group, frozenset()):
-                    return Broken(f"{group} commits transaction {shown(name)}, and {due.group} is not prepared for it")
+                    return Broken(f"{group} commits transaction {shown(name)}, but {due.group} is not prepared for it")
             state.decided.add(name)
         state.slots[group] = slot
         return state
@@ -92,12 +92,14 @@ class Locked:
         for name, keys in holders.items():
             for key in keys:
                 if store.locks.get(key) != name:
-                    return Broken(f"{node_id}: transaction {shown(name)} is not over and has no lock on {key}")
+                    return Broken(
+                        f"{node_id}: transaction {shown(name)} is still open, but does not hold the lock on {key}"
+                    )
         for key, name in store.locks.items():
             if name not in holders:
-                return Broken(f"{node_id}: transaction {shown(name)} is over and has the lock on {key}")
+                return Broken(f"{node_id}: transaction {shown(name)} has ended, but still holds the lock on {key}")
             if shard_of(key) not in store.shards:
-                return Broken(f"{node_id}: transaction {shown(name)} has the lock on {key}, which is not here any more")
+                return Broken(f"{node_id}: transaction {shown(name)} holds the lock on {key}, whose shard has left")
         return state
 
 

@@ -30,7 +30,7 @@ class OneDecision:
             if state.get(transaction, decision) != decision:
                 verb, other = ("committed", "aborted") if decision else ("aborted", "committed")
                 name = f"{transaction.epoch}.{transaction.number}"
-                return Broken(f"{node_id} has {verb} transaction {name}, another one has {other} it")
+                return Broken(f"{node_id} has {verb} transaction {name}, but another participant has {other} it")
         return {**state, **news} if news else state
 
 
@@ -56,7 +56,7 @@ class AllPrepared:
             for participant in participants:
                 if transaction not in prepared.get(participant, ()):
                     name = f"{transaction.epoch}.{transaction.number}"
-                    return Broken(f"transaction {name} is to be committed, and {participant} is not prepared for it")
+                    return Broken(f"transaction {name} is committed, although {participant} is not prepared for it")
         return prepared, decided | frozenset(node.deciding)
 
 

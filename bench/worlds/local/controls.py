@@ -157,7 +157,11 @@ class LocalControls:
         """What nodes do to messages at present, shared with all links: a server that starts again is told of it."""
         self._hampered = Hampered()
         self._still = False
-        self._overheard: list[tuple[Server, Port | Reached]] = []
+        self._overheard: list[tuple[Server, Port | Reached | Became]] = []
+        self.answerers: dict[int, str] = {}
+        """The server whose message completed each operation, by its number."""
+        self.roles: list[tuple[int, str, str]] = []
+        """Each change of a role: the time, the server, and the new role."""
         """What servers said before they stood still: it is dealt with when they go on."""
         self._watched: tuple[Watched, ...] = ()
         self._starting: set[str] = set()
@@ -266,6 +270,7 @@ class LocalControls:
             self._loop.remove_reader(host.channel.fileno())
             host.kill()
         host.died = family
+        self.roles.append((self.now, host.name, ""))
 
     def pause(self, host: Handle) -> None:
         """Stop a server's process."""

@@ -7,8 +7,8 @@ from typing import Final
 from ....histories.operation import Operation
 from ...models.model import ANY, Model, State
 from ...models.values import canonical, same
-from ..clock import Clock
 from ..prepare import relevant
+from ..remaining_budget import Clock
 
 MOST: Final = 8
 """Maximum number of answers that are reported."""
@@ -70,7 +70,7 @@ def _next(operations: Sequence[Operation], done: int) -> Iterator[int]:
 
 
 def _answers(model: Model, state: State, operation: Operation) -> Iterator[tuple[str | None, State]]:
-    """The answers in this state, each with the next state. None stands for the recorded answer, or one without words."""
+    """The answers in this state, each with the next state. None is the recorded answer, or one without words."""
     steps = model.step(state, operation)
     for output, following in steps:
         is_optional = not model.is_read(operation) and any(it is not None and at == following for it, at in steps)
