@@ -1,10 +1,6 @@
 """The page is one file, equal to the byte for equal runs, and nothing in it can be more than text."""
 
-import json
-import re
-from base64 import b64decode
 from html.parser import HTMLParser
-from zlib import decompress
 
 import pytest
 from handmade import MS, Step, build, judge, record
@@ -13,7 +9,8 @@ from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.history import History
 from splitbrain.nemesis.fault import Effect
-from splitbrain.reports.page import AT_ONCE, render, render_check
+from splitbrain.reports.page import render, render_check
+from splitbrain.reports.server_record import LogLine, RoleSpan, ServerRecord
 
 STEPS: list[Step] = [
     (0, "write", 4, None, "ok", 0, 10),
@@ -58,18 +55,6 @@ class Structure(HTMLParser):
             self.words.append(data)
 
 
-def run(structure: Structure) -> list[str]:
-    """Scripts and styles, without the data."""
-    return [script for script in structure.scripts if not script.startswith('{"end":')]
-
-
-def data_of(text: str) -> dict[str, list[str]]:
-    found = re.search(r'<script type="application/json" id="data">(.*?)</script>', text, re.DOTALL)
-    assert found
-    loaded: dict[str, list[str]] = json.loads(found[1])
-    return loaded
-
-
 def test_equal_runs_give_equal_bytes() -> None:
     assert page() == page()
 
@@ -83,7 +68,7 @@ def test_nothing_depends_on_this_machine() -> None:
 def test_nothing_is_fetched() -> None:
     structure = Structure(page())
     fetching = [value for name, value in structure.attributes if name in ("src", "href", "action", "data", "srcset")]
-    assert set(fetching) == {"data:,", "#main"}
+    assert set(fetching) == {"data:,"}
     assert any(value and value.startswith("default-src 'none'; ") for _, value in structure.attributes)
     assert "url(" not in page()
     assert "@import" not in page()
@@ -145,15 +130,13 @@ def test_hostile_values_stay_text(hostile: str) -> None:
     ordinary, with_hostile = Structure(page(STEPS[:3])), Structure(text)
     assert set(with_hostile.elements) == set(ordinary.elements)
     assert {name for name, _ in with_hostile.attributes} <= {name for name, _ in ordinary.attributes} | {"class"}
-    assert run(with_hostile) == run(ordinary), "what is run is the same, whatever the values"
+    assert with_hostile.scripts == ordinary.scripts, "what is run is the same, whatever the values"
     assert text.count("</script>") == page(STEPS[:3]).count("</script>")
-    assert data_of(text)["texts"]
 
 
 def test_large_integers_keep_every_digit() -> None:
     large = 2**63 - 25
     text = page([(0, "write", large, None, "ok", 0, 10), *STEPS[1:]])
-    assert f"write {large}" in data_of(text)["texts"]
     assert f"write {large}" in text
 
 
@@ -170,14 +153,13 @@ def test_a_valid_run_has_no_evidence() -> None:
         history,
         [Verdict("linearizable", Validity.VALID, "1 key")],
     )
-    assert "What went wrong" not in text
-    assert data_of(text)["evidence"] == []
+    assert "Evidence" not in text
+    assert 'class="picture' not in text
 
 
 def test_a_run_without_operations_has_no_timeline() -> None:
     text = render(record(grade="vacuous"), History(), [])
-    assert "<canvas" not in text
-    assert 'id="data"' not in text
+    assert "<svg" not in text
 
 
 def test_a_history_from_elsewhere() -> None:
@@ -188,9 +170,16 @@ def test_a_history_from_elsewhere() -> None:
     assert render_check("h", build([]), []).count("Unknown") == 0
 
 
-def test_a_long_report_packs_the_texts_that_are_not_read_at_once() -> None:
-    """What the browser unpacks is what was left out."""
-    history = build([(0, "write", number, None, "ok", 2 * number, 2 * number + 1) for number in range(AT_ONCE + 10)])
-    page = render(record(), history, [])
-    [part] = re.findall(r'<script type="text/plain" id="texts-0">(.*?)</script>', page)
-    assert f"write {AT_ONCE + 9}" in json.loads(decompress(b64decode(part)))
+def test_the_servers_of_a_database_are_shown_with_their_roles_and_logs() -> None:
+    history = build(STEPS, nemesis=NEMESIS)
+    roles = (RoleSpan("n1", "leader", 0, 32 * MS), RoleSpan("n2", "leader", 35 * MS, 45 * MS))
+    logs = (LogLine("n2", 35 * MS, "<b>elected"),)
+    servers = ServerRecord(names=("n1", "n2"), asked={0: "n1", 1: "n1", 2: "n2"}, roles=roles, logs=logs)
+    words = "".join(Structure(render(record(), history, [judge(history, "stale read", [0, 1, 2])], servers)).words)
+    for expected in (
+        "writes x = 7 at n1 (leader)",
+        "n2 reports that it is leader",
+        "reads x at n2, which",
+        "<b>elected",
+    ):
+        assert expected in words

@@ -1,0 +1,52 @@
+"""Prepares a blind diagnosis: the output of `splitbrain explain` for planted bugs that a seed draws.
+
+    python benchmarks/diagnosis.py DIRECTORY [SEED]
+
+It writes DIRECTORY/diagnosis/NN.txt for a reader who has not seen the sources, and DIRECTORY/key.txt with the bugs.
+The name of each bug and the places of handlers are left out, because they would give the answer away.
+"""
+
+import io
+import json
+import random
+import sys
+from contextlib import redirect_stdout
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from time import process_time
+
+from splitbrain.bench.cli.main import run
+from splitbrain.bench.registry import system
+
+TABLE = Path(__file__).resolve().parents[1] / "tests" / "quality" / "found.json"
+BUGS = 20
+
+
+def main(directory: Path, seed: int) -> None:
+    """Write the cases and their key, and print the processor time of each failing run, shrinking included."""
+    table = json.loads(TABLE.read_text(encoding="utf-8"))
+    (directory / "diagnosis").mkdir(parents=True, exist_ok=True)
+    key = []
+    for number, drawn in enumerate(random.Random(seed).sample(sorted(table), BUGS), 1):
+        name, _, bug = drawn.partition("/")
+        begun = process_time()
+        text = explained(name, bug, *table[drawn][:2])
+        sys.stdout.write(f"{number:02}  {process_time() - begun:4.1f} s  {len(text):6,} characters\n")
+        (directory / "diagnosis" / f"{number:02}.txt").write_text(f"{system(name).summary}\n\n{text}", encoding="utf-8")
+        key.append(f"{number:02} {drawn}: {system(name).bugs[bug].breaks}\n")
+    (directory / "key.txt").write_text("".join(key), encoding="utf-8")
+
+
+def explained(name: str, bug: str, workload: str, seed: int) -> str:
+    """The masked explanation of the run that finds the bug."""
+    with TemporaryDirectory() as runs:
+        with redirect_stdout(io.StringIO()):
+            run(["run", name, "--bug", bug, "--workload", workload, "--seed", str(seed), "--runs-dir", runs])
+        with redirect_stdout(io.StringIO()) as output:
+            run(["explain", "--runs-dir", runs])
+    text = output.getvalue().partition("\nLook at the handlers")[0].partition("\nThis replays")[0]
+    return text.replace(f"bug {bug}; ", "")
+
+
+if __name__ == "__main__":
+    main(Path(sys.argv[1]), int(sys.argv[2]) if len(sys.argv) > 2 else 31)

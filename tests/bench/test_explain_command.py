@@ -1,0 +1,143 @@
+"""Shrinking first, `explain`, `--json`, `--until-failure` and `skill`, as a program uses them."""
+
+import json
+import re
+import shlex
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from splitbrain import run
+from splitbrain.bench.cli import main
+from splitbrain.bench.cli.list import KINDS
+from splitbrain.bench.directories.directory import read_recorded
+
+MANUAL = (Path(__file__).resolve().parents[2] / "docs" / "json.md").read_text()
+TWICE = "exactly_once --bug no-table --seed 0 --operations 20"
+Ask = Callable[[str], Any]
+
+
+def field_names(data: object) -> Iterator[str]:
+    if isinstance(data, dict):
+        yield from data
+        data = [value for name, value in data.items() if name not in ("fields", "verdicts")]
+    for each in data if isinstance(data, list) else ():
+        yield from field_names(each)
+
+
+@pytest.fixture
+def ask(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Ask:
+    """Runs a command with --json in an empty folder. Every field of its output must be in the manual."""
+    monkeypatch.chdir(tmp_path)
+
+    def asked(command: str) -> Any:
+        capsys.readouterr()
+        code = main.run([*shlex.split(command.removeprefix("splitbrain ")), "--json"])
+        document = json.loads(capsys.readouterr().out)
+        assert (document["schema"], document["exit_code"]) == (1, code)
+        assert {name for name in field_names(document) if f"`{name}`" not in MANUAL} == set()
+        return document
+
+    return asked
+
+
+def test_a_failing_run_is_shrunk_and_explained(
+    ask: Ask, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.delenv("SPLITBRAIN_SHRINK")
+    found = ask(f"run {TWICE}")
+    small = found["explanation"]
+    assert (found["verdict"], small["shrunk"], small["run"]) == ("invalid", True, f"{found['run']}/smallest")
+    assert found["replay"] == f"splitbrain run {TWICE}"
+    assert small["operations"] <= 2 < found["operations"]
+    assert small["violation"]["allowed"]
+    assert "is carried out again" in small["steps"][small["done_twice"][0]["step"] - 1]["text"]
+    event = small["events"][small["look_at"][0] - 1]
+    assert re.fullmatch(r"systems/exactly_once/\w+\.py:\d+ on_Request", event["handler"])
+    assert any(change["place"].startswith("store.data.") for each in small["events"] for change in each["changed"])
+    assert "shrunk to" in Path(found["report"]).read_text()
+    assert ask("explain") == found
+    assert main.run(["explain", found["run"]]) == 1
+    assert event["text"] in capsys.readouterr().out
+    assert ask(small["replay"])["same"] is True
+
+    test = read_recorded(Path(small["run"])).test
+    assert len(small["needs_faults"]) == len(test.schedule) == 1
+    assert not run(replace(test, schedule=())).found_by
+
+
+def test_without_time_to_shrink_the_command_is_suggested(ask: Ask, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main.run(f"run {TWICE} --shrink --shrink-time 1ms".split()) == 1
+    assert re.search(r"How it came about.*splitbrain shrink runs/default/", capsys.readouterr().out, re.DOTALL)
+    shrunk = ask("shrink latest")
+    assert shrunk["operations"] <= 2 < shrunk["attempts"]
+
+
+def test_seeds_are_not_shrunk_until_one_is_explained(ask: Ask) -> None:
+    series = ask("run ping_pong --bug previous-ping --seed 0 --seeds 2 --operations 5 --shrink")
+    assert (series["verdicts"], series["failure"]) == ({"invalid": 2}, None)
+    assert not list(Path("runs").glob("*/*/smallest"))
+    assert ask("explain --shrink")["explanation"]["operations"] == 1
+    assert [each["verdict"] for each in ask("list runs")["items"]] == ["invalid"] * 2
+
+
+@pytest.mark.parametrize("seeds", [10, pytest.param(200, marks=pytest.mark.slow)])
+def test_a_search_ends_at_the_first_failing_seed(ask: Ask, seeds: int) -> None:
+    series = ask(f"run exactly_once --bug volatile-table --seed 0 --seeds {seeds} --until-failure")
+    assert (series["verdicts"], series["failure"]["seed"], series["exit_code"]) == ({"valid": 2, "invalid": 1}, 2, 1)
+    assert ask("explain")["seed"] == 2
+
+
+def test_a_valid_run_has_nothing_to_explain(ask: Ask) -> None:
+    assert ask("run ping_pong --seed 1 --seeds 2 --until-failure")["exit_code"] == 0
+    found = ask("run ping_pong --seed 1")
+    assert (found["exit_code"], found["violation"], found["explanation"]) == (0, None, None)
+    assert ask("explain") == found
+
+
+def test_results_of_format_1_are_explained(ask: Ask) -> None:
+    found = ask(f"run {TWICE}")
+    path = Path(found["run"]) / "results.json"
+    data = json.loads(path.read_text())
+    data["record"]["story"] = {"sentences": [{"time": 1, "node": "s1", "text": "s1 is killed"}]}
+    path.write_text(json.dumps({name: data[name] for name in ("record", "verdicts", "beyond")}))
+    old = ask("explain")
+    assert all(old[name] == found[name] for name in ("violation", "cause", "operations"))
+    path.write_text("{")
+    assert main.run(["explain"]) == 254
+
+
+@pytest.mark.slow
+def test_a_campaign_names_the_examples_of_each_cause(ask: Ask) -> None:
+    found = ask("campaign ping_pong --bug previous-ping --seeds 3 --processes 1")
+    (cause,) = found["causes"]
+    assert (found["tests"], cause["count"]) == (3, 3)
+    assert ask(f"explain {cause['examples'][0]['run']}")["cause"] == cause["cause"]
+
+
+@pytest.mark.slow
+def test_real_processes_record_who_answered_and_who_led(ask: Ask) -> None:
+    found = ask("run raft --world local --servers 3 --faults none --operations 20 --seed 1")
+    servers = json.loads((Path(found["run"]) / "servers.json").read_text())
+    assert servers["asked"]
+    assert set(servers["asked"].values()) <= {each["server"] for each in servers["roles"] if each["role"] == "leader"}
+
+
+@pytest.mark.parametrize("kind", [kind for kind in KINDS if kind != "runs"])
+def test_every_list_has_names(ask: Ask, kind: str) -> None:
+    assert ask(f"list {kind} {'etcd' if kind == 'options' else ''}")["items"][0]["name"]
+
+
+@pytest.mark.usefixtures("ask")
+def test_the_guide_has_real_options_and_replaces_nothing(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main.run(["skill", "skills/splitbrain"]) == 0
+    guide = Path("skills/splitbrain/SKILL.md")
+    for name, rest in re.findall(r"^splitbrain (\w+)(.*)", guide.read_text(), re.MULTILINE):
+        assert main.run([name, "--help"]) == 0
+        assert set(re.findall(r"--[\w-]+", rest)) <= set(re.findall(r"--[\w-]+", capsys.readouterr().out))
+    guide.write_text("mine")
+    assert main.run(["skill", "skills/splitbrain"]) == 254
+    assert guide.read_text() == "mine"

@@ -1,0 +1,80 @@
+"""The sentences and arrows of a story agree with the recorded messages, which are read without the story's code."""
+
+import json
+import re
+from pathlib import Path
+
+import pytest
+from failing_runs import EVERY_SYSTEM, failing_run
+
+from splitbrain import Test, run
+from splitbrain.bench.preparation import prepare
+from splitbrain.bench.run import RunResult
+from splitbrain.bench.story.rerun import observed
+from splitbrain.reports.story.repeats import repeats
+from splitbrain.reports.story.trace import Trace
+
+
+def assert_true(result: RunResult) -> None:
+    story, directory = result.record.story, result.directory
+    assert story is not None
+    assert directory is not None
+    lines = [json.loads(line) for line in (directory / "messages.jsonl").read_text().splitlines()]
+    messages = {(each["kind"], each["src"], each["dst"], each["time"]) for each in lines}
+    received = {(each["dst"], each["type"], each["src"], each["time"]) for each in lines if each["kind"] == "deliver"}
+    servers = json.loads((directory / "servers.json").read_text())
+    for sentence in story.sentences:
+        if at := re.match(rf"(c\d+) .*? at ({'|'.join(servers['names'])})\b", sentence.text):
+            assert sentence.operation is not None, sentence.text
+            operation = result.history.operations[sentence.operation]
+            assert operation.node == at[1]
+            assert ("deliver", at[2], at[1], operation.completed) in messages, sentence.text
+            assert servers["asked"][str(operation.index)] == at[2]
+        if gets := re.match(r"(\w+)(?: \(.*?\))? gets (?:the same )?([A-Z]\w+)(?: \(.*?\))? from (\w+)", sentence.text):
+            assert (*gets.groups(), sentence.time) in received, sentence.text
+        if arrives := re.search(r"still on its way: it arrives at ([\d.]+) s", sentence.text):
+            assert float(arrives[1]) >= round(sentence.time / 1e9, 3), sentence.text
+        for mark in sentence.marks:
+            if mark.sender:
+                assert ("drop" if mark.kind == "lost" else "deliver", mark.sender, mark.node, mark.time) in messages
+    assert story.events
+    for event in story.events:
+        line = lines[event.position]
+        assert (line["kind"], line["dst"], line["time"]) == (event.kind, event.node, event.time)
+
+
+@pytest.mark.parametrize("name", EVERY_SYSTEM)
+def test_the_story_of_each_system_is_true(name: str, tmp_path: Path) -> None:
+    assert_true(failing_run(name, tmp_path / "run"))
+
+
+def test_a_redirected_request_is_told_at_the_server_that_answered(tmp_path: Path) -> None:
+    result = run(Test(system="raft", bug="reads-locally", seed=3), tmp_path / "run", trials=False)
+    assert_true(result)
+    assert result.record.story is not None
+    text = "\n".join(result.record.story.lines())
+    assert "c0 replaces y = 17 with 19 at s1 (leader)" in text
+    assert "answers 19: it has received y = 21, but has not applied it" in text
+
+
+def repeated(test: Test) -> list[str]:
+    prepared = prepare(test, None, pcap=False, keep_data=False)
+    world, _ = observed(prepared, None, lambda: None)
+    trace = Trace(world.steps, tuple(prepared.deployment.servers))
+    return [each.text for each in repeats(trace, run(test).history.operations, trace.steps[-1])]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "workload", "bug"),
+    [
+        ("exactly_once", "kv", "no-table"),
+        ("primary_backup", "kv", "no-dedup"),
+        ("transactions_raft", "transactions", "repeats-transactions"),
+    ],
+)
+def test_repeats_are_found_only_where_requests_are_not_deduplicated(name: str, workload: str, bug: str) -> None:
+    assert any(
+        "is carried out again" in text for text in repeated(Test(system=name, workload=workload, bug=bug, seed=0))
+    )
+    assert repeated(Test(system=name, workload=workload, seed=0)) == []

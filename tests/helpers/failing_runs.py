@@ -1,0 +1,24 @@
+"""A failing run of each bundled system, with its story and its report."""
+
+from pathlib import Path
+
+import pytest
+from campaign import made
+from record import table
+
+from splitbrain import run
+from splitbrain.bench.registry import SYSTEMS, system
+from splitbrain.bench.run import RunResult
+
+QUICK = ("exactly_once", "versioned")
+EVERY_SYSTEM = [
+    pytest.param(name, marks=() if name in QUICK else pytest.mark.slow) for name in SYSTEMS if system(name).bugs
+]
+
+
+def failing_run(name: str, directory: Path) -> RunResult:
+    """The run that finds a bug of the system; if possible one that only clients see."""
+    known = table()
+    bug = min(system(name).bugs, key=lambda bug: known[f"{name}/{bug}"][2:] != ["linearizable"])
+    workload, seed, *_ = known[f"{name}/{bug}"]
+    return run(made(name, str(workload), int(str(seed)), bug), directory, trials=False)
