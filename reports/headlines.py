@@ -234,7 +234,8 @@ def _did(case: Case, operation: Operation) -> str:
     seen = shown(operation)
     if seen is None:
         asked = f"{request(operation, 40)}{_of_key(case, ' on ')}"
-        return f"process {operation.process} was answered {answer(operation, 60)} to {asked}{_at(case, operation)}"
+        got = show(operation.output) if isinstance(operation.output, bool) else answer(operation, 60)
+        return f"process {operation.process} was answered {got} to {asked}{_at(case, operation)}"
     what = f"{_of_key(case, ' ', ' =')} {show(seen.value, 40)}"
     verb = {"read": "read", "get": "got"}.get(operation.f, "found")
     replaced = left(operation) if operation.f == "cas" else None

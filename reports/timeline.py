@@ -96,7 +96,7 @@ def _backdrop(
 def _path(row: int, bars: Iterable[tuple[int, int]]) -> str:
     merged: list[list[int]] = []
     for start, stop in sorted(bars):
-        if not merged or start > merged[-1][1]:
+        if not merged or start > merged[-1][1] + 1:
             merged.append([start, start + 2])
         merged[-1][1] = max(merged[-1][1], stop)
     return "".join(f"M{start} {row * ROW + ROW // 2}H{stop}" for start, stop in merged)

@@ -53,7 +53,7 @@ class Shrunk:
     result: RunResult | None
     runs: int
     interrupted: bool
-    minimal: bool
+    minimal: bool = False
 
 
 class Search:

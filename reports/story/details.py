@@ -84,9 +84,10 @@ def _state_changes(narrator: Narrator, told: Sequence[Sentence], best: Sequence[
 
 
 def _is_unusual(narrator: Narrator, step: Step, told: Sequence[Sentence]) -> bool:
-    """Whether the last server of the story restarts, or a client derives a number that the story shows."""
+    """Whether the last server of the story restarts in it, or a client derives a number that the story shows."""
     if step.node in narrator.trace.servers:
-        return step.kind == "start" and step.node == told[-1].node
+        is_within = len(told) == 1 or step.time >= min(each.time for each in told)
+        return step.kind == "start" and step.node == told[-1].node and is_within
     fields = fields_of(step.subject)
     numbers = [
         f"{place(each)} {each.after}"

@@ -57,7 +57,8 @@ class Narrator:
             return self._loss(step, kind(step.subject))
         found = [each for each in self.changes(step) if each.after != step.role and not self._is_routine(each)]
         changes = [briefly(each) for each in [*filter(self.is_named, found)] or found][:2]
-        return listed([f"{self._who(step)} {begins(step, self.trace)}", *self._new_role(step), *changes, *more])
+        cause = begins(step, self.trace, full=step.kind == "deliver" and bool(oddity(step, self.trace)))
+        return listed([f"{self._who(step)} {cause}", *self._new_role(step), *changes, *more])
 
     def event(self, step: Step) -> Event:
         """The step with all its details."""

@@ -61,7 +61,7 @@ def test_0_for_a_valid_run(capsys: pytest.CaptureFixture[str]) -> None:
     assert splitbrain("run", "ping-pong", "--seed", 1) == 0
     out = capsys.readouterr().out
     assert out.startswith("VALID  ")
-    assert "splitbrain run ping_pong --workload ping --faults swarm --world simulated --seed 1" in out
+    assert "splitbrain run ping_pong --seed 1\n" in out
 
 
 def test_0_for_a_valid_history(capsys: pytest.CaptureFixture[str]) -> None:
@@ -527,7 +527,7 @@ def test_a_seed_is_drawn_and_printed(capsys: pytest.CaptureFixture[str]) -> None
     out, err = capsys.readouterr()
     seed = err.split("seed ")[1].split()[0]
     assert "(drawn)" in err
-    assert f"--seed {seed} " in out
+    assert f"--seed {seed}\n" in out
 
 
 def test_the_run_directory_holds_everything() -> None:
@@ -537,6 +537,7 @@ def test_the_run_directory_holds_everything() -> None:
     names = {path.name for path in place.iterdir()} - {"nodes"}
     assert names == {
         *("test.json", "history.jsonl", "faults.jsonl", "messages.jsonl", "results.json", "report.html"),
+        "servers.json",
     }
     assert read_recorded(place).test.seed == 1
     for path in place.glob("*"):

@@ -35,21 +35,22 @@ def test_the_story_is_in_the_report(tmp_path: Path) -> None:
 def test_what_is_done_again_is_said_to_be(tmp_path: Path) -> None:
     result = run(Test(system="exactly_once", workload="kv", bug="volatile-table", seed=2), tmp_path / "run")
     texts = " ".join(sentence.text for sentence in told(result).sentences)
-    assert "once more: c1 has sent it again, since no answer came" in texts
-    assert 's1 appends "27 " once more' in texts
+    assert "is carried out again, since c1 had no answer and sent it again" in texts
+    assert 's1 sets store.data.z from "13 21 27 " to "13 21 27 27 "' in texts
+    assert "s1 restarts, drops store.replies" in texts
 
 
 def test_a_leader_that_was_replaced_is_named(tmp_path: Path) -> None:
     result = run(Test(system="raft", workload="register", bug="reads-locally", seed=269, servers=5), tmp_path / "run")
     texts = [sentence.text for sentence in told(result).sentences]
-    assert "s5 becomes leader, while s4 still takes itself for leader" in texts
+    assert "s5 becomes leader, while s4 still acts as leader" in texts
     assert "reads x at s5 (leader), which answers 9" in texts[-1]
 
 
 def test_a_broken_invariant_is_walked_back_from(tmp_path: Path) -> None:
     test = Test(system="causal_broadcast", bug="standing-clock", seed=0)
     texts = [sentence.text for sentence in told(run(test, tmp_path / "run")).sentences]
-    assert texts[0].endswith("c3 adds 4")
+    assert "c3 adds 4" in texts
     assert texts[-1].startswith("s4 gets Ask from c3")
 
 
@@ -69,11 +70,12 @@ def test_without_time_it_says_so(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 @pytest.mark.parametrize(
     ("system", "bug", "workload", "seed", "servers", "said"),
     [
-        ("ping_pong", "any-pong", "ping", 0, 1, "gets an answer to the former, and takes it for one to the latter"),
-        ("exactly_once", "two-writes", "kv", 232, 1, "gets the same Request from c4 once more"),
+        ("ping_pong", "any-pong", "ping", 0, 1, "its earlier request, and uses it for the later one"),
+        ("exactly_once", "two-writes", "kv", 232, 1, "is carried out again, since c4 had no answer"),
         ("lock_service", "maybe-is-mine", "increment", 0, 2, "resource gets Write (token 1, count 1) from c2"),
+        ("lock_service", "maybe-is-mine", "increment", 0, 2, "gets Mismatch from locks, sets token from 0 to 1"),
         ("two_phase_commit", "reads-locked", "bank", 4, 3, "r1 has carried out c0's transfer 2 from 2 to 3 when"),
-        ("broadcast", "no-resend", "broadcast", 29, 5, "Spread with 80 from s4 to s2 is lost; nobody tells s1"),
+        ("broadcast", "no-resend", "broadcast", 29, 5, "s4 to s2 is lost (messages.loss); no server sends it to s1"),
         (
             "cristian",
             "any-answer",
@@ -90,7 +92,7 @@ def test_without_time_it_says_so(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
             2,
             "gets Read from c0 764 times, and answers Stale",
         ),
-        ("unique_ids", "no-epoch", "unique_ids", 2, 3, "s3 is killed, and starts again"),
+        ("unique_ids", "no-epoch", "unique_ids", 2, 3, "s3 restarts and sets count from 20 to 0"),
     ],
 )
 def test_each_kind_of_mistake_has_its_words(
@@ -103,7 +105,7 @@ def test_each_kind_of_mistake_has_its_words(
 def test_the_point_of_no_return_is_marked(tmp_path: Path) -> None:
     result = run(Test(system="raft", workload="register", bug="reads-locally", seed=269, servers=5), tmp_path / "run")
     story = told(result)
-    assert "becomes leader, while s4 still takes itself for leader" in story.sentences[story.turning - 1].text
+    assert "becomes leader, while s4 still acts as leader" in story.sentences[story.turning - 1].text
     assert any("point of no return" in line for line in story.lines())
     assert result.directory is not None
     assert "point of no return" in (result.directory / "report.html").read_text()

@@ -43,7 +43,7 @@ class Reader:
         self.troubles: list[str] = []
         self.page.on("console", lambda message: self.troubles.append(message.text))
         self.page.on("pageerror", lambda error: self.troubles.append(str(error)))
-        self.page.on("request", lambda asked: asked.url.startswith("http") and self.troubles.append(asked.url))
+        self.page.on("request", lambda asked: self.troubles.extend(re.findall("^http.*", asked.url)))
 
     def read(self, path: Path, picture: str = ".picture") -> Any:
         """Open a page, and assert what must hold for every page."""

@@ -84,9 +84,10 @@ def test_a_sentence_that_does_not_hold_is_not_said() -> None:
         ("dequeue", None, 1),
         ("dequeue", None, "?"),
     ]
-    assert "that respects real time" in said("queue", *steps)
+    assert said("queue", *steps).endswith("; given the other answers, it had to be 1")
 
 
 def test_otherwise_it_says_what_the_state_can_have_been() -> None:
     sentence = said("cas-register", ("write", 1, None), ("cas", (1, 2), False), ("read", None, 1))
-    assert "that respects real time" in sentence
+    assert "was answered false" in sentence
+    assert sentence.endswith("it had to be true")

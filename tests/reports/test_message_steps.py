@@ -72,9 +72,9 @@ def test_who_had_refused_what_was_acknowledged_is_named() -> None:
     wire.said("n2", "c1", type="read_ok", value=None, in_reply_to=2)
     wire.done(1)
     assert wire.story([0, 1], ["n0", "n1", "n2", "n3"], {"0": "x"}) == [
-        "c0 writes x = 7 at n1, and n0 sends copy to n1 and n2, and in vain to n3, and acknowledges it after "
-        "copy_ok (done True) from n1 and copy_ok (done False) from n2",
-        "c1 reads x at n2, which answers null, though it has heard of x = 7 and answered that with "
+        "c0 writes x = 7 through n1, and n0 sends copy to n1 and n2, and without success to n3, "
+        "and acknowledges it after copy_ok (done True) from n1 and copy_ok (done False) from n2",
+        "c1 reads x at n2, which answers null, although it has received x = 7 and answered that with "
         "copy_ok (done False)",
     ]
 
@@ -93,8 +93,8 @@ def test_whoever_passes_an_answer_on_is_not_taken_for_who_gave_it() -> None:
     through(0, {"type": "write", "key": "x", "value": 7}, {"type": "write_ok"})
     through(1, {"type": "read", "key": "x"}, {"type": "read_ok", "value": 3})
     assert wire.story([0, 1], ["n0", "seq-kv"], {}) == [
-        "c0 writes x = 7 at n0, and seq-kv acknowledges it",
-        "c1 reads x at n0, and seq-kv answers 3, though it has heard of x = 7 and answered that with write_ok",
+        "c0 writes x = 7 through n0, and seq-kv acknowledges it",
+        "c1 reads x through n0, and seq-kv answers 3, although it has received x = 7 and answered that with write_ok",
     ]
 
 

@@ -23,7 +23,7 @@ def test_what_clients_saw_is_named_with_the_operation_that_shows_it() -> None:
 def test_an_invariant_comes_before_what_it_led_to() -> None:
     seeds = {of("primary_backup", seed, "no-backup-ack", "register") for seed in (0, 2)}
     assert len(seeds) == 1
-    assert seeds.pop().startswith("accepted-first: … primary of view …")
+    assert seeds.pop().startswith("accepted-first: the primary … answered before")
 
 
 def test_it_stays_the_same_when_the_test_gets_smaller() -> None:

@@ -141,6 +141,7 @@ def test_a_run_is_kept_and_judged_as_in_the_simulated_world(tmp_path: Path) -> N
         "nodes",
         "report.html",
         "results.json",
+        "servers.json",
         "test.json",
     ]
     assert {"s1.log", "s2.log", "s3.log"} <= {path.name for path in (tmp_path / "run" / "nodes").iterdir()}

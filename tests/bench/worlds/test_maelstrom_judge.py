@@ -82,7 +82,8 @@ def test_acknowledgements_credited_to_the_wrong_peer_are_found(how: str, validit
     )
     assert [verdict.validity for verdict in result.verdicts] == [validity]
     story = result.record.story
-    alone = r"to n[01], and in vain to n2, n3 and n4, and (acknowledges it|answers \w+) after merge_ok from n[01]$"
+    alone = r"to n[01], and without success to n2, n3 and n4, and "
+    alone += r"(acknowledges it|answers \w+) after merge_ok from n[01]$"
     assert (story is not None) == (validity is Validity.INVALID)
     assert story is None or any(re.search(alone, sentence.text) for sentence in story.sentences)
 

@@ -61,7 +61,7 @@ def test_an_append_to_what_a_kill_left_says_what_the_answer_should_have_been() -
     evidence, sentence = judged("kv", (0, "append", "2 ", "2 "), (1, "append", "12 ", "12 "))
     assert evidence.anomaly == "lost write"
     assert evidence.answers == ('"2 12 "',)
-    assert sentence.endswith('the answer is "2 12 "')
+    assert sentence.endswith('it had to be "2 12 "')
 
 
 def test_a_version_from_before() -> None:
