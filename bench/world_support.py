@@ -33,12 +33,12 @@ def within(system: System, test: Test) -> System:
         return _running(system, test)
     if test.world == RUNNING or test.probe is not None:
         raise UsageError(f"{system.name} is not a cluster that already runs: give its URL or its file")
+    if test.workload in system.adapters:
+        system = replace(system, database=system.adapters[test.workload])
     if test.world == "remote" and system.database is not None:
         return _on_hosts(system, test)
     if test.world != "simulated" and system.processes is not None:
         system = system.processes
-    if test.workload in system.adapters:
-        system = replace(system, database=system.adapters[test.workload])
     if system.database is None and not system.program:
         return system
     if test.world != "local":
@@ -74,12 +74,13 @@ def refuse(test: Test, families: Iterable[str], capture: bool, foreign: bool = F
     remote = test.world == "remote"
     if remote != (test.remote is not None):
         raise UsageError("hosts (--host, --hosts) and --world remote need each other")
-    if test.network != "loopback" and test.world != "local" and not (remote and test.network in OF_HOSTS):
+    wired = test.world == "local" or (remote and foreign and test.network == "proxies")
+    if test.network != "loopback" and not wired and not (remote and test.network in OF_HOSTS):
         raise UsageError(f"--network {test.network} is for --world local: the {test.world} world has its own")
     if test.network not in NETWORKS:
         raise UsageError(f"no network named {test.network!r}: there are {', '.join(NETWORKS)}")
     where = f"--network {test.network}" if test.world == "local" else f"the {test.world} world"
-    wire = CARRIED[test.network] if test.world == "local" else frozenset()
+    wire = CARRIED[test.network] if wired else frozenset()
     beyond = [family for family in FAMILIES if family in families and family in PACKETS and family not in wire]
     if beyond:
         able = " or ".join(name for name in NETWORKS if CARRIED[name].issuperset(beyond))
@@ -101,15 +102,16 @@ def refuse(test: Test, families: Iterable[str], capture: bool, foreign: bool = F
 
 
 def _on_hosts(system: System, test: Test) -> System:
-    """A database on remote hosts. It has kills and pauses, and partitions between servers where nftables is used."""
-    cuts, model = test.network == "nftables", system.fault_model
-    able = ("kill", "pause", *(NEED_CUTS if cuts else ()))
+    """A database on remote hosts. It has kills and pauses, and the faults between servers that its network has."""
+    cuts, holds, model = test.network in ("nftables", "proxies"), test.network == "proxies", system.fault_model
+    swarm = ("kill", "pause", *(NEED_CUTS if cuts else ()), *(("late-answers",) if holds else ()))
+    able = (*swarm, *(("links.hold", "clients.timeout", "packets.delay") if holds else ()))
     asked = parse(test.faults, model, beyond_tolerance=True) if _named(test) else [f.family for f in test.schedule]
     if others := ", ".join(sorted({*asked} - {*able})):
-        hint = "" if cuts else "; partitions need --network nftables"
+        hint = "" if holds else "; partitions need --network nftables or proxies, and holds need proxies"
         raise UsageError(f"faults: a database on hosts cannot have {others}: choose among {', '.join(able)}{hint}")
     shapes = {name: SHAPE_WEIGHTS.get(name, 1) for name, shape in SHAPES.items() if not shape.clients}
-    return replace(system, fault_model=replace(model, swarm=able, shapes=shapes, holds=False))
+    return replace(system, fault_model=replace(model, swarm=swarm, shapes=shapes, holds=holds))
 
 
 def _running(system: System, test: Test) -> System:

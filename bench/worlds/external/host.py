@@ -10,14 +10,17 @@ import sys
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
-from typing import Final
+from typing import Final, Literal
 
 import msgspec
 
 from ....errors import UsageError
+from ....nemesis.fault import Fault
 from ....systems.database import Site, dial, programs_of
 from ... import registry
+from ..networks.network import Loopback, Network, Proxies
 from ..processes.launch import dying_with_us
+from ..shims.interceptor import Interceptor
 from .inside import Inside
 from .programs import find, versions
 from .server import Server
@@ -33,6 +36,18 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
     addresses: dict[str, str]
     options: dict[str, str]
     binaries: dict[str, str]
+    workload: str = ""
+    proxies: int | None = None
+    """The seed of the proxies, if the server's connections go through proxies."""
+
+
+class LinkRequest(msgspec.Struct, frozen=True):
+    """Begin or end a fault in this host's proxies. `fault` is the number of the unit, except for `disturb`."""
+
+    verb: Literal["cut", "disturb", "mend"]
+    src: str
+    dst: str
+    fault: Fault | int
 
 
 class Answer(msgspec.Struct, frozen=True, kw_only=True):
@@ -42,6 +57,7 @@ class Answer(msgspec.Struct, frozen=True, kw_only=True):
     words: list[str] = []
     ended: int | None = None
     log: bytes = b""
+    counts: dict[int, int] = {}
 
 
 def main() -> None:
@@ -52,7 +68,9 @@ def main() -> None:
             line.sendall(msgspec.json.encode(said) + b"\n")
 
         try:
-            server, found = _server(msgspec.json.decode(requests.readline(), type=Setup))
+            setup = msgspec.json.decode(requests.readline(), type=Setup)
+            server, found = _server(setup)
+            network = _network(setup, server)
         except UsageError as error:
             answer(Answer(problems=[str(error)]))
             return
@@ -60,15 +78,17 @@ def main() -> None:
             answer(found)
             with server.log.open("a+b", buffering=0) as log:
                 for request in requests:
-                    said = _obey(server, msgspec.json.decode(request, type=str))
+                    said = _obey(server, network, msgspec.json.decode(request, type=LinkRequest | str))
                     answer(msgspec.structs.replace(said, ended=server.ended, log=log.read(LOG_AT_ONCE)))
         finally:
             server.close()
+            network.close()
 
 
 def _server(setup: Setup) -> tuple[Server, Answer]:
     """The server, with the versions of its programs and everything that keeps it from running here."""
-    database = registry.system(setup.system).database
+    system = registry.system(setup.system)
+    database = system.adapters.get(setup.workload, system.database)
     assert database is not None
     programs, problems = programs_of(database), []
     binaries: dict[str, str] = {}
@@ -88,8 +108,20 @@ def _server(setup: Setup) -> tuple[Server, Answer]:
     return server, Answer(problems=problems, words=said)
 
 
-def _obey(server: Server, verb: str) -> Answer:
+def _network(setup: Setup, server: Server) -> Network:
+    if setup.proxies is None:
+        return Loopback()
+    proxies = Proxies(tuple(setup.addresses), lambda _: None, setup.proxies)
+    route = partial(proxies.relay, setup.name, setup.addresses)
+    server.interceptor = Interceptor(Path(f"{server.site.directory}.calls"), route=route)
+    return proxies
+
+
+def _obey(server: Server, network: Network, verb: LinkRequest | str) -> Answer:
     try:
+        if isinstance(verb, LinkRequest):
+            getattr(network, verb.verb)(verb.src, verb.dst, verb.fault)
+            return Answer(counts=dict(network.take_counts()))
         result = None if verb == "look" else getattr(server, verb)()
     except Exception as error:  # the database's code may be the user's
         return Answer(problems=[str(error) or type(error).__name__])

@@ -165,11 +165,12 @@ class Mesh:
                 link.target = place
 
     def relay(self, src: str, dst: str, place: Place) -> Place:
-        """Open one more proxy, for a server with several ports. It listens at the server's own address."""
-        end = listening(place[0])
+        """Open one more proxy, for a server with several ports. On loopback it has the server's own address."""
+        end = listening(place[0] if place[0].startswith("127.") else LOOPBACK)
         end.listen()
         self._relays.append(asyncio.create_task(self._serve(src, dst, end, place)))
-        return place[0], end.getsockname()[1]
+        address, port = end.getsockname()
+        return address, port
 
     def cut(self, src: str, dst: str, unit: int) -> None:
         """Let nothing pass from one node to the other from now on."""

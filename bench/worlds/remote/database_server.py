@@ -11,7 +11,7 @@ import msgspec
 from ....errors import ContractError
 from ....systems.database import Database, Site
 from ..external import host
-from ..external.host import Answer, Setup
+from ..external.host import Answer, LinkRequest, Setup
 from ..external.inside import Inside
 from ..external.server import LOOK, Server
 from ..processes.workspace import Process
@@ -30,7 +30,7 @@ class HostLine:
         self._line = agent.line(name)
         agent.tell("spawn", id=name, module=host.__name__, log=f"{name}.host", tidies=True)
 
-    def ask(self, request: Setup | str) -> Answer:
+    def ask(self, request: Setup | LinkRequest | str) -> Answer:
         """The answer to a request. It is empty if the line is lost."""
         if not self.lost:
             try:
@@ -75,33 +75,33 @@ class RemoteServer(Server):
         return ()  # none of them is on this machine
 
     def listens_at(self) -> list[str]:
-        return self._ask("listens_at").words
+        return self.ask("listens_at").words
 
     def hints(self) -> list[str]:
-        return self._ask("hints").words
+        return self.ask("hints").words
 
     def prepare(self) -> None:
-        self._ask("prepare")
+        self.ask("prepare")
 
     def start(self) -> list[int]:
         self.ready = False
         self.tries += 1
         self._starts += 1
-        self._ask("start")
+        self.ask("start")
         self.up = not self.lost
         return []
 
     def kill(self) -> None:
         self.up = self.blocked = self.ready = False
-        self._ask("kill")
+        self.ask("kill")
         self.role = ""
 
     def pause(self) -> None:
         self.blocked = True
-        self._ask("pause")
+        self.ask("pause")
 
     def resume(self) -> None:
-        self._ask("resume")
+        self.ask("resume")
         self.blocked = False
 
     def watch(self, changed: Callable[[Server], None], failed: Callable[[BaseException], None]) -> None:
@@ -115,9 +115,9 @@ class RemoteServer(Server):
 
     def _follow(self) -> None:
         while not self._closed.wait(2 * LOOK):
-            self._ask("look")
+            self.ask("look")
 
-    def _ask(self, verb: str) -> Answer:
+    def ask(self, verb: LinkRequest | str) -> Answer:
         with self._lock:
             answer = self._line.ask(verb)
             if answer.log:

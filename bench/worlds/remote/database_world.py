@@ -14,7 +14,7 @@ from ....systems.system import Deployment, System
 from ...hosts import parse_host
 from ...interrupts import PRESSES
 from ...test import Test
-from ..external.host import Setup
+from ..external.host import Answer, LinkRequest, Setup
 from ..external.inside import Inside
 from ..external.server import Server
 from ..external.world import ExternalWorld
@@ -22,6 +22,7 @@ from ..networks.network import Network
 from .agent_line import RemoteAgent
 from .database_server import HostLine, RemoteServer
 from .firewalls import Between, Firewalls, firewall_problems
+from .host_proxies import HostProxies
 from .machines import reach, require_none
 from .ssh import CONNECT
 from .upload import archive
@@ -75,7 +76,15 @@ class RemoteDatabaseWorld(ExternalWorld):
         addresses = {server: each.listens for server, each in self._agents.items()}
         options = {option: values[0] for option, values in system.options.items()} | dict(test.options)
         answer = line.ask(
-            Setup(system=test.system, name=name, addresses=addresses, options=options, binaries=dict(test.binaries))
+            Setup(
+                system=test.system,
+                name=name,
+                addresses=addresses,
+                options=options,
+                binaries=dict(test.binaries),
+                workload=test.workload,
+                proxies=test.seed if test.network == "proxies" else None,
+            )
         )
         self._versions[name] = ", ".join(answer.words)
         yield from [line.lost] if line.lost else (f"{agent.host}: {problem}" for problem in answer.problems)
@@ -93,7 +102,16 @@ class RemoteDatabaseWorld(ExternalWorld):
         return {}, {}  # each host finds its own
 
     def _connect(self, test: Test, nodes: tuple[str, ...], capture: Path | None) -> Network:
+        if test.network == "proxies":
+            return HostProxies(self._agents, self._ask)
         return (Firewalls if test.network == "nftables" else Between)(self._agents, "", inner=True)
+
+    def _ask(self, name: str, request: LinkRequest) -> Answer:
+        server = self._servers[name]
+        assert isinstance(server, RemoteServer)
+        answer = server.ask(request)
+        counts = {unit: count for unit, count in answer.counts.items() if unit in self._faults.effects}
+        return Answer(counts=counts)
 
     def _inside(self, node: str) -> Inside:
         return Inside(partial(self._network.new_socket, node), ())

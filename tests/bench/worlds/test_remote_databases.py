@@ -59,6 +59,18 @@ def test_etcd_is_cut_paused_and_killed(made: sshd.Hosts, tmp_path: Path) -> None
     assert [host.rules() for host in made.hosts] == ["", "", ""]
 
 
+def test_links_between_hosts_are_held(made: sshd.Hosts) -> None:
+    hold = Fault(unit=0, family="links.hold", at=SECOND, lasts=2 * SECOND, on="all > n3", bandwidth=50_000)
+    test = Test(system="etcd", seed=1, remote=ALIASES, network="proxies", schedule=hold, time=8 * SECOND, rate=30)
+    result = run(test)
+    [effect] = result.record.effects
+    assert result, result.record.sentence
+    assert effect.count
+    begun = (effect.started or 0) + SECOND
+    at_n3 = [each for each in result.history.operations if each.node in ("c2", "c5") and each.outcome == "ok"]
+    assert min(each.completed or 0 for each in at_n3 if each.invoked > begun) >= (effect.stopped or 0)
+
+
 def test_the_run_goes_on_without_a_host_that_dies(made: sshd.Hosts) -> None:
     def strike(progress: Progress) -> None:
         if progress.operations == 10:
