@@ -1,7 +1,6 @@
 """Ping-pong is correct under all its faults, and its planted bugs are found."""
 
 import pytest
-from cluster import Cluster
 
 from splitbrain.bench.run import run
 from splitbrain.bench.test import Test
@@ -21,20 +20,3 @@ def test_ping_pong_is_valid() -> None:
 @pytest.mark.parametrize("bug", system.bugs)
 def test_each_planted_bug_is_found(bug: str) -> None:
     assert "invalid" in grades(bug, 20)
-
-
-def test_one_client_pings() -> None:  # UW dslabs lab 0, 01
-    assert Cluster(system, clients=1).ask("ping", 1) == 1
-
-
-def test_ten_clients_ping_at_the_same_time() -> None:  # 02
-    made = Cluster(system, clients=10)
-    pings = [made.invoke("ping", number, thread=number) for number in range(10)]
-    made.run(1000)
-    assert [made.answers[ping].output for ping in pings] == list(range(10))
-
-
-def test_a_hundred_pings_while_half_of_the_messages_are_lost() -> None:  # 03
-    made = Cluster(system, clients=1)
-    made.inject("messages.loss", "all", rate=0.5)
-    assert [made.ask("ping", number) for number in range(100)] == list(range(100))

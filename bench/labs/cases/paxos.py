@@ -202,9 +202,11 @@ concurrent = case(STORE, 3, clients=8)(stores.concurrent)
 speed = case(STORE, 4, servers=5)(replicated.speed)
 unreliable = case(STORE, 4, servers=5, clients=5)(stores.unreliable)
 late_duplicates = case(STORE, 4, clients=3)(stores.late_duplicates)
-minority_waits = case(STORE, 6, servers=5, clients=3)(replicated.minority_waits)
+progressive_failure = case(STORE, 2)(replicated.progressive_failure)
+minority_waits = case(STORE, 4, servers=5, clients=3)(replicated.minority_waits)
 one_server_switches_sides = case(STORE, 4, servers=5)(replicated.one_server_switches_sides)
-old_leader_rejoins = case(STORE, 6, clients=4)(replicated.old_leader_rejoins)
+paused_leader = case(STORE, 2, clients=7)(replicated.paused_leader)
+old_leader_rejoins = case(STORE, 4, clients=4)(replicated.old_leader_rejoins)
 moving_partitions = case(STORE, 4, servers=5, clients=3)(replicated.moving_partitions)
 
 
@@ -221,10 +223,12 @@ def promises_survive(run: Scenario) -> None:
     stores.reads(run)
 
 
-answers_survive_the_leader = case(STORE, 6)(replicated.answers_survive_the_leader)
+majorities_take_turns = case(STORE, 2, servers=5)(replicated.majorities_take_turns)
+answers_survive_the_leader = case(STORE, 4)(replicated.answers_survive_the_leader)
 restarts_before_replies = case(STORE, 4)(stores.restarts_before_replies)
 leaders_are_cut_off = case(STORE, 6, clients=4)(replicated.leaders_are_cut_off)
-leaders_crash = case(STORE, 6, servers=5, clients=4)(replicated.leaders_crash)
+all_crash_under_load = case(STORE, 2, servers=5, clients=5)(replicated.all_crash_under_load)
+leaders_crash = case(STORE, 4, servers=5, clients=4)(replicated.leaders_crash)
 old_votes_arrive = case(STORE, 3)(replicated.old_votes_arrive)
 slow_network = case(STORE, 3, servers=5, clients=3)(replicated.slow_network)
 log_stays_short = case(STORE, 4)(replicated.log_stays_short)

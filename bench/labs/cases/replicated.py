@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 
 from ....histories.units import MILLISECOND
+from ....nemesis.fault import Trigger
 from ...generators import Request
 from ..lab import Constructor, numbered
 from ..scenario import Scenario
@@ -119,6 +120,66 @@ def readers_during_failovers(run: Scenario) -> None:
             run.invoke("get", client=client)
             run.wait(10)
         run.wait(500)
+        recover(run, "x")
+
+
+def progressive_failure(run: Scenario) -> None:
+    """Two followers are cut off one after the other, and later two leaders. The last server alone must not answer."""
+    for leaders in (False, True):
+        away: list[str] = []
+        for _ in range(2):
+            appends(run)
+            first = run.only("leader", run.others(*away))
+            away.append(first if leaders else run.others(first, *away)[0])
+            run.isolate(away[-1])
+        run.silence([run.append()], 2000, "its client could reach only one of three servers")
+        recover(run, "x")
+
+
+def majorities_take_turns(run: Scenario) -> None:
+    """Three servers answer an append and are killed. One of them and the other two must know it; 5 times."""
+    for _ in range(5):
+        order = run.others()
+        back = [run.kill(*order[:2])]
+        appends(run)
+        back.append(run.kill(order[2]))
+        run.kill(*order[3:])
+        run.heal(*back)
+        reads(run, "x")
+        run.heal()
+
+
+def all_crash_under_load(run: Scenario) -> None:
+    """Busy clients see five crashes of all servers, and partitions into three parts. Answers are due afterwards."""
+    run.unreliable()
+    run.busy(mixed(run), pause=40)
+    for _ in range(5):
+        run.wait(run.random.uniform(500, 900))
+        cut = run.inject("partition", shape="thirds")
+        run.wait(run.random.choice((0, 20, 400)))
+        run.restart()
+        run.heal(cut)
+    recover(run)
+
+
+def paused_leader(run: Scenario) -> None:
+    """The leader is paused during gets, and replaced. It wakes up to new gets and to old replies of its followers."""
+    for _ in range(6):
+        old = leader(run)
+        run.separate([f"c{client}" for client in run.clients[1:]], run.others(old))
+        run.wait(20)
+        held = run.inject("messages.hold", old, rate=1.0, shape="servers", at=Trigger(moment="after_send", node=old))
+        for client in (1, 2, 3):
+            run.invoke("get", client=client)
+        run.wait(20)
+        away = [run.inject("pause", old), run.cut(old)]
+        appends(run)
+        for client in (4, 5, 6):
+            run.invoke("get", client=client)
+        run.wait(700)
+        run.heal(*away)
+        run.heal(held)
+        run.wait(50)
         recover(run, "x")
 
 

@@ -1,8 +1,4 @@
-"""UW dslabs lab 3 (01 to 27) and kvpaxos of MIT 6.824 (2015, lab 3), in virtual time; the numbers are those of dslabs.
-
-Not here: 01 (a thread that is interrupted: there are none), and the searches 20, 21, 25 and 26 over all states, whose
-place is taken by random schedules (tests/quality). 22 to 24 are staged instead of searched for.
-"""
+"""Scenarios of the courses that demand more of the bundled Paxos than the lab's handout does."""
 
 import random
 
@@ -11,11 +7,6 @@ from paxos_cluster import PaxosCluster
 
 from splitbrain.systems.key_value import Store
 from splitbrain.systems.paxos.replica import Status
-
-
-def lossy(cluster: PaxosCluster) -> int:
-    """Lose every fifth message."""
-    return cluster.inject("messages.loss", "all", rate=0.2)
 
 
 def sides(cluster: PaxosCluster, minority: int) -> tuple[list[str], list[str]]:
@@ -50,67 +41,6 @@ def test_03_any_number_of_servers_serves(servers: int) -> None:
     assert cluster.ask("read", thread=1) == 1
 
 
-def test_04_to_06_a_majority_makes_progress_a_minority_does_not_until_it_is_healed() -> None:
-    cluster = PaxosCluster(clients=1)
-    cluster.ask("write", 1)
-    minority, majority = sides(cluster, 2)
-    cut = cluster.part(minority, majority)
-    cluster.ask("write", 2)
-    assert cluster.leader in majority
-    executed = [cluster.replica(name).executed for name in minority]
-    cluster.ask("write", 3)
-    assert [cluster.replica(name).executed for name in minority] == executed
-    dead = [cluster.inject("kill", name) for name in majority]
-    stuck = cluster.invoke("write", 4)
-    cluster.run(2000)
-    assert cluster.answered([stuck]) == [False]
-    cluster.mend([*cut, *dead])
-    cluster.run(2000, until=stuck)
-    assert cluster.answered([stuck]) == [True]
-    assert cluster.ask("read") == 4
-    cluster.check_logs()
-
-
-@pytest.mark.parametrize("rate", [0.0, 0.2])
-def test_07_one_server_switches_sides(rate: float) -> None:
-    cluster = PaxosCluster(servers=5)
-    cluster.inject("messages.loss", "all", rate=rate)
-    switching = cluster.names[2]
-    for number in range(6):
-        one, other = (cluster.names[:2], cluster.names[3:])
-        one, other = ([*one, switching], other) if number % 2 == 0 else (one, [*other, switching])
-        cut = cluster.part(one, other)
-        assert cluster.ask("append", f"{number} ") == "".join(f"{each} " for each in range(number + 1))
-        cluster.mend(cut)
-
-
-@pytest.mark.parametrize("rate", [0.0, 0.2])
-def test_08_many_clients_write_and_all_read_the_same(rate: float) -> None:
-    cluster = PaxosCluster(servers=3, clients=15)
-    cluster.inject("messages.loss", "all", rate=rate)
-    for number in range(6):
-        writes = [cluster.invoke("put", f"{thread}.{number}", thread=thread) for thread in range(15)]
-        cluster.run(1500)
-        reads = [cluster.invoke("get", thread=thread) for thread in range(15)]
-        cluster.run(1500)
-        assert all(cluster.answered([*writes, *reads]))
-        assert len(set(cluster.outputs(reads))) == 1
-
-
-@pytest.mark.parametrize("rate", [0.0, 0.2])
-def test_09_concurrent_appends_are_all_there_in_one_order(rate: float) -> None:
-    cluster = PaxosCluster(clients=25)
-    cluster.inject("messages.loss", "all", rate=rate)
-    appends = []
-    for number in range(5):
-        appends += [cluster.invoke("append", f"{thread}.{number} ", thread=thread) for thread in range(25)]
-        cluster.run(2000)
-    texts = [str(output) for output in cluster.outputs(appends)]
-    longest = max(texts, key=len)
-    assert all(longest.startswith(text) for text in texts)
-    assert sorted(longest.split()) == sorted(f"{thread}.{number}" for thread in range(25) for number in range(5))
-
-
 def test_10_a_command_costs_few_messages() -> None:
     cluster = PaxosCluster(clients=1)
     cluster.ask("get")  # the client knows the leader
@@ -138,16 +68,6 @@ def test_11_the_log_is_kept_for_who_is_cut_off_and_then_forgotten() -> None:
         replica = cluster.replica(name)
         assert replica.status(20) is Status.CLEARED
         assert len(replica.votes) == len(replica.chosen) == 0
-
-
-@pytest.mark.parametrize("rate", [0.0, 0.2])
-def test_12_to_15_appends_take_effect_once_though_messages_are_lost_and_doubled(rate: float) -> None:
-    cluster = PaxosCluster(servers=3)
-    cluster.inject("messages.loss", "all", rate=rate)
-    cluster.inject("messages.duplicate", "all", rate=0.3)
-    for number in range(30):
-        cluster.ask("append", f"{number} ")
-    assert cluster.ask("get") == "".join(f"{number} " for number in range(30))
 
 
 def test_16_nobody_waits_for_long_when_the_leader_is_cut_off_and_healed() -> None:
@@ -180,19 +100,6 @@ def test_17_to_19_nobody_waits_for_long_while_partitions_move(rate: float, every
     cluster.run(1000)
     assert cluster.ask("put", "new") is None
     cluster.check_logs()
-
-
-def test_22_what_one_client_was_answered_both_other_majorities_know() -> None:
-    for left_out in (1, 2):
-        cluster = PaxosCluster(servers=3)
-        leader = cluster.leader
-        others = [name for name in cluster.names if name != leader]
-        cut = cluster.part([others[0]], [leader, others[1]])
-        assert cluster.ask("append", "a", thread=0) == "a"
-        cluster.mend(cut)
-        alone = (leader, others[0], others[1])[left_out]
-        cluster.part([alone], [name for name in cluster.names if name != alone])
-        assert cluster.ask("append", "b", thread=1) == "ab"
 
 
 def test_23_a_value_that_a_quorum_may_have_chosen_survives_two_changes_of_the_leader() -> None:
@@ -267,22 +174,3 @@ def test_done_the_log_stays_as_short_as_the_data() -> None:
         assert not replica.chosen
         assert isinstance(replica.machine, Store)
         assert len(replica.machine.data) == 5
-
-
-@pytest.mark.parametrize("seed", range(2))
-def test_many_partitions(seed: int) -> None:
-    """MIT's kvpaxos: three-way partitions that move all the time, with loss; every append once, in order."""
-    cluster = PaxosCluster(seed, clients=5)
-    lossy(cluster)
-    chance, cuts = random.Random(seed), list[int]()
-
-    def disturb(step: int) -> None:
-        if step % 10 == 0:
-            cluster.mend(cuts)
-            places = {name: chance.randrange(3) for name in cluster.names}
-            cuts[:] = cluster.part(*([name for name in cluster.names if places[name] == side] for side in range(3)))
-        if step == 490:
-            cluster.mend(cuts)
-            cuts.clear()
-
-    cluster.keep_asking(10_000, threads=5, every=20, disturb=disturb)

@@ -1,8 +1,4 @@
-"""Part 3 of lab 4 of UW dslabs (01 to 07), in virtual time, and what else two-phase commit among groups must survive.
-
-Not here: the searches 08 to 10 over all states; 11 and 12 (random schedules) are what the default swarm runs
-(tests/quality).
-"""
+"""Scenarios of the courses that demand more of the bundled transactions than the lab's handout does."""
 
 from collections.abc import Callable
 from itertools import count
@@ -116,58 +112,6 @@ def test_02_messages_can_be_sent() -> None:
     assert cluster.swap(a, b) == ("2", "1")
 
 
-@BOTH
-def test_02_transactions_among_two_groups(tested: System) -> None:
-    cluster = Transactions(system=tested)
-    a, b = cluster.mine[0], cluster.yours[0]
-    assert cluster.put(**{a: "1", b: "2"}) is None
-    assert cluster.get(a, b) == ("1", "2")
-    assert cluster.swap(b, a) == ("1", "2")
-    assert cluster.get(a, b, thread=1) == ("2", "1")
-    assert cluster.get(a) == ("2",)
-    cluster.run(300)
-    assert cluster.quiet()
-
-
-def test_03_groups_that_cannot_reach_each_other_commit_what_needs_one_of_them() -> None:
-    cluster = Transactions(clients=3)
-    a, b, c, d = *cluster.mine[:2], *cluster.yours[:2]
-    cluster.put(**{a: "1", c: "1"})
-    cluster.run(300)
-    cuts = [cluster.isolate("g1"), cluster.isolate("g2")]
-    stuck = [
-        cluster.invoke("multi_put", ((a, "2"), (c, "2")), None, 1),
-        cluster.invoke("multi_get", (a, c), None, 2),
-    ]
-    for number in range(10):
-        assert cluster.put(**{b: f"{number}"}) is None
-        assert cluster.put(**{c: f"{number}", d: f"{number}"}) is None
-        assert cluster.get(b) == (f"{number}",)
-        assert cluster.get(c, d) == (f"{number}", f"{number}")
-        cluster.run(50)
-    assert not any(operation in cluster.answers for operation in stuck)
-    cluster.up(cuts)
-    for operation in stuck:
-        cluster.run(2000, until=operation)
-        assert operation in cluster.answers
-    assert cluster.get(a, c) == ("2", "2")
-
-
-@BOTH
-def test_04_a_multi_get_sees_all_of_a_multi_put_or_nothing(tested: System) -> None:
-    cluster = Transactions(system=tested)
-    a, b = cluster.mine[0], cluster.yours[0]
-    for number in range(100):
-        operation = cluster.invoke("multi_put", ((a, f"{number}"), (b, f"{number}")), None, 1)
-        cluster.run(number % 20)
-        found = cluster.get(a, b)
-        assert isinstance(found, tuple)
-        assert found[0] == found[1]
-        assert found[0] in (f"{number}", f"{number - 1}" if number else "")
-        cluster.run(2000, until=operation)
-        assert operation in cluster.answers
-
-
 @pytest.mark.parametrize(("rate", "moving"), [(0.0, False), (0.2, False), (0.2, True)], ids=["05", "06", "07"])
 def test_05_to_07_nobody_waits_for_4_s(rate: float, moving: bool) -> None:
     cluster = Transactions(clients=6)
@@ -201,23 +145,6 @@ def test_leaders_that_die_at_any_moment_leave_nothing_half_done(group: str) -> N
         cluster.up(dead)
         cluster.run(300)
         assert cluster.quiet()
-
-
-def test_transactions_go_on_after_everybody_was_down() -> None:
-    cluster = Transactions()
-    a, b = cluster.mine[0], cluster.yours[0]
-    cluster.put(**{a: "a", b: "b"})
-    for wait in (2, 4, 6, 8, 10, 12):
-        before = cluster.get(a, b)
-        assert isinstance(before, tuple)
-        operation = cluster.invoke("swap", (a, b), None, 1)
-        cluster.run(wait)
-        everybody = cluster.down([*GROUPS["g1"], *GROUPS["g2"]])
-        cluster.run(100)
-        cluster.up(everybody)
-        cluster.run(5000, until=operation)
-        assert cluster.answers[operation].output == before[::-1]
-        assert cluster.get(a, b) == before[::-1]
 
 
 def locked(cluster: Transactions) -> tuple[str, int]:
@@ -268,16 +195,6 @@ def test_a_group_that_a_shard_has_left_is_not_prepared_for_its_keys() -> None:
     assert not cluster.machine("g2").prepare(("g1", 1), (), (b,))
     assert cluster.put(**{cluster.mine[0]: "1", b: "1"}) is None
     assert cluster.get(cluster.mine[0], b) == ("1", "1")
-
-
-def test_a_repeated_swap_is_made_once() -> None:
-    cluster = Transactions()
-    a, b = cluster.mine[0], cluster.yours[0]
-    cluster.put(**{a: "0", b: "1"})
-    cluster.inject("messages.duplicate", "all", rate=0.5)
-    cluster.inject("messages.loss", "all", rate=0.2)
-    for turn in range(30):
-        assert cluster.swap(a, b) == (("1", "0") if turn % 2 == 0 else ("0", "1"))
 
 
 def test_transactions_in_each_others_way_are_all_carried_out() -> None:
