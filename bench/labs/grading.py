@@ -12,11 +12,12 @@ from typing import Final
 
 import msgspec
 
-from ...errors import ContractError, UsageError, WorldError
+from ...errors import ContractError, RunDirectoryError, UsageError, WorldError
 from ...reports.explain import explain
-from ..crash import line_of
+from ..crash import line_of, sentence_of
 from ..directories.directory import REPORT, place
 from ..run import Recording, RunResult, run
+from ..test import Test
 from .lab import PUBLIC_SEEDS, Case, cases_in, cases_of
 
 FORMAT: Final = 1
@@ -80,18 +81,27 @@ def mark(exam: Exam, number: int, folder: Path, runs: Path) -> Mark:
     for seed in exam.seeds:
         words = ["splitbrain", "lab", "check", str(folder), "--case", str(number), "--seed", str(seed)]
         command = shlex.join(words + (["--secret", str(exam.secret)] if exam.secret else []))
-        test, page = case.test(f"{case.part.name}@{folder}", seed), None
-        try:
-            if reason := failure(run(test)):
-                kept = run(test, place(runs, "labs", test), recording=Recording((), command)).directory
-                page = kept and kept / REPORT
-        except (ContractError, UsageError) as error:
-            if isinstance(error.__cause__, WorldError):
-                raise error.__cause__ from None
-            reason = str(error)
+        reason, page = _attempt(case.test(f"{case.part.name}@{folder}", seed), command, runs)
         if reason:
-            return Mark(number, case.name, 0, case.points, reason, seed, command, str(page or ""))
+            return Mark(number, case.name, 0, case.points, reason, seed, command, page)
     return Mark(number, case.name, case.points, case.points)
+
+
+def _attempt(test: Test, command: str, runs: Path) -> tuple[str, str]:
+    """The reason of a failure and its page. A run is repeated to be kept, so that passing runs cost less."""
+    reason = ""
+    try:
+        reason = failure(run(test))
+        kept = run(test, place(runs, "labs", test), recording=Recording((), command)).directory if reason else None
+    except (ContractError, UsageError) as error:
+        if isinstance(error.__cause__, WorldError):
+            raise error.__cause__ from None  # The machine is at fault, not the solution.
+        return reason or str(error), ""
+    except RunDirectoryError:
+        raise
+    except Exception as error:  # Odd data of one solution must not end the grading of a class.
+        return reason or f"the case could not be judged: {type(error).__name__}: {sentence_of(error)}", ""
+    return reason, "" if kept is None else str(kept / REPORT)
 
 
 def failure(result: RunResult) -> str:

@@ -26,7 +26,10 @@ def read_sources(folder: Path, lab: str) -> dict[str, bytes]:
         raise UsageError(f"{folder} has no solution.py: begin with `splitbrain lab start {lab} FOLDER`")
     if sum(file.stat().st_size for file in files) > LARGEST:
         raise UsageError(f"the Python files in {folder} have more than {LARGEST >> 20} MB: remove some")
-    return {file.stem: file.read_bytes() for file in (*files, TEMPLATES / lab / "given.py")}
+    try:
+        return {file.stem: file.read_bytes() for file in (*files, TEMPLATES / lab / "given.py")}
+    except OSError as error:
+        raise UsageError(f"{error.filename} cannot be read: {error.strerror}") from None
 
 
 class Importer(MetaPathFinder, Loader):

@@ -32,6 +32,7 @@ def main() -> None:
     for module in LIBRARY.split():
         import_module(module)
     confinement.limit()
+    wire.send(control, None)
     importer = Importer(msgspec.msgpack.decode(wire.receive(control.recv)))
     _hide_package()
     sys.meta_path[:] = [importer]

@@ -128,8 +128,13 @@ class Sandbox:
                 cwd="/",
                 start_new_session=True,
             )
-        wire.send(self._channels[""], self._sources)
-        wire.receive(self._channels[""].recv)
+        control = self._channels[""]
+        wire.receive(control.recv)
+        try:
+            wire.send(control, self._sources)
+            wire.receive(control.recv)
+        except (OSError, EOFError):
+            raise HandlerError("the Python files cannot be compiled within the limits of time and memory") from None
 
 
 class _AnyTimer(type):
