@@ -13,7 +13,7 @@ from . import arguments
 from .arguments import Option
 from .defaults import defaults_of
 from .hosts import PYTHON, Remote
-from .registry import SYSTEMS
+from .registry import SYSTEMS, workload
 from .test import OPTIONS, Test
 from .worlds.names import RUNNING
 
@@ -114,11 +114,17 @@ def facts(test: Test) -> tuple[tuple[str, str], ...]:
     network += "" if test.remote is None else f", {counted(len(test.remote.hosts), 'host')}"
     chosen = test.schedule and not is_plan(test.faults)
     faults = counted(len(test.schedule), "chosen fault") if chosen else test.faults
+    requested = f"{test.workload}, {counted(test.clients, 'client')}, {asked} on {counted(test.keys, 'key')}"
+    if test.trace:
+        faults = f"those of a trace of {counted(len(test.trace), 'step')}"
+    if workload(test.workload).script:
+        requested = f"the case {test.workload.rpartition(':')[2]}, {counted(test.clients, 'client')}"
+        faults = "those of the case"
     beyond = ", beyond the fault model" if test.beyond_tolerance and test.faults != NONE else ""
     return (
         ("system", test.system),
         *bug,
-        ("workload", f"{test.workload}, {counted(test.clients, 'client')}, {asked} on {counted(test.keys, 'key')}"),
+        ("workload", requested),
         ("command", shlex.join(test.probe.command)) if test.probe else ("faults", faults + beyond),
         ("world", f"{test.world}{network}, {counted(test.servers, 'server')}"),
         *((("options", ", ".join(f"{name}={value}" for name, value in test.options)),) if test.options else ()),

@@ -13,7 +13,7 @@ from typing import Final
 import msgspec
 
 from ...errors import ContractError, RunDirectoryError, UsageError, WorldError
-from ...reports.explain import explain
+from ...reports.violation import violation_of
 from ..crash import line_of, sentence_of
 from ..directories.directory import REPORT, place
 from ..run import Recording, RunResult, run
@@ -109,20 +109,9 @@ def failure(result: RunResult) -> str:
     record = result.record
     if record.grade == "interrupted" or result.interrupted:
         raise KeyboardInterrupt
-    reasons = [
-        *(
-            line
-            for verdict in result.verdicts
-            for line in explain(verdict, result.history, record.started_at)
-            if verdict.evidence
-        ),
-        *(each.sentence for each in record.crashes),
-        *(each.sentence for each in record.findings),
-        {"invalid": record.sentence, "unknown": f"the answers could not be judged: {record.sentence}"}.get(
-            record.grade, ""
-        ),
-    ]
-    return reasons[0]
+    if violation := violation_of(record, result.history, result.verdicts):
+        return violation.sentence
+    return f"the answers could not be judged: {record.sentence}" if record.grade == "unknown" else ""
 
 
 def grade(secret: Path, runs: Path, folder: Path) -> Grade:
