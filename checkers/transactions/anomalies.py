@@ -130,6 +130,18 @@ def flattened(reasons: Sequence[Reason]) -> Iterator[Reason]:
         yield each
 
 
+def shapes(cycle: Sequence[Reason]) -> list[list[str]]:
+    """The kinds of edges in the cycle, and in each cycle that reversing an inferred order of writes would close."""
+    inferred = (each for each in flattened(cycle) if each.via)
+    others = ([*(part.kind for part in each.via), RW if each.witness >= 0 else WW] for each in inferred)
+    return [[each.kind for each in cycle], *others]
+
+
+def has_adjacent_misses(kinds: Sequence[str]) -> bool:
+    """Whether a cycle has two `rw` edges in a row. Snapshot isolation allows only such cycles."""
+    return (RW, RW) in pairwise((*kinds, kinds[0]))
+
+
 def last_written(given: Transactions, t: int, key: Value) -> Value:
     """The last value that a transaction wrote to a key."""
     return [value for f, on, value, *_ in given.steps_of(t) if f not in READS and same(on, key)][-1]
@@ -141,6 +153,8 @@ def name_of(reasons: Sequence[Reason]) -> tuple[str, str]:
     missed = kinds.count(RW)
     used = {each.kind for each in flattened(reasons)}
     suffix = "-realtime" if REALTIME in used else "-process" if PROCESS in used else ""
+    if any(map(has_adjacent_misses, shapes(reasons)[1:])):
+        return f"G2-item{suffix}", ""
     if not missed and any(each.via for each in reasons):
         return f"cyclic versions{suffix}", ""
     if not missed:
@@ -148,7 +162,7 @@ def name_of(reasons: Sequence[Reason]) -> tuple[str, str]:
             f"{'G1c' if WR in kinds else 'G0'}{suffix}",
             "" if suffix else "circular information flow" if WR in kinds else "dirty write",
         )
-    if any(a == b == RW for a, b in zip(kinds, (*kinds[1:], kinds[0]), strict=True)) and len(kinds) > 1:
+    if has_adjacent_misses(kinds):
         if kinds == [RW, RW] and same(reasons[0].key, reasons[1].key):
             return f"G2-item{suffix}", "lost update"
         return f"G2-item{suffix}", "write skew" if missed == len(kinds) else ""

@@ -2,20 +2,16 @@
 
 from collections.abc import Iterator, Sequence
 from functools import cached_property
-from itertools import pairwise
-from typing import Final
+from itertools import combinations, permutations
 
-from ...histories.columns import NEVER
 from ...histories.operation import Value
 from ..models.values import canonical
-from .anomalies import PROCESS, REALTIME, RW, WR, WW, Anomaly, Reason, flattened
+from .anomalies import PROCESS, REALTIME, RW, WR, WW, Anomaly, Reason, flattened, has_adjacent_misses, shapes
 from .columns import FAIL, OK, READS, UNORDERED, Transactions
 from .levels import VISIBILITY, keeps_sessions, keeps_time
 from .problems import Problem
+from .refutation import Choice, Edges, is_refuted
 from .versions import rank
-
-STATES: Final = 200_000
-"""The number of states after which the search through all orders gives up, and confirms nothing."""
 
 
 def is_confirmed(given: Transactions, anomaly: Anomaly, level: str) -> bool:
@@ -23,36 +19,27 @@ def is_confirmed(given: Transactions, anomaly: Anomaly, level: str) -> bool:
     if anomaly.problem is not None:
         return _Steps(given).shows_problem(anomaly)
     if anomaly.tangle:
-        return not _Search(given, anomaly).has_order()
+        return _Tangle(given, anomaly).has_no_order()
     reasons, steps = anomaly.reasons, _Steps(given)
     ends = [each.after for each in reasons[-1:] + reasons[:-1]]
     seen = dict(anomaly.seen)
     return (
         len(reasons) > 1
         and ends == [each.before for each in reasons]
-        and _forbids(level, reasons)
+        and all(_forbids(level, kinds) for kinds in shapes(reasons))
         and all(steps.happened(t, seen) for each in flattened(reasons) for t in (each.before, each.after))
         and all(map(steps.shows, reasons))
     )
 
 
-def _forbids(level: str, cycle: Sequence[Reason]) -> bool:
-    """Whether a level forbids the cycle, and also each cycle that reversing an inferred order of writes would close."""
-    shapes = [[each.kind for each in cycle]]
-    shapes += [
-        [*(part.kind for part in each.via), RW if each.witness >= 0 else WW] for each in flattened(cycle) if each.via
-    ]
-    return all(_forbids_shape(level, kinds) for kinds in shapes)
-
-
-def _forbids_shape(level: str, kinds: Sequence[str]) -> bool:
+def _forbids(level: str, kinds: Sequence[str]) -> bool:
     if (PROCESS in kinds and not keeps_sessions(level)) or (REALTIME in kinds and not keeps_time(level)):
         return False
     if RW not in kinds or level.endswith("serializable"):
         return True
     if level in VISIBILITY:
         return kinds.count(RW) == 1 and WW not in kinds and (level == "causal" or len(kinds) == 2)
-    return level.endswith("snapshot-isolation") and (RW, RW) not in pairwise((*kinds, kinds[0]))
+    return level.endswith("snapshot-isolation") and not has_adjacent_misses(kinds)
 
 
 class _Steps:
@@ -65,9 +52,19 @@ class _Steps:
         return {canonical(self.given.key_named(k)) for k, kind in enumerate(self.given.ordered) if kind == UNORDERED}
 
     @cached_property
-    def versions(self) -> set[object]:
-        """Each key, value and version that stand together in a step."""
-        return {canonical(step[1:]) for t in range(len(self.given)) for step in self.given.steps_of(t)}
+    def versions(self) -> dict[tuple[object, object], Value]:
+        """The versions that the database reported, by key and value."""
+        given = self.given
+        steps: Iterator[Sequence[Value]] = (
+            s for t in given.standing if given.outcome[t] == OK for s in given.steps_of(t)
+        )
+        found = [step for step in steps if len(step) > 3 and step[3] is not None] if given.revisions else []
+        return {(canonical(key), canonical(value)): version for _, key, value, version in reversed(found)}
+
+    def is_older(self, key: Value, value: object, later: object) -> bool:
+        """Whether the database reported a lower version for a value than for another."""
+        old, new = (self.versions.get((canonical(key), each)) for each in (value, later))
+        return old is not None and new is not None and rank(old) < rank(new)
 
     def elements(self, key: Value, value: Value) -> list[object]:
         """The result of a read as a list: the elements of a list, or the one value of a register."""
@@ -110,10 +107,8 @@ class _Steps:
         if later not in self.written(after, key):
             return False
         if reason.versions:
-            old, new = reason.versions
-            recorded = {canonical((key, reason.value, old)), canonical((key, reason.later, new))} <= self.versions
             used = [value] in self.found(before, key) if reason.kind == RW else value in self.written(before, key)
-            return recorded and used and rank(old) < rank(new)
+            return used and self.is_older(key, value, later)
         if reason.kind == RW and canonical(key) not in self.registers:
             return any(later not in found for found in self.found(before, key))
         if reason.kind == RW:
@@ -204,96 +199,52 @@ def _same(one: Value, other: Value) -> bool:
     return canonical(one) == canonical(other)
 
 
-class _Search:
-    """Tries every order of a few transactions, whose writes may come in any order.
-
-    What they read from others than these is not looked at.
-    """
+class _Tangle:
+    """The constraints that the recorded steps put on the starts and commits of a few transactions."""
 
     def __init__(self, given: Transactions, anomaly: Anomaly) -> None:
-        self.given, self.some, self.level = given, anomaly.tangle, anomaly.level
-        self.split = anomaly.level.endswith("snapshot-isolation")
-        self.steps = steps = _Steps(given)
-        keys = {canonical(key): key for t in self.some for _, key, *_ in given.steps_of(t)}
-        self.writes = {
-            (t, name): written for t in self.some for name, key in keys.items() if (written := steps.written(t, key))
-        }
-        self.reads = {t: list(self._outside_reads(t)) for t in self.some}
-        self.values: dict[object, list[object]] = {}
-        for (_, name), written in self.writes.items():
-            self.values.setdefault(name, []).extend(written)
-        own = (step for t in self.some for step in given.steps_of(t))
-        self.lists = {canonical(key) for f, key, *_ in own if f == "append"}
-        self.orders = {
-            (name, value): place
-            for reader in anomaly.others
-            for name, key in keys.items()
-            for found in steps.found(reader, key)
-            for place, value in enumerate(found)
-            if name in self.lists
-        }
+        self.steps, self.anomaly = _Steps(given), anomaly
+        self.start = {t: node for node, t in enumerate(anomaly.tangle)}
+        offset = len(self.start) if anomaly.level.endswith("snapshot-isolation") else 0
+        self.commit = {t: node + offset for t, node in self.start.items()}
+        self.certain = [(node, node + offset) for node in range(offset)]
+        self.choices: list[Choice] = []
 
-    def _outside_reads(self, t: int) -> Iterator[tuple[object, list[object]]]:
-        """What a transaction found in keys that it had not written."""
-        own = set()
-        for f, key, *rest in self.given.steps_of(t):
-            name = canonical(key)
-            if f not in READS:
-                own.add(name)
-            elif name not in own and self.given.outcome[t] == OK:
-                yield name, self.steps.elements(key, rest[0])
+    def has_no_order(self) -> bool:
+        """Whether the constraints contradict each other."""
+        given, level = self.steps.given, self.anomaly.level
+        for a, b in permutations(self.start, 2):
+            if (keeps_sessions(level) and given.in_session(a, b)) or (keeps_time(level) and given.precedes(a, b)):
+                self.certain.append((self.commit[a], self.start[b]))
+        for key in {canonical(key): key for t in self.start for _, key, *_ in given.steps_of(t)}.values():
+            self._constrain(key)
+        return is_refuted(max(self.commit.values()) + 1, self.certain, self.choices)
 
-    def has_order(self) -> bool:
-        """Whether any order explains what they have read."""
-        return self._go((), frozenset(self.some), {}, set())
+    def _constrain(self, key: Value) -> None:
+        steps, start, commit = self.steps, self.start, self.commit
+        is_list = canonical(key) not in steps.registers
+        writes = {t: own[-1] for t in start if (own := steps.written(t, key))}
+        reads = [(t, found) for t in start for found in steps.found(t, key)]
+        orders = [found for t in self.anomaly.others for found in steps.found(t, key)] if is_list else []
 
-    def _go(self, done: tuple[int, ...], waiting: frozenset[int], running: dict[int, int], dead: set[object]) -> bool:
-        """`done` have committed in this order; `running` have started when so many had."""
-        if (not waiting and not running) or len(dead) > STATES:
-            return True
-        last = {name: t for t in done for by, name in self.writes if by == t}
-        state = frozenset(last.items()), waiting, frozenset((t, frozenset(done[at:])) for t, at in running.items())
-        if state in dead:
-            return False
-        dead.add(state)
-        for t in waiting:
-            others = (other for other in (*waiting, *running) if other != t)
-            if not self._finds(t, done) or any(self._precedes(other, t) for other in others):
-                continue
-            if self.split and self._go(done, waiting - {t}, {**running, t: len(done)}, dead):
-                return True
-            if not self.split and self._go((*done, t), waiting - {t}, running, dead):
-                return True
-        for t, begun in running.items():
-            rivals = {name for other in done[begun:] for by, name in self.writes if by == other}
-            if not any((t, name) in self.writes for name in rivals):
-                rest = {other: since for other, since in running.items() if other != t}
-                if self._go((*done, t), waiting, rest, dead):
-                    return True
-        return False
+        def ordered(a: int, b: int) -> Edges:
+            readers = (t for t, found in reads if not is_list and found == [writes[a]] and t != b)
+            return [(commit[a], start[b]), *((start[t], commit[b]) for t in readers)]
 
-    def _precedes(self, one: int, other: int) -> bool:
-        if any(name in self.lists and self._appended_before(one, other, name) for by, name in self.writes if by == one):
-            return True
-        in_session = keeps_sessions(self.level) and self.given.in_session(one, other)
-        return in_session or (keeps_time(self.level) and self.given.precedes(one, other))
-
-    def _appended_before(self, one: int, other: int, name: object) -> bool:
-        """Whether somebody has read so: what was never read comes last."""
-        early, late = (
-            [self.orders.get((name, value), NEVER) for value in self.writes.get((t, name), ())] for t in (one, other)
-        )
-        return bool(early and late) and min(early) < min(late)
-
-    def _finds(self, t: int, done: tuple[int, ...]) -> bool:
-        """Whether a transaction that starts now finds what it has read, as far as these wrote it."""
-        for name, found in self.reads[t]:
-            there = [value for other in done for value in self.writes.get((other, name), ())]
-            if name in self.lists:
-                if any((value in found) != (value in there) for value in self.values[name]):
-                    return False
-            elif found and found[0] not in self.values.get(name, ()):
-                continue  # from somebody else
-            elif there[-1:] != found:
-                return False
-        return True
+        for t, found in reads:
+            for writer in sorted(writes.keys() - {t}):
+                if writes[writer] in found:
+                    self.certain.append((commit[writer], start[t]))
+                elif (
+                    is_list
+                    or not found
+                    or found in steps.found(writer, key)
+                    or steps.is_older(key, found[0], writes[writer])
+                ):
+                    self.certain.append((start[t], commit[writer]))
+        for a, b in permutations(writes, 2):
+            if steps.is_older(key, writes[a], writes[b]) or any(
+                _in_order(each, writes[a], writes[b]) for each in orders
+            ):
+                self.certain += ordered(a, b)
+        self.choices += [(ordered(a, b), ordered(b, a)) for a, b in combinations(writes, 2)]

@@ -11,7 +11,15 @@ from msgspec.structs import replace
 from splitbrain import Budget, check
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.models.multi_register import multi_register
-from splitbrain.checkers.transactions import IsolationVerdict, isolation, judge, kernel, transactions_of
+from splitbrain.checkers.transactions import (
+    Anomaly,
+    IsolationVerdict,
+    isolation,
+    judge,
+    kernel,
+    refutation,
+    transactions_of,
+)
 from splitbrain.checkers.transactions.verification import is_confirmed
 from splitbrain.errors import HistoryError
 from splitbrain.histories.history import History
@@ -59,7 +67,8 @@ def test_a_violation_that_needs_both_orders_of_two_writes_is_found() -> None:
     assert judged(history_of(concurrent(*writers, *readers[1:]))).headline == "strict serializable holds"
 
 
-def test_shuffled_transactions_are_judged_as_every_order_says(share: float) -> None:
+def test_shuffled_transactions_are_judged_as_every_order_says(share: float, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(refutation, "STEPS", 200)  # where there is an order, it uses all its steps
     random, verdicts = Random(1), set[str]()
     for _ in range(round(600 * share)):
         values: dict[str, list[int | None]] = {key: [None] for key in "abcd"}
@@ -73,6 +82,10 @@ def test_shuffled_transactions_are_judged_as_every_order_says(share: float) -> N
         txns = concurrent(*random.sample(steps, len(steps)))
         found = {name: each.validity for name, each in judged(history_of(txns)).levels.items()}
         assert found["serializable"] == ("valid" if is_serializable(txns) else "invalid"), txns
+        given = transactions_of(history_of(txns))
+        for level in ("snapshot-isolation", "serializable"):
+            tangle = Anomaly("no order", tangle=tuple(range(6)), level=level)
+            assert found[level] == "invalid" or not is_confirmed(given, tangle, level), txns
         verdicts.update(found.values())
     assert verdicts == {"valid", "invalid"}
 

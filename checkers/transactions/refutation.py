@@ -1,0 +1,48 @@
+"""Proves by cases that a small polygraph has no order. It shares no code with `polygraph`, whose results it checks."""
+
+from collections.abc import Iterable, Sequence
+from typing import Final, TypeAlias
+
+Edges: TypeAlias = Sequence[tuple[int, int]]
+Choice: TypeAlias = tuple[Edges, Edges]
+"""All edges of one side or of the other must hold."""
+
+STEPS: Final = 300_000
+"""The number of choices that may be examined before the proof is given up."""
+
+
+def is_refuted(nodes: int, certain: Edges, choices: Sequence[Choice]) -> bool:
+    """Whether every way to make the choices is shown to close a cycle."""
+    steps = 0
+
+    def refutes(reach: list[int] | None, left: Sequence[Choice], depth: int) -> bool:
+        """Rule out sides of choices, with at most `depth` nested assumptions, until a cycle remains."""
+        nonlocal steps
+        if reach is None:
+            return True
+        while depth and steps < STEPS:
+            known = reach
+            left = [each for each in left if not any(all(known[a] >> b & 1 for a, b in side) for side in each)]
+            steps += len(left) + 1
+            for one, other in left:
+                for assumed, forced in ((one, other), (other, one)):
+                    if refutes(_closed(reach, assumed), left, depth - 1):
+                        reach = _closed(reach, forced)
+                        if reach is None:
+                            return True
+            if reach == known:
+                break
+        return False
+
+    start = _closed([1 << node for node in range(nodes)], certain)
+    return any(refutes(start, choices, depth) for depth in range(len(choices) + 1))
+
+
+def _closed(reach: list[int], edges: Iterable[tuple[int, int]]) -> list[int] | None:
+    """For each node the bits of the nodes that it reaches, with these edges added; None if they close a cycle."""
+    for a, b in edges:
+        if reach[b] >> a & 1:
+            return None
+        if not reach[a] >> b & 1:
+            reach = [each | reach[b] if each >> a & 1 else each for each in reach]
+    return reach
