@@ -64,7 +64,7 @@ def _arrow(each: Dependency, places: dict[int, Point], height: int) -> Iterator[
     yield f'<path d="M{sx:.1f} {sy:.1f}Q{mx:.1f} {my:.1f} {ex:.1f} {ey:.1f}" fill="none" stroke="{RED}"/>'
     yield f'<polygon points="{_head((mx, my), (ex, ey))}" fill="{RED}"/>'
     tx, ty = (ax + bx) / 4 + mx / 2 + out[0] * 8, (ay + by) / 4 + my / 2 + out[1] * 12
-    anchor = "middle" if abs(out[0]) < 0.35 else "start" if out[0] > 0 else "end"
+    anchor = "middle" if abs(out[0]) < 0.1 else "start" if out[0] > 0 else "end"
     yield f'<text text-anchor="{anchor}" dy=".35em" x="{tx:.0f}" y="{ty:.0f}">{escape(plain(each.why, 40))}</text>'
 
 

@@ -54,7 +54,7 @@ class Explanation:
         if len(lines) > 1:
             lines[-1] = f"But {lines[-1]}"
         if self.left_out:
-            lines.insert(-1, f"{self.left_out:,} more transactions follow in the same way.")
+            lines.insert(-1, f"{self.left_out:,} more steps are not shown.")
         yield from lines
         for t, reader in self.anomaly.seen:
             if t in self.names:
