@@ -4,6 +4,7 @@ import os
 import re
 import shlex
 from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
@@ -74,6 +75,21 @@ class _Loader(yaml.SafeLoader):
     """Keeps numbers and truth values as they are written, since a password may be 0123 or `no`."""
 
 
+@dataclass(frozen=True)
+class _Replacement:
+    """A value with the tag `!override` or `!reset`, which is not merged with that of the first file."""
+
+    value: Any
+
+
+def _overriding(loader: _Loader, node: yaml.Node) -> _Replacement:
+    if isinstance(node, yaml.MappingNode):
+        return _Replacement(loader.construct_mapping(node, deep=True))
+    return _Replacement(loader.construct_sequence(node, True) if isinstance(node, yaml.SequenceNode) else node.value)
+
+
+_Loader.add_constructor("!override", _overriding)
+_Loader.add_constructor("!reset", lambda loader, node: _Replacement(None))
 for _tag in ("int", "float", "bool", "timestamp"):
     _Loader.add_constructor(f"tag:yaml.org,2002:{_tag}", lambda loader, node: node.value)
 
@@ -112,6 +128,8 @@ def _load(path: Path) -> Any:
 
 
 def _merged(base: Any, override: Any, key: str = "") -> Any:
+    if isinstance(override, _Replacement):
+        return override.value
     if key == "environment":
         base, override = _mapping(base), _mapping(override)
     if isinstance(base, dict) and isinstance(override, dict):

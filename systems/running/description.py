@@ -18,7 +18,7 @@ from .clients import ALIASES, CLIENTS, client_named
 from .clients.client import ClusterClient
 from .cluster import Address, RunningCluster, address_of
 from .interpolation import interpolated
-from .names import is_secret, public, secrets_of
+from .names import is_secret, is_url, public, secrets_of
 from .recipes import commands_of
 from .settings import COMMON, read_text, settings_of
 
@@ -75,7 +75,7 @@ def system_of(name: str) -> System:
 
 def cluster_of(name: str) -> RunningCluster:
     """The cluster of this URL or file. Nothing is run, and no server is contacted. Raises UsageError."""
-    if "://" in name:
+    if is_url(name):
         name = public(name)
         try:
             return _cluster(name, Path.cwd(), _url(name))

@@ -4,6 +4,8 @@ import re
 from typing import Final
 from urllib.parse import unquote
 
+from ...errors import UsageError
+
 _FILE: Final = re.compile(r"[^:]*\.(toml|ya?ml)(#[\w-]+)?")
 _URL: Final = re.compile(r"(?P<scheme>[^/]*)://(?:(?P<login>(?:(?!\?\w+=).)*)@)?(?P<rest>.*)", re.DOTALL)
 _TAKEN: Final[dict[str, dict[str, str]]] = {}
@@ -11,7 +13,12 @@ _TAKEN: Final[dict[str, dict[str, str]]] = {}
 
 def is_cluster(name: str) -> bool:
     """Whether the name of a system is a URL, a cluster file or a compose file."""
-    return "://" in name or _FILE.fullmatch(name) is not None
+    return is_url(name) or _FILE.fullmatch(name) is not None
+
+
+def is_url(name: str) -> bool:
+    """Whether the name is meant as a URL. A mistyped one must not be quoted in an error either."""
+    return "://" in name or ("@" in name and ":" in name.rpartition("@")[0])
 
 
 def public(name: str) -> str:
@@ -19,6 +26,8 @@ def public(name: str) -> str:
     url = _URL.fullmatch(name)
     if url is None:
         return name
+    if "://" in (url["login"] or ""):
+        raise UsageError("the URL cannot be used: give one scheme and one login, then the hosts with commas")
     user, colon, password = (url["login"] or "").partition(":")
     place, _, query = url["rest"].partition("?")
     parameters = [pair.partition("=")[::2] for pair in query.split("&") if pair]

@@ -1,0 +1,52 @@
+"""Which answers of a running cluster count as symptoms of a fault."""
+
+from splitbrain import Invocation
+from splitbrain.bench.worlds.running.observers import WINDOW, Observers
+from splitbrain.histories.operation import Outcome
+from splitbrain.histories.units import MILLISECOND, SECOND
+from splitbrain.systems.running.clients.client import Status
+
+
+class Watched:
+    """A primary `a` and a replica `b`, on a clock that moves with the operations."""
+
+    def __init__(self) -> None:
+        self.now = SECOND
+        statuses = {"a": Status("leader"), "b": Status("replica", 0)}
+        self.observers = Observers(statuses, lambda: self.now, lambda server, role: None)
+
+    def symptoms(self, f: str, replica: Status | None, outcome: Outcome = "ok", milliseconds: int = 100) -> set[str]:
+        """The new symptoms during a window of such operations."""
+        self.now = since = self.now + 1
+        for _ in range(WINDOW):
+            op = Invocation(operation=0, process=0, f=f, time=self.now)
+            self.now += milliseconds * MILLISECOND
+            self.observers.completed("a", op, outcome)
+            self.observers.looked("b", replica, self.now)
+        return set(map(str, self.observers.symptoms(since)))
+
+
+def test_a_replica_falls_behind_only_if_there_are_writes() -> None:
+    watched = Watched()
+    assert watched.symptoms("read", Status("replica", 0)) == set()
+    assert watched.symptoms("write", Status("replica", 0)) == {"b fell behind"}
+
+
+def test_a_symptom_from_before_the_command_does_not_count() -> None:
+    watched = Watched()
+    assert watched.symptoms("read", None) == {"b did not answer"}
+    assert watched.symptoms("read", None) == set()
+
+
+def test_latency_and_refusals() -> None:
+    watched = Watched()
+    assert watched.symptoms("read", Status("replica"), milliseconds=2) == set()
+    assert watched.symptoms("read", Status("replica"), milliseconds=50) == set()
+    assert watched.symptoms("read", Status("replica"), milliseconds=200) == {"a answered slowly"}
+    assert watched.symptoms("read", Status("replica"), "fail") == {"a refused operations"}
+
+
+def test_a_cluster_with_two_primaries_has_not_recovered() -> None:
+    watched = Watched()
+    assert watched.symptoms("read", Status("leader")) == {"b became leader"}
+    assert watched.observers.troubles(0) == ["a and b led at once"]

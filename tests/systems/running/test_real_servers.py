@@ -1,0 +1,191 @@
+"""Each client against a real server with a password and TLS. The run's data is removed, and other data stays."""
+
+import re
+import shlex
+import shutil
+import subprocess
+from collections.abc import Callable, Iterator
+from contextlib import closing, suppress
+from dataclasses import dataclass, replace
+from pathlib import Path
+from urllib.parse import quote
+
+import pytest
+from compose_project import own_address, until
+
+from splitbrain import Invocation, Site, Test, UsageError, Value, run
+from splitbrain.bench.worlds.external.programs import find
+from splitbrain.bench.worlds.processes.descendants import Processes
+from splitbrain.systems.database import Refused, Unknown, programs_of
+from splitbrain.systems.external import etcd, galera, nats, postgres, rabbitmq, zookeeper
+from splitbrain.systems.external.amqp import Closed
+from splitbrain.systems.external.commands import unprivileged
+from splitbrain.systems.external.resp import Link
+from splitbrain.systems.running.clients import client_named
+from splitbrain.systems.running.description import cluster_of
+
+pytestmark = pytest.mark.slow
+HOST, PORT, PASSWORD = own_address(20), 17000, "s3cret/p@ss"
+
+
+@dataclass(frozen=True)
+class Server:
+    """`script` starts it. `names(site)` lists all of its data, as no client of a run may."""
+
+    url: str
+    script: str
+    names: Callable[[Site], object]
+
+
+def etcd_keys(site: Site) -> object:
+    with closing(etcd.Gateway(site)) as gateway:
+        return gateway.ask("kv/range", {"key": "AA==", "range_end": "AA=="})["kvs"]
+
+
+def redis_keys(site: Site) -> object:
+    with closing(Link(site.connect())) as link:
+        link.ask("AUTH", PASSWORD)
+        link.ask("SELECT", 3)
+        return link.ask("KEYS", "*")
+
+
+def streams(site: Site) -> object:
+    with closing(nats.Session(site)) as session:
+        return session.api("STREAM.NAMES", {})["streams"]
+
+
+def nodes(site: Site) -> object:
+    with closing(zookeeper.session_with(site)) as session:
+        return sorted(session.children("/"))
+
+
+def has_queue(site: Site) -> object:
+    with suppress(Closed), closing(rabbitmq.opened(site)) as channel:
+        channel.declare(site.prefix, None)
+        return True
+    return False
+
+
+SERVERS = {
+    "etcd": Server(
+        "etcd://root:{}",
+        """{etcd} --listen-client-urls https://$HOST:$PORT,http://$HOST:17002 --cert-file cert --key-file key \
+            --advertise-client-urls https://$HOST:17003 --listen-peer-urls http://$HOST:17001 --bcrypt-cost 4 &
+        ask() {{ curl -sf --noproxy '*' http://$HOST:17002/v3/auth/$1 -d "{{$2}}"; }}
+        until ask user/add '"name":"root","password":"'$PASSWORD'"'; do sleep 0.2; done
+        ask role/add '"name":"root"'; ask user/grant '"user":"root","role":"root"'; ask enable; wait""",
+        etcd_keys,
+    ),
+    "redis": Server(
+        "rediss://:{}/3",
+        """{redis-server} --bind $HOST --port 0 --tls-port $PORT --tls-cert-file cert --tls-key-file key \
+            --tls-ca-cert-file cert --requirepass $PASSWORD""",
+        redis_keys,
+    ),
+    "nats": Server(
+        "nats://app:{}",
+        "{nats-server} -js -sd . -a $HOST -p $PORT --user app --pass $PASSWORD --tls --tlscert cert --tlskey key",
+        streams,
+    ),
+    "postgres": Server(
+        "postgresql://app:{}/postgres",
+        """echo $PASSWORD >secret; $AS {initdb} -D data -U app --pwfile secret --no-sync
+        echo hostssl all all all scram-sha-256 >data/pg_hba.conf
+        $AS {postgres} -D data -h $HOST -p $PORT -k '' -l -c ssl_cert_file=../cert -c ssl_key_file=../key \
+            -c dynamic_shared_memory_type=mmap""",
+        lambda site: postgres.query(site, "select nspname from pg_namespace order by 1").rows,
+    ),
+    "mariadb": Server(
+        "mariadb://app:{}/shop",
+        """how="--no-defaults --datadir=$PWD/data --innodb-log-file-size=8M"
+        $AS {mariadb-install-db} $how --skip-test-db
+        echo "create database shop;\ngrant all on shop.* to app identified by '$PASSWORD' require ssl;" >init
+        echo 'flush privileges;' >>init
+        $AS {mariadbd} $how --bind-address=$HOST --port=$PORT --socket=s --init-file=$PWD/init \
+            --ssl-cert=$PWD/cert --ssl-key=$PWD/key""",
+        lambda site: galera.query(site, "show tables from shop").rows,
+    ),
+    "zookeeper": Server(
+        "zookeeper://app:{}",
+        """cat key cert >both.pem; cp cert ca.pem
+        printf '%s\n' dataDir=data secureClientPort=$PORT secureClientPortAddress=$HOST admin.enableServer=false \
+            serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory \
+            ssl.keyStore.location=both.pem ssl.trustStore.location=ca.pem >zoo.cfg
+        {java} -XX:TieredStopAtLevel=1 -cp {zookeeper}:$(ls $(dirname {zookeeper})/netty-*.jar | tr '\n' :) \
+            org.apache.zookeeper.server.ZooKeeperServerMain zoo.cfg""",
+        nodes,
+    ),
+    "rabbitmq": Server(
+        "amqps://app:{}/shop",
+        """printf '%s\n' listeners.tcp=none listeners.ssl.1=$HOST:$PORT default_user=app default_pass=$PASSWORD \
+            default_vhost=shop ssl_options.certfile=$PWD/cert ssl_options.keyfile=$PWD/key \
+            distribution.listener.interface=$HOST >rabbitmq.conf
+        export HOME=$PWD ERL_EPMD_PORT=$((20000 + $$ % 5000)) RABBITMQ_DIST_PORT=$((26000 + $$ % 5000))
+        epmd -address 127.0.0.1 &
+        until epmd -names; do sleep 0.1; done
+        RABBITMQ_NODENAME=test@localhost RABBITMQ_MNESIA_BASE=$PWD/data RABBITMQ_LOG_BASE=$PWD \
+            RABBITMQ_CONFIG_FILE=$PWD/rabbitmq.conf RABBITMQ_ENABLED_PLUGINS_FILE=$PWD/plugins \
+            RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS='+S 1:1 +sbwt none' {rabbitmq}""",
+        has_queue,
+    ),
+}
+
+
+@pytest.fixture
+def process(kind: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Processes]:
+    try:
+        programs = find(programs_of(client_named(kind).database), {})
+        variables = {"HOST": HOST, "PORT": str(PORT), "PASSWORD": PASSWORD, "AS": shlex.join(unprivileged())}
+    except UsageError as error:
+        pytest.skip(str(error))
+    if not (shutil.which("openssl") and shutil.which("curl")):
+        pytest.skip("there is no openssl, or no curl")
+    monkeypatch.chdir(tmp_path)
+    make = (
+        f"openssl req -x509 -newkey rsa:2048 -nodes -keyout key -out cert -subj /O=t -addext subjectAltName=IP:{HOST}"
+    )
+    subprocess.run(make.split(), check=True, capture_output=True)
+    script = SERVERS[kind].script.format(**{name.removesuffix(".jar"): path for name, path in programs.items()})
+    processes = Processes(f"{tmp_path}/", tmp_path / "log")
+    processes.start([["sh", "-c", script]], variables, tmp_path)
+    yield processes
+    processes.kill()
+
+
+def invoke(kind: str, site: Site, f: str, value: Value = None) -> Value:
+    f = {"write": "enqueue", "read": "dequeue"}[f] if kind == "rabbitmq" else f
+    with closing(client_named(kind).connect(site)) as connection:
+        return connection.invoke(Invocation(operation=0, process=0, f=f, key="x", input=value, time=0))
+
+
+@pytest.mark.parametrize("kind", SERVERS)
+def test_a_run_leaves_neither_data_nor_the_password(kind: str, process: Processes) -> None:
+    server = SERVERS[kind]
+    url = server.url.format(f"{quote(PASSWORD, safe='')}@{HOST}:{PORT}") + "?ca=cert&cert=cert&key=key"
+    (team,) = cluster_of(url).sites("team", 30.0, {})
+
+    def is_set_up() -> bool:
+        if process.ended is not None and "tls-port" in Path("log").read_text():
+            pytest.skip("this Redis was built without TLS")
+        assert process.ended is None, Path("log").read_text()
+        with suppress(OSError, Refused, Unknown):
+            client_named(kind).set_up(team)
+            return True
+        return False
+
+    until(is_set_up)
+    invoke(kind, team, "write", 4242)
+    before = server.names(replace(team, prefix="absent"))
+    record = run(Test(system=url, seed=1, faults="none", operations=60), "run").record
+    assert record.grade == "valid", record.sentence
+    (prefix,) = re.findall(r"splitbrain_\w+", dict(record.facts)["data"])
+    assert server.names(replace(team, prefix=prefix)) == before
+    assert invoke(kind, team, "read") == 4242
+    assert [path for path in Path("run").rglob("*.*") if b"s3cret" in path.read_bytes()] == []
+    assert any(f"cannot be reached from here: {HOST}:17003" in each for each in record.warnings) == (kind == "etcd")
+    with pytest.raises(UsageError, match="its certificate is not trusted"):
+        run(Test(system=url.replace("ca=cert", "tls=on"), seed=1, faults="none"))
+    if kind != "zookeeper":  # where every password gives an identity
+        with pytest.raises(UsageError, match=r"(?i)auth|access|password") as raised:
+            run(Test(system=url.replace("s3cret", "mistaken"), seed=1, faults="none"))
+        assert "mistaken" not in str(raised.value)
