@@ -133,6 +133,11 @@ def bundled(name: str) -> bool:
     return canonical(name) in OWN
 
 
+def has_bundled_client(name: str, tested: System) -> bool:
+    """Whether the outcomes of the system's operations are decided by one of our clients."""
+    return ":" not in tested.cluster.client if tested.cluster else bundled(name) and not tested.program
+
+
 def canonical(name: str) -> str:
     """The one spelling of a system's name: `primary-backup` means `primary_backup`."""
     return name if ":" in name or name.replace("-", "_") not in OWN else name.replace("-", "_")

@@ -31,7 +31,7 @@ from .judging.guarded import Guarded
 from .judging.stages import Judged, judging
 from .judging.watch import Watch
 from .preparation import Prepared, prepare, recorded_now
-from .registry import bundled
+from .registry import has_bundled_client
 from .result import record_of, unpromised, warnings_of
 from .runner import Runner, Summary
 from .story.messages import story_of
@@ -214,7 +214,7 @@ def _drive(prepared: Prepared, keeper: Keeper, say: Callable[[Progress], None], 
         warnings = (
             *unpromised(system, prepared.deployment),
             *warnings_of(test, system, played, watch, watched),
-            *lints(history, understood=bundled(test.system) and not system.program),
+            *lints(history, understood=has_bundled_client(test.system, system)),
         )
     return _Driven(played, events.events, warnings, watch)
 

@@ -4,6 +4,7 @@ import threading
 from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from functools import partial
 from math import inf
 from typing import Final
 
@@ -107,9 +108,7 @@ class CommandFaults:
             if trigger and (trigger.moment, trigger.follows) not in self._passed:
                 self._armed.append(fault)
             elif not self._healing:
-                thread = threading.Thread(target=self._run, args=(fault, trigger), daemon=True)
-                thread.start()
-                self._threads.append(thread)
+                self._spawn(partial(self._run, fault, trigger))
 
     def end(self, unit: int) -> None:
         self._ending.add(unit)
@@ -121,18 +120,26 @@ class CommandFaults:
     def close(self) -> None:
         self._closed.set()
 
+    def _spawn(self, work: Callable[[], None]) -> None:
+        def guarded() -> None:
+            try:
+                work()
+            except _ClosedError:
+                pass
+            except Exception as error:
+                self._tell(error)
+
+        thread = threading.Thread(target=guarded, daemon=True)
+        thread.start()
+        self._threads.append(thread)
+
     def _run(self, fault: Fault, trigger: Trigger | None) -> None:
-        try:
-            if self._wait(lambda: self._is_over(fault), trigger.wait if trigger else 0):
-                return
-            if self._test.probe is not None:
-                self._probe(fault, self._test.probe)
-            elif not trigger or self._test.schedule or self._now() < self._test.time - LAST:
-                self._inject(self._resolve(fault))
-        except _ClosedError:
-            pass
-        except Exception as error:
-            self._tell(error)
+        if self._wait(lambda: self._is_over(fault), trigger.wait if trigger else 0):
+            return
+        if self._test.probe is not None:
+            self._probe(fault, self._test.probe)
+        elif not trigger or self._test.schedule or self._now() < self._test.time - LAST:
+            self._inject(self._resolve(fault))
 
     def _resolve(self, fault: Fault) -> Unit:
         with self._lock:
@@ -155,8 +162,11 @@ class CommandFaults:
             self._hold(unit, effect, seen[-1].seen, shortest)
         if seen and not unit.nodes:
             _describe(effect, self._observers.symptoms(since))
-        self._undo(steps)
+        unseen = [step for step in steps if step.silences and step.node not in effect.targets]
+        self._undo(steps, doubtful=unseen)
         self._stop(effect)
+        for step in unseen:
+            self._spawn(partial(self._undo_if_late, step))
         if not self._failures and not self._test.schedule and (troubles := self._recover(since)):
             self.notes.append(f"no more faults were injected, because after fault {fault.unit} {troubles}")
             self._tell(FaultsOver())
@@ -214,8 +224,23 @@ class CommandFaults:
             self._restarts.update(f"after a {unit.fault.family}, {node} {verb}" for node in returned)
             effect.stopped = self._now() if len(returned) == len(effect.targets) else None
 
-    def _undo(self, steps: Sequence[Step]) -> None:
-        """An undo may fail if its node answers anyway, as `docker unpause` does for a container that is not paused."""
+    def _undo_if_late(self, step: Step) -> None:
+        """A command that seemed to have no effect may have it after its undo. Then the undo must run again."""
+
+        def is_silent() -> bool:
+            hit = any(step.node in unit.chosen for unit in list(self._active.values()))
+            return not hit and not self._observers.answers(step.node, 0)
+
+        self._wait(lambda: self._healing or is_silent())
+        if is_silent():
+            self.notes.append(f"{step.node} fell silent long after {shown(step.command)}: let it wait for its effect")
+            self._undo([step])
+
+    def _undo(self, steps: Sequence[Step], doubtful: Sequence[Step] = ()) -> None:
+        """Undo the steps, and wait for their nodes. The `doubtful` ones stay in the ledger until the run ends.
+
+        An undo may fail if its node answers anyway, as `docker unpause` does for a container that is not paused.
+        """
         problems, undone = self._guardian.ask("undo", steps).result().problems, self._now()
         silenced = [step for step in steps if step.silences]
 
@@ -225,7 +250,7 @@ class CommandFaults:
         started = not problems and any(step.undo for step in steps)
         self._wait(lambda: not away(), self._cluster.recovery_time if started else SEEN_WITHIN)
         missing = away()
-        self._guardian.ask("settle", [step for step in silenced if step not in missing]).result()
+        self._guardian.ask("settle", [step for step in silenced if step not in (*missing, *doubtful)]).result()
         if missing and not problems:
             step, limit = missing[0], self._cluster.recovery_time / SECOND
             problems = (f"{step.node} did not answer within {limit:g} s after {shown(step.undo or step.command)}",)

@@ -130,7 +130,7 @@ class Guardian:
         return result
 
     def _undo(self, step: Step) -> Result:
-        if step in self._undone or step not in self._ledger.steps():
+        if (self.ended and step in self._undone) or step not in self._ledger.steps():
             return Result()
         if any(f"{{{name}" in word for name in self._missing for word in step.undo):
             return Result((f"{shown(step.undo)} needs the password",))

@@ -169,6 +169,17 @@ def test_an_undo_that_fails_is_left_to_clean(team: Project, monkeypatch: pytest.
     until(lambda: run(["clean"]) == 0)  # the member may take longer than this recovery time
 
 
+def test_a_kill_that_comes_after_its_undo_is_undone_again(team: Project) -> None:
+    late = """kill = 'true'
+start = 'if mkdir started; then (sleep 1; docker kill {node}) & else docker start {node}; fi'
+"""
+    Path("late.toml").write_text(Path("cluster.toml").read_text() + late)
+    Path("plan.json").write_text('[{"unit": 0, "family": "kill", "at": 0, "lasts": 1, "on": "role:follower"}]')
+    _, record = splitbrain("run late.toml --faults plan.json --time 15s --rate 10")
+    assert record.grade == "inert", record.sentence
+    assert any("fell silent long after `true`" in warning for warning in record.warnings)
+
+
 def bench_during(team: Project, fault: str) -> subprocess.Popen[bytes]:
     """A bench whose fault is in force, and would be for an hour."""
     plan = {"unit": 0, "family": fault, "at": 5 * 10**8, "lasts": 3600 * 10**9, "on": "role:follower"}
