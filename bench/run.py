@@ -41,6 +41,7 @@ from .test import Test
 from .workloads.workload import Workload
 from .worlds.loops import own_loop
 from .worlds.maelstrom.requests import keys_in_messages
+from .worlds.names import RUNNING
 from .worlds.world import world_of
 
 
@@ -324,4 +325,6 @@ def _come_to(faults: tuple[Fault, ...], summary: Summary, test: Test) -> tuple[F
     """The plan without what was drawn for a time that the run did not last; all of it if nothing is left then."""
     if test.schedule:
         return faults
+    if test.world == RUNNING:  # its plan is far longer than the run, and the faults begin in their order
+        return faults[: max(1, len(summary.units))]
     return tuple(fault for fault in faults if fault.unit not in summary.left) or faults

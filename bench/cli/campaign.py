@@ -20,6 +20,7 @@ from ...histories.units import SECOND
 from ...reports.overview import render_overview
 from ...reports.summary import Line
 from ...reports.words import printable
+from ...systems.running.names import public
 from .. import registry
 from ..campaign import words
 from ..campaign.code import changes, code_of
@@ -116,7 +117,7 @@ def command(
         seeds=None if time_for else seeds or wanted.seeds or SEEDS,
         seconds=time_for / SECOND if time_for else None,
     )
-    name = _name(name or _usual_name(what))
+    name = _name(name or _usual_name(tuple(map(public, what))))
     about = About(plan=plan, provenance=code_of(plan.tests))
     earlier = campaigns(runs_dir, name)
     if resume:

@@ -64,7 +64,7 @@ def systems() -> Iterable[Sequence[str]]:
 def options(name: str) -> list[Document]:
     """Show the options of a system, and return them as items."""
     from ...systems.running.clients import ALIASES, CLIENTS, client_named
-    from ...systems.running.description import options_of
+    from ...systems.running.description import WORKLOADS, options_of
     from ...systems.running.settings import COMMON, variables_of
 
     kind = ALIASES.get(name, name)
@@ -78,6 +78,8 @@ def options(name: str) -> list[Document]:
         click.echo(printable(f"  {option} = {' | '.join(values)}{note}"))
     if client is not None:
         click.echo(f"\nA running cluster: {kind}://USER@HOST:{client.port},HOST:{client.port}?SETTING=VALUE")
+        if unsafe := ", ".join(each for each in system.workloads if each not in WORKLOADS):
+            click.echo(f"Workloads that are not available there: {unsafe}.")
         click.echo(f"A run uses only the {client.data.format(prefix='splitbrain_<id>')}.\n")
         click.echo("Settings (in the URL, in the cluster file, or in the environment)")
         settings = {**COMMON, **client.settings}

@@ -95,7 +95,7 @@ def cluster_of(name: str) -> RunningCluster:
 
 def options_of(client: ClusterClient) -> dict[str, tuple[str, ...]]:
     """The options that can be chosen for a running cluster, with their values."""
-    return {name: values for name, values in client.system.options.items() if name not in client.server_options}
+    return {name: values for name, values in client.system.options.items() if name in client.options}
 
 
 def _toml(text: str) -> dict[str, Any]:

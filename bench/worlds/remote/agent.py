@@ -205,7 +205,11 @@ class Firewall:
         if sudo and (not shutil.which("sudo") or subprocess.run([*sudo, nft, "-v"], capture_output=True).returncode):
             raise OSError(f"the user is not root, and `sudo -n {nft}` is refused: allow it with NOPASSWD in sudoers")
         self.nft = subprocess.Popen(
-            [*sudo, nft, "-j", "-i"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+            [*sudo, nft, "-j", "-i"],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            env=dict(os.environ, TERM="dumb"),  # sudo would set a type that nft complains about
         )
         self.say(f"add table {self.table} {{ flags owner; }}")
         self.say(f"add chain {self.table} cuts {{ type filter hook input priority -10; policy accept; }}")

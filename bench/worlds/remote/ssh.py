@@ -65,7 +65,7 @@ def connect(host: Host, remote: Remote, jumps: Sequence[Host] = (), depth: int =
         )
     except Exception as error:  # paramiko raises whatever keys, files and hosts make it raise
         transport = client.get_transport()
-        reason = _reason(error, remote, route, logging_in=transport is not None and transport.is_active())
+        reason = _reason(error, remote, route, logging_in=transport is not None and transport.initial_kex_done)
         with suppress(OSError, EOFError):
             end.close()
         client.close()
@@ -116,5 +116,7 @@ def _reason(error: Exception, remote: Remote, route: Route, logging_in: bool) ->
             return f"it does not answer as SSH within {CONNECT:g} s"
         case _ if logging_in or isinstance(error, paramiko.AuthenticationException):
             return f"it refuses all keys for {route.user or 'your user name'}: use ssh-add, --identity, or another user"
+        case _ if route.command:
+            return f"cannot be reached by its ProxyCommand: try `{route.command}`"
         case _:
             return f"SSH fails: {str(error).strip() or type(error).__name__}"

@@ -32,16 +32,19 @@ class Route:
 
 def route_to(host: Host) -> Route:
     """The host's entry in the configuration. A user or a port in `host` comes first. Raises UsageError."""
+    given = [f"Port {host.port}" if host.has_port else "", f"User {host.user}" if host.user else ""]
     try:
-        entry = paramiko.SSHConfig.from_text("\n".join(_lines(Path(expanduser(CONFIG)), 0))).lookup(host.name)
-        port = host.port if host.has_port else int(entry.get("port", host.port))
+        entry = paramiko.SSHConfig.from_text("\n".join((*given, *_lines(Path(expanduser(CONFIG)), 0)))).lookup(
+            host.name
+        )
+        port = int(entry.get("port", host.port))
     except (OSError, ValueError, paramiko.SSHException) as error:
         raise UsageError(f"{CONFIG} cannot be used: {error}") from None
     jumps = entry.get("proxyjump", "none")
     return Route(
         name=entry["hostname"],
         port=port,
-        user=host.user or entry.get("user"),
+        user=entry.get("user"),
         identities=[path for path in map(expanduser, entry.get("identityfile", ())) if Path(path).is_file()],
         known_hosts=entry.get("userknownhostsfile", "~/.ssh/known_hosts").split(),
         key_alias=entry.get("hostkeyalias"),

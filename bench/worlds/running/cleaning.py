@@ -26,9 +26,9 @@ def restore(ledger: Ledger, say: Callable[[str], None]) -> bool:
             steps = ledger.steps()
             problems = Guardian(ledger, _secrets(run.cluster)).restore().problems
     except (OSError, UsageError, msgspec.DecodeError) as error:
-        if ledger.directory.exists():
-            say(f"{ledger.directory}: {error}")
-        return not ledger.directory.exists()  # then the guardian has finished
+        left = ledger.directory.exists()
+        say(f"{ledger.directory}: {error}" if left else "the guardian has undone the faults and removed the run's data")
+        return not left
     done = [f"ran {shown(step.undo)}" for step in steps if step not in ledger.steps()]
     if not problems:
         client = run.cluster.new_client()

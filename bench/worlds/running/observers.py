@@ -50,7 +50,9 @@ class _Server:
     answered: int = 0
     """When the last question was asked that it has answered."""
     moved: int = 0
-    """When its position changed last."""
+    """When a change of its position was seen last."""
+    current: int = 0
+    """The time of the look before that change, until which the server certainly received writes."""
     owed: int | None = None
     """When the first write was acknowledged that began after `moved`."""
     failures: int = 0
@@ -99,7 +101,7 @@ class Observers:
         servers = [
             self._servers[each.server] for each in symptoms if each.text != SILENT and each.server in self._servers
         ]
-        return min([each.onset for each in symptoms] + [each.moved for each in servers if each.moved])
+        return min([each.onset for each in symptoms] + [each.current for each in servers])
 
     def troubles(self, since: int) -> list[str]:
         """The symptoms that began after `since` and are not over, in words."""
@@ -135,13 +137,13 @@ class Observers:
             if status is None:
                 self._note(name, SILENT, asked)
                 return
-            server.answered = asked
+            previous, server.answered = server.answered, asked
             if status.trouble:
                 self._note(name, status.trouble, asked)
             elif before and before.role and status.role not in ("", before.role):
                 self._note(name, f"became {status.role}", asked)
             if before is None or status.position is None or status.position != before.position:
-                server.moved, server.owed = self._now(), None
+                server.current, server.moved, server.owed = previous, self._now(), None
             elif server.owed is not None and asked - server.owed > SILENCE:
                 self._note(name, "fell behind", server.moved)
 

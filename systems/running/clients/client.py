@@ -39,8 +39,8 @@ class ClusterClient:
     port = 0
     data = "keys {prefix}/*"
     """The run's data in words."""
-    server_options: Sequence[str] = ()
-    """The options of `system` that configure servers, and so cannot be chosen for a cluster that runs."""
+    options: Sequence[str] = ()
+    """The options of `system` that act in clients. The others configure servers, and cannot be chosen."""
     settings: Mapping[str, str] = {}
     """Settings besides the common ones, with their descriptions."""
     variables: Mapping[str, str] = {}

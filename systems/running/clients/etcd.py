@@ -11,6 +11,7 @@ from .client import LEADER, ClusterClient, Status, Statuses
 
 class EtcdClient(ClusterClient):
     system = etcd.system
+    options = ("reads",)
     port = etcd.CLIENTS
     settings = {"prefix": "text before the run's own prefix, for a user who may write only certain keys"}
     variables = {

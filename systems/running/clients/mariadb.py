@@ -25,7 +25,7 @@ class MariaDBClient(ClusterClient):
     system = replace(galera.system, fault_model=replace(galera.system.fault_model, note=LIMITS))
     port = galera.PORT
     data = "database or tables {prefix}*"
-    server_options = (galera.FLUSH,)
+    options = ("isolation", "transfer", "wsrep_sync_wait")
     settings = {"database": "database in which the run creates its tables [default: a new one]"}
     variables = {"password": "MYSQL_PWD"}
     negotiates_tls = True

@@ -16,6 +16,7 @@ SILENCE: Final = 1.5
 
 class NatsClient(ClusterClient):
     system = nats.system
+    options = ("reads",)
     port = nats.CLIENTS
     data = "bucket {prefix}"
     variables = {

@@ -17,7 +17,7 @@ class PostgresClient(ClusterClient):
     system = replace(postgres.system, fault_model=replace(postgres.system.fault_model, note=LIMITS))
     port = postgres.PORT
     data = "schema {prefix}"
-    server_options = ("synchronous_commit",)
+    options = ("isolation",)
     settings = {"database": "database in which the run creates its schema [default: the user's name]"}
     variables = {
         "user": "PGUSER",

@@ -11,6 +11,7 @@ from .client import ClusterClient, Status, Statuses
 
 class RabbitMQClient(ClusterClient):
     system = rabbitmq.system
+    options = ("confirms",)
     port = rabbitmq.PORT
     data = "queue {prefix}"
     settings = {"database": "virtual host [default: /]"}

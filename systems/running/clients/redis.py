@@ -16,6 +16,7 @@ SENTINEL: Final = "sentinel"
 
 class RedisClient(ClusterClient):
     system = replace(redis.system, options={"guarantee": ("default", "wait")})
+    options = ("guarantee",)
     port = redis.PORT
     data = "keys {prefix}:*"
     settings = {

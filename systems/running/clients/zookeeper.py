@@ -11,6 +11,7 @@ from .client import ClusterClient, Status, Statuses
 
 class ZooKeeperClient(ClusterClient):
     system = zookeeper.system
+    options = ("reads",)
     port = zookeeper.PORT
     data = "node {prefix}"
     settings = {"database": "path of the node under which the run creates its own [default: /]"}
