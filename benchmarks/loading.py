@@ -59,7 +59,7 @@ def main(operations: int, rounds: int, peer: Path | None) -> None:
         path = Path(folder, "history")
         for name, text in texts(lines).items():
             path.write_text(text)
-            read(name, path, len(lines) // 2 if name == "paired" else len(lines), rounds)
+            read(name, path, len(lines) // 2 if name.startswith("paired") else len(lines), rounds)
         history = load(path)
         for format in ("splitbrain", "jepsen"):
             row(f"write {format}", path, len(lines), *best(rounds, partial(save, history, path, format)))
@@ -147,6 +147,8 @@ def texts(lines: list[Line]) -> dict[str, str]:
         "elle": f"[{','.join(objects)}]",
         "elle, in lines": "\n".join(objects),
         "events": "\n".join(objects).replace('"time"', '"t"'),
+        "paired, with other names": "\n".join(paired(lines)).replace('"call"', '"start"').replace('"out"', '"result"'),
+        "paired, an unknown field": "\n".join(paired(lines)).replace('"key"', '"zone":"a","key"'),
         "paired": "\n".join(paired(lines)),
     }
 

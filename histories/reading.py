@@ -72,7 +72,7 @@ class Reading(Struct, frozen=True):
     def options(self) -> Options:
         """The options that give this reading."""
         found = {} if self.format == "records" else {("format", ""): self.format}
-        for meaning, names in self.fields.items():
+        for meaning, names in sorted(self.fields.items(), key=lambda each: (*_FIRST, each[0]).index(each[0])):
             if self.format != "records" and meaning != "none":
                 continue
             unit = self.units.get(meaning, "")
@@ -106,6 +106,8 @@ def field_option(meaning: str, *names: str, unit: str = "") -> Options:
 
 def word(value: object) -> str:
     """The value as `--answers` names it: a text as it is, unless it could be mistaken; anything else in JSON."""
+    if type(value) is str and value.isalpha() and value not in ("null", "true", "false"):
+        return value
     if isinstance(value, str):
         if re.fullmatch(r'(?! )[^,:="]+(?<! )', value) and value.isprintable() and not re.fullmatch(_LITERAL, value):
             return value
@@ -147,6 +149,7 @@ def parse(fields: Spelled = "", answers: Spelled = "") -> Options:
     return found
 
 
+_FIRST: Final = ("client", "type", "f", "key", "input", "value", "output", "outcome", "error", "time", "call", "return")
 _LITERAL: Final = r"null|true|false|\[\]|-?(?:0|[1-9][0-9]*)"
 
 

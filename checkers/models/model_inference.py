@@ -5,6 +5,7 @@ Whether the answers are right is never looked at, because that is for the checke
 
 from array import array
 from collections.abc import Iterator, Sequence, Set
+from itertools import islice
 from typing import Any, Final
 
 import msgspec
@@ -106,7 +107,10 @@ def modified(history: History) -> bool:
 
 def kv(history: History) -> bool:
     """Whether values are replaced and read whole, as in a register, or texts or elements are appended."""
-    return "append" in functions(history) or (register(history) and not versioned(history))
+    if "append" not in functions(history):
+        return register(history) and not versioned(history)
+    # Tables make numbers of digits that were appended, and numbers cannot be appended to.
+    return {(is_read, type(value)) for is_read, value in islice(_values(history), 100)} != {(False, int), (True, int)}
 
 
 def versioned(history: History) -> bool:

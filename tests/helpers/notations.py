@@ -20,6 +20,7 @@ from random import Random
 from tempfile import TemporaryDirectory
 
 import click
+from notation_habits import recorded
 from notation_records import Drawing, Notation
 from notation_texts import CONTAINERS
 from object_histories import OBJECTS, drawn
@@ -59,7 +60,7 @@ def written(seed: str, held_back: bool = False) -> Written:
     name = drawing.random.choice(list(OBJECTS))
     notation = Notation(drawing, name)
     calls, valid = drawn(name, drawing.random, notation.options())
-    records = notation.records(calls)
+    records = recorded(notation, calls)
     container = CONTAINERS[drawing.pick("container", list(CONTAINERS), rare=1)]
     return Written(seed, container(records), valid, tuple(drawing.elements))
 

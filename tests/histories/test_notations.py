@@ -1,11 +1,17 @@
 """Histories in notations that nobody has prepared for: verdicts on them are right, or there is a question."""
 
+import json
+import shlex
 from collections import Counter
+from pathlib import Path
+from typing import Any
 
 import pytest
 from notation_texts import CONTAINERS
 from notations import judged, written
 from object_histories import OBJECTS, Call, is_linearizable
+
+from splitbrain.bench.cli.main import run
 
 FILES = 250
 
@@ -16,6 +22,38 @@ def test_verdicts(held_back: bool, wrong: int, right: int) -> None:
     results = Counter(each.result for each in judged(written(f"ci.{number}", held_back) for number in range(FILES)))
     assert results["wrong"] <= wrong
     assert results["right"] >= right
+
+
+@pytest.mark.slow
+def test_many_verdicts() -> None:
+    results = Counter(
+        each.result for each in judged(written(f"many.{number}", number % 4 == 0) for number in range(4000))
+    )
+    assert results["wrong"] <= 4
+    assert results["right"] >= 3000
+
+
+def test_printed_options_give_the_printed_verdicts(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], share: float
+) -> None:
+    """A reading that is given back stays the same, and each answer to a question has the grade that it promised."""
+    path, asked = tmp_path / "history", 0
+
+    def checked(options: str = "") -> Any:
+        run(["check", str(path), "--json", *shlex.split(options)])
+        return json.loads(capsys.readouterr().out or "null")
+
+    for number in range(int(800 * share)):
+        path.write_text(written(f"back.{number}", number % 2 == 0).text)
+        if (found := checked()) is None:
+            continue
+        asked += bool(found["depends_on"])
+        for each in found["depends_on"]:
+            assert (checked(each["options"]) or {"grade": "unknown"})["grade"] == each["grade"], number
+        again = checked(found["reading"]["options"])
+        assert again["grade"] == (found["depends_on"] or [found])[0]["grade"], number
+        assert not again["depends_on"], number
+    assert asked
 
 
 def test_notations_differ_and_repeat() -> None:

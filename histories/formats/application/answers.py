@@ -10,7 +10,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from ...column_functions import distinct, picked, rows_with
+from ...column_functions import distinct, kinds, picked, rows_with
 from ...columns import NEVER, OUTCOMES, Columns
 from ...history import History
 from ...operation import Value, is_of_lock
@@ -26,6 +26,7 @@ class Answers:
         self.columns, self.names = history.columns, reading.names
         self.values: Any = self.columns.values
         self.functions = {number: str(self.values[number]) for number in sorted(distinct(self.columns.f))}
+        self._inputs: dict[str, Set[Any]] = {}
         self._rows: dict[tuple[str, bool], array[int]] = {}
 
     def rows(self, f: str, *, ok: bool = True) -> "array[int]":
@@ -39,9 +40,15 @@ class Answers:
         """The cells of the column in these rows."""
         return picked(column, self.rows(f, ok=ok))
 
-    def inputs(self, f: str) -> set[Any]:
+    def inputs(self, f: str) -> Set[Any]:
         """The distinct inputs of these operations."""
-        return {*map(self.values.__getitem__, self.of(f, self.columns.input, ok=False))}
+        if f not in self._inputs:
+            self._inputs[f] = self.distinct(self.of(f, self.columns.input, ok=False))
+        return self._inputs[f]
+
+    def distinct(self, cells: "array[int]") -> set[Any]:
+        """The values in the cells. Of equal ones, such as 1 and true, the first counts."""
+        return {*map(self.values.__getitem__, picked(cells, kinds(cells)[1]) if len(cells) > 100 else cells)}
 
     @cached_property
     def written(self) -> Set[Any]:

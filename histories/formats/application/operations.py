@@ -118,7 +118,9 @@ def _history(cells: Cells) -> History:
     completed = [call if end is None and outcome == "fail" else end for call, end, outcome in ends]
     everyone = [*map(_client, table.joined(cells.fields("client") or cells.fields("id")), range(len(table.lines)))]
     clients = picked(everyone, layout.asked)
-    keys = picked(table.joined(cells.fields("key")), layout.asked)
+    named = table.joined(cells.fields("key"))
+    both = zip(picked(named, layout.asked), picked(named, layout.answered), strict=True)
+    keys = [later if key is None else key for key, later in both]
     if any(normal(field)[0].endswith(("url", "uri")) for field in cells.fields("key")):
         keys = [re.sub(r"^\w+://[^/]*|/$", "", key) if isinstance(key, str) else key for key in keys]
     given: dict[str, Sequence[Any]] = {

@@ -50,9 +50,8 @@ class _Search(Answers):
     def __init__(self, draft: Draft, history: History) -> None:
         super().__init__(history, draft.reading())
         self.draft, self.initial = draft, history.initial
-        value = self.values.__getitem__
         self.said = {
-            f: {*map(value, self.of(f, self.columns.output))} for f, kind in self.names.items() if kind != "txn"
+            f: self.distinct(self.of(f, self.columns.output)) for f, kind in self.names.items() if kind != "txn"
         }
         """The distinct answers of each operation."""
         self.kinds = {*self.names.values()}
@@ -279,6 +278,8 @@ class _Search(Answers):
                 else ["value"]
             )
         if known:
+            if known == "absent" and kind not in REFUSABLE | {"delete"}:  # it may tell of the previous value
+                return ["null", "fail"]
             is_refusal = known == "absent" or (kind in REFUSABLE and value.lower() in ("no", "n", "false"))
             return [known if not is_refusal else "ok" if kind == "delete" else "false" if kind == "cas" else "fail"]
         if kind == "acquire" and stems(value)[0] in TAKEN:

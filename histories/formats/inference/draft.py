@@ -37,7 +37,7 @@ class Draft:
     def free(self, fields: Iterable[str]) -> list[str]:
         """Those of the fields that have no meaning yet."""
         taken = {*chain.from_iterable(self.fields.values())}
-        return [field for field in fields if field not in taken]
+        return [field for field in fields if field not in taken and f"{field}.0" not in taken]
 
     def give(self, meaning: str, *fields: str) -> None:
         """Give the meaning to these fields too, unless the user has said which fields have it."""
@@ -69,11 +69,15 @@ class Draft:
 
     def given_meaning(self, f: str, said: str, *, anywhere: bool = True) -> str | None:
         """The meaning that the user gives to a word: for this operation, or else for all."""
+        if not self.options:
+            return None
         keys = [f"{word(f)}:{said}", f"{self.names[f]}:{said}", *[said, said.strip('"'), f'"{said}"'] * anywhere]
         return next(filter(None, (self.options.get(("answers", key)) for key in keys)), None)
 
     def meaning(self, said: str, meanings: Sequence[str], f: str = "") -> str:
         """The first meaning that a word may have, with a question about the others. With `f`, only for that one."""
+        if len(meanings) == 1:
+            return meanings[0]
         key, subject = (f"{word(f)}:{said}", f"what `{said}` means for {f}") if f else (said, f"what `{said}` means")
         subject = {ALL: f"how the answers of {f} are spelled", ECHO: f"why {f} answers its input"}.get(said, subject)
         self.ask(subject, {MEANINGS.get(each, each): {("answers", key): each} for each in meanings})

@@ -121,7 +121,8 @@ class _Search(Sample):
                     draft.choose("", [{"client": "+".join(both)}])
                 elif "release" in self.kinds:
                     draft.choose(f"what `{field}` is", [{"client": "+".join(each)} for each in (client, both)])
-        draft.give("node", *self.named("node")[:1])
+        if draft.having("client"):  # else the node may be the client
+            draft.give("node", *self.named("node")[:1])
 
     def _names_objects(self, field: str) -> bool:
         """Whether a URL ends with the name of an object, and not with that of an operation."""
@@ -211,7 +212,8 @@ class _Search(Sample):
         keyed = keyed and all(len(each) > 1 for each in written) and (bool(written) or int not in map(type, read))
         sizes = {len(each) for each in self.inputs(fields, CHANGING - PARTS.keys()) if type(each) is tuple}
         is_listed = stem(field) in _LISTS and tuple in map(type, read | self.inputs(fields))
-        keyed |= is_listed and READING.isdisjoint(self.kinds) and sizes == {2} and not draft.having("key")
+        is_lock = {*self.kinds} <= {"acquire", "release"}
+        keyed |= is_listed and READING.isdisjoint(self.kinds) and sizes == {2 - is_lock} and not draft.having("key")
         if not keyed and not (
             is_listed and sizes <= {0, 1} and ("add" in self.kinds or not written & self.read(whole=True))
         ):
@@ -219,6 +221,7 @@ class _Search(Sample):
         if keyed and not draft.having("key"):
             draft.give("key", f"{field}.0")
         draft.fields["input"] = (f"{field}.{keyed:d}",)
+        self.leaves = [each for each in self.leaves if each != field]
         if is_shared:
             draft.give("output", *draft.fields.pop("value"))
         if any(len(each) == 2 + keyed for each in self.inputs(fields, PARTS)):
@@ -269,7 +272,7 @@ class _Search(Sample):
                 for f in fields
                 if self.is_only_of(f, CHANGING) or not self.read() or self.inputs([f], lacking) >= self.read()
             ]
-            fields = [each for each in fields if stem(each) not in HARMLESS and "remark" not in suggested(each)]
+            fields = [each for each in fields if stem(each) not in HARMLESS | {"logged", "level"}]
             fields = [each for each in fields if self.inputs([each], lacking) & self.read()] or fields
             meanings = ["input" if self.read() or not self.answers([each], READING) else "value" for each in fields]
             choices = [{m: "+".join((*draft.having(m), f))} for m, f in zip(meanings, fields, strict=True)]
@@ -287,13 +290,17 @@ class _Search(Sample):
         found = [each for each in found if not draft.is_given(each)]
         said = self.answers([field])
         known = {known_meaning(each) if type(each) is str and len(each) != 1 else None for each in said}
-        is_clear = "outcome" in found and "ok" in known and None not in known and not said & {"yes", "no"}
+        is_clear = "outcome" in found and {"ok"} < known <= {"ok", "fail", "info"}
+        is_clear &= {str(each).lower() for each in said}.isdisjoint(
+            ("no", "false", "running", "pending", "open", "crash")
+        )
         is_needed = found[:1] == ["output"] and not draft.having("output", "value") and self.answers([field], READING)
         meanings = ["outcome"] if is_clear else [*found, "none"] if is_needed else ["none", *found]
         kept = {each: [] if each in ("none", "client") else draft.having(each) for each in meanings}
         options = {"no meaning" if m == "none" else f"the {m}": field_option(m, field, *kept[m]) for m in meanings}
         draft.ask(f"what `{field}` is", options)
-        draft.give(meanings[0], field)
+        is_node = meanings == ["none"] and self.named("node")[:1] == [field] and not draft.having("node")
+        draft.give("node" if is_node else meanings[0], field)
 
     def _as_value(self, field: str) -> Iterator[str]:
         """A field may hold the answers or the inputs of operations that have none so far."""

@@ -278,7 +278,11 @@ class _Search:
         ids = self.candidates("id", lambda each: pairs(each) and count(each) == sum(opens), any_name=True)
         clients = [each for each in known if pairs(each) and (count(each) > 1 or stem(each) in OFFICIAL)][:1]
         if not clients and not draft.is_given("client"):
-            unknown = [each for each in draft.free(self.columns) if not suggested(each) and stem(each) not in HARMLESS]
+            unknown = [
+                each
+                for each in draft.free(self.columns)
+                if suggested(each).keys() <= {"node", "id"} and stem(each) not in HARMLESS
+            ]
             others = [
                 each
                 for each in unknown

@@ -11,6 +11,7 @@ from ..application.operations import Cells
 from ..rows.table import Table
 from ..vocabulary import CHANGING, READING, REFUSABLE, TAKEN, known_meaning, stems
 from .draft import Draft
+from .field_names import stem
 from .sample import elements, proves_answer
 
 _SENTENCES: Final = 4
@@ -68,8 +69,18 @@ def _meanings(draft: Draft, column: _Column, f: str, value: Any) -> Sequence[str
     flag = "found" if kind in READING else "swapped" if kind == "cas" else ""
     if value is False and {*draft.having(flag)} & {*draft.having("outcome")}:
         return ["ok"]
+    if value is False and kind in READING and not is_proven and not draft.having("error"):
+        is_of_reads = all(draft.names[name] in READING for name, each in column.seen if each is False)
+        if is_of_reads and (kind in ("dequeue", "pop") or "ok" in map(stem, draft.having("outcome"))):
+            return ["info", "absent"]  # as Go's `value, ok := …`
     if known == "absent":
-        return ["ok" if is_proven else "absent"] if kind not in CHANGING - {"delete"} else ["fail"]
+        return (
+            ["ok" if is_proven else "absent"]
+            if kind not in CHANGING - {"delete"}
+            else ["fail"]
+            if kind in REFUSABLE or type(value) is int
+            else ["info", "ok", "fail"]
+        )
     if known in ("fail", "info") and is_proven and kind in READING:
         return ["ok", known]
     if (

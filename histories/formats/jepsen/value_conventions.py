@@ -15,7 +15,8 @@ from typing import Any, Final, TypeGuard
 from msgspec.structs import replace
 
 from ....errors import HistoryError
-from ...column_functions import distinct
+from ...column_functions import distinct, picked
+from ...column_functions import kinds as distinct_rows
 from ...columns import OUTCOMES, Columns
 from ...event import Event, Invocation, NemesisEvent
 from ...history import History
@@ -89,7 +90,7 @@ class _Values:
 def _asked(said: Columns) -> Iterable[tuple[Value, Value]]:
     """Each function with each of its inputs."""
     values = said.values
-    return ((values[f], values[given]) for f, given in set(zip(said.f, said.input, strict=True)))
+    return ((values[said.f[row]], values[said.input[row]]) for row in distinct_rows(said.f, said.input)[1])
 
 
 def _with_keys(said: Columns) -> Columns:
@@ -136,7 +137,7 @@ def _have_keys(said: Columns) -> bool:
             shown = True
         elif type(value[0]) not in (int, str):
             simple = False
-    answers = (said.values[number] for number in set(said.output))
+    answers = (said.values[number] for number in distinct(said.output))
     return shown or (simple and all(answer is None or _is_pair(answer) for answer in answers))
 
 
@@ -153,13 +154,13 @@ def _with_versions(said: Columns) -> tuple[Columns, bool]:
         return said, False
     if any(f == "cas" and not _is_couple(_part(value, 1)) for f, value in _asked(said)):  # a cas from nil
         return said, False
-    answers = [values[number] for number in set(said.output) if number]
+    answers = [values[number] for number in distinct(said.output) if number]
     if not all(_is_couple(value) and (value[0] is None or type(value[0]) is int) for value in answers):
         return said, False
     more = _Values(list(values))
     plain = {number: more.number(_part(values[number], 1)) for number in {*said.input, *said.output}}
-    version = {number: more.number(_part(values[number], 0)) for number in set(said.output)}
-    reads = {number for number in set(said.f) if values[number] in READS}
+    version = {number: more.number(_part(values[number], 0)) for number in distinct(said.output)}
+    reads = {number for number in distinct(said.f) if values[number] in READS}
     rows = list(zip(said.f, said.output, strict=True))
     told = any(answer for f, answer in rows if f in reads) and any(
         version[answer] for f, answer in rows if f not in reads
@@ -182,7 +183,7 @@ def _with_transactions(said: Columns) -> Columns:
         return said
     values = _Values(list(said.values))
     txn = values.number(TXN)
-    names = {number: txn if steps.get(str(said.values[number])) else number for number in set(said.f)}
+    names = {number: txn if steps.get(str(said.values[number])) else number for number in distinct(said.f)}
     return replace(said, f=array("i", map(names.__getitem__, said.f)), values=values.values)
 
 
@@ -194,18 +195,20 @@ def _with_answers(said: Columns, outright: Sequence[int], names: Mapping[str, st
     repeating = {f for f, kind in kinds.items() if kind not in READING | {TXN, "exchange", "fetch-add"}}
     sums = {f for f, kind in kinds.items() if kind in COUNTING | {"add"}}
     unsure = sums | {f for f in repeating if kinds[f] not in WRITING | {"cas", "acquire", "release", "transfer"}}
-    for f, given, answer in {*zip(said.f, said.input, said.output, strict=True)} if unsure else ():
+    columns = said.f, said.input, said.output, said.outcome, array("B", outright)
+    alike, first = distinct_rows(*columns)
+    rows = [*zip(first, *(picked(column, first) for column in columns), strict=True)]
+    for _, f, given, answer, _, _ in rows if unsure else ():
         if f in unsure and answer and value[answer] != value[given] and (f not in sums or type(value[answer]) is int):
             repeating -= sums if f in sums else {f}
     compared = {f for f, kind in kinds.items() if kind == "cas"}
-    output = array("i", said.output)
-    rows = zip(said.f, said.input, said.output, said.outcome, outright, strict=True)
-    for row, (f, given, answer, outcome, stands) in enumerate(rows):
+    output = picked(said.output, first)
+    for place, (row, f, given, answer, outcome, stands) in enumerate(rows):
         if f in compared and not _is_couple(value[given]):
             why = f"the input of cas is {value[given]!r}: it must be the list [expected, new]"
             raise MisreadError(why, said.call[row])
         if f in repeating and outcome == _OK and not stands and (answer in (0, given) or value[answer] == value[given]):
-            output[row] = true if f in compared else 0
+            output[place] = true if f in compared else 0
     if "transfer" in kinds.values():
         maps: Any = {
             each: value[each] for each in distinct(said.input) if _names(value[each]) == ["amount", "from", "to"]
@@ -214,7 +217,7 @@ def _with_answers(said: Columns, outright: Sequence[int], names: Mapping[str, st
             each: values.number((source[1], target[1], amount[1])) for each, (amount, source, target) in maps.items()
         }
         said = replace(said, input=array("i", map(triples.get, said.input, said.input)))
-    return replace(said, output=output, values=values.values)
+    return replace(said, output=picked(output, alike), values=values.values)
 
 
 def _names(value: Value) -> list[Value]:

@@ -14,7 +14,7 @@ from ..inference.field_names import RANKS, suggested
 from ..vocabulary import INVOKE, OPERATIONS, normal, operation
 from . import logs, printed
 from .atoms import shorten
-from .lines import Lines, Source, describe
+from .lines import Lines, Source, describe, left_out
 from .tables import rows
 from .times import is_time
 from .torn import is_cut_off
@@ -58,7 +58,7 @@ class Records(Source):
 
     def __init__(self, path: str, data: bytes) -> None:
         super().__init__(path)
-        self._data = _unfenced(data)
+        self._data = _without_prose(self, data)
 
     def __iter__(self) -> Iterator[Record]:
         return map(without_variants, _unfolded(self._records()))
@@ -92,9 +92,22 @@ class Records(Source):
             raise self.blame("not UTF-8 text: save it as UTF-8") from None
 
 
-def _unfenced(data: bytes) -> bytes:
-    """The text without the fence of Markdown around it."""
-    return re.sub(rb"(?m)^```\w*\s*?$", b"", data) if data[:100].lstrip().startswith(b"```") else data
+def _without_prose(source: Source, data: bytes) -> bytes:
+    """Of a text around printed JSON, such as an issue in Markdown, the JSON alone; other lines become empty."""
+    begins = rb"(?m)^(?:```\w*\s*\n\s*[\[{]|[^\n\[{]*\[\s*\n\s*\{\s*\n\s*\")"
+    if _JSON.match(data[:SIZE].lstrip()) or not re.search(begins, data[:SIZE]):
+        return data
+    lines, is_inside, is_fenced, others = data.split(b"\n"), False, b"```" in data, []
+    for number, line in enumerate(lines):
+        if is_fenced and line.startswith(b"```"):
+            is_inside, lines[number] = not is_inside, b""
+        elif not is_fenced and (line.startswith(b"]") if is_inside else line.rstrip().endswith(b"[")):
+            is_inside, lines[number] = not is_inside, b"]" if is_inside else b"["
+        elif not is_inside and line.strip():
+            lines[number] = b""
+            others.append(number + 1)
+    source.warnings += left_out(others)
+    return b"\n".join(lines)
 
 
 def _unfolded(records: Iterable[Record]) -> Iterator[Record]:

@@ -3,6 +3,7 @@
 Any other file is read record by record. So errors are reported in one place, with and without native code.
 """
 
+import re
 from array import array
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
@@ -86,9 +87,22 @@ def read_natively(data: bytes, format: str) -> History | None:
     found = getattr(_reader, f"read_{format}")(data, 0) if plain.NATIVE and format not in ("records", "etcd") else ()
     with suppress(HistoryError, msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         history = (_of_jepsen if format in ("jepsen", "elle") else _of_lines)(found, data, format) if found else None
-        if history and history.reading and is_complete(history, format, history.reading.fields["none"]):
-            return history
+        if history and history.reading:
+            unused = [each for each in history.reading.fields["none"] if not _is_inert(data, each, history)]
+            return history if is_complete(history, format, unused) else None
     return None
+
+
+def _is_inert(data: bytes, field: str, history: History) -> bool:
+    """Whether an unknown field of JSON tells no operations apart: all records have one value, or each has its own."""
+    columns, reading = history.columns, history.reading
+    if stem(field) in HARMLESS or not suggested(field).keys() <= {"id", "index", "remark"} or not reading:
+        return False
+    if reading.format == "jepsen" or not (any(columns.input) and any(columns.output)):
+        return False
+    values = re.findall(b'"%s": ?("[^"]*"|[0-9]+)' % re.escape(field.encode()), data)
+    are_ids = reading.format == "paired" and "remark" not in suggested(field) and len({*values}) == len(values) > 3
+    return len(values) == reading.records and (are_ids or len({*values}) == 1)
 
 
 def _of_lines(found: Any, data: bytes, format: str) -> History | None:

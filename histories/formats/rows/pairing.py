@@ -2,6 +2,7 @@
 
 from array import array
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import count
 from typing import Any, Final
 
 from msgspec import Struct
@@ -48,6 +49,11 @@ def pair(path: str, lines: Sequence[int], events: Iterable[tuple[Any, ...]], *, 
             found.asked.append(row)
             found.answered.append(None)
             continue
+        if waiting and len(waiting) == 1 and waiting[0][1:3] == (f, key):  # as nearly always
+            number = waiting.pop()[0]
+            found.answered[number] = row
+            found.order.append(~number)
+            continue
         fitting = [each for each in waiting or () if f is None or (f == each[1] and key in (None, each[2]))]
         if len(fitting) > 1:
             fitting = [each for each in fitting if each[3] == value] or fitting
@@ -91,8 +97,12 @@ def in_columns(
     rows = [each for each in order if each >= 0]
     values: list[Value] = [None]
     numbers: dict[Value, int] = {None: 0}
+    objects: dict[int, int] = {}
 
     def added(value: Any, line: int) -> int:
+        if id(value) in objects:
+            return objects[id(value)]
+        objects[id(value)] = len(values)
         if type(value) in (int, str):  # values of other types may be equal without being the same
             numbers[value] = len(values)
         try:
@@ -102,10 +112,15 @@ def in_columns(
         return len(values) - 1
 
     def numbered(name: str) -> "array[int]":
-        lines = given.get("last line", line) if name == "output" else line
-        cells = zip(map(given[name].__getitem__, rows), rows, strict=True)
+        cells, lines = [*map(given[name].__getitem__, rows)], given.get("last line", line) if name == "output" else line
+        if _SIMPLE.issuperset(map(type, cells)):
+            new = [each for each in dict.fromkeys(cells) if each not in numbers]
+            numbers.update(zip(new, count(len(values))))
+            values.extend(new)
+            return array("i", map(numbers.__getitem__, cells))
+        both = zip(cells, rows, strict=True)
         return array(
-            "i", [numbers[v] if type(v) in _SIMPLE and v in numbers else added(v, lines[row]) for v, row in cells]
+            "i", [numbers[v] if type(v) in _SIMPLE and v in numbers else added(v, lines[row]) for v, row in both]
         )
 
     return Columns(

@@ -1,0 +1,147 @@
+"""Every record, field and word of a foreign file is accounted for, and a doubt that matters becomes a question."""
+
+import json
+import pickle
+import re
+import shlex
+from pathlib import Path
+
+import pytest
+
+import splitbrain
+from splitbrain.bench.cli.main import run
+
+
+def table(folder: Path, text: str) -> str:
+    """Write operations that follow one another, given as a header and rows with blanks between them."""
+    header, *rows = text.split()
+    lines = (f"{row},{10 * at + 1},{10 * at + 5}" for at, row in enumerate(rows))
+    (folder / "h.csv").write_text("\n".join((f"{header},start,end", *lines)))
+    return str(folder / "h.csv")
+
+
+TERM = "client,op,term,value 0,write,1,5 0,write,2,6 1,read,1,5"
+
+
+def test_the_question_comes_with_commands(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    path = table(tmp_path, TERM)
+    assert run(["check", path, "--model", "register"]) == 2
+    assert capsys.readouterr().out.replace(path, "h.csv").splitlines() == [
+        "UNKNOWN  h.csv  It depends on what `term` is:",
+        "  no meaning → invalid   splitbrain check h.csv --model register --fields none=term",
+        "  the key    → valid     splitbrain check h.csv --model register --fields key=term",
+        "  Read as --fields client=client,f=op,value=value,call=start,return=end,none=term: 3 records, 3 operations",
+    ]
+
+
+def test_readings_that_agree_give_the_verdict(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    assert run(["check", table(tmp_path, TERM.replace("read,1,5", "read,2,6"))]) == 0
+    assert "note: the file does not say what `term` is; all readings give this verdict" in capsys.readouterr().out
+
+
+def test_python_has_the_reading_and_the_question(tmp_path: Path) -> None:
+    history = pickle.loads(pickle.dumps(splitbrain.load(table(tmp_path, TERM))))
+    assert history.reading.fields["none"] == ("term",)
+    assert "the key → valid: --fields key=term" in splitbrain.check(history).reason
+    assert "may need --fields key=term" in history.filter(f="read").warnings[0]
+    path = table(tmp_path, "op,value read,void write,1")
+    assert splitbrain.check(splitbrain.load(path, answers={"void": "null"}))
+    with pytest.raises(splitbrain.UsageError, match="does not say what a word means"):
+        splitbrain.load(path, answers="void=perhaps")
+
+
+@pytest.mark.parametrize(
+    ("text", "valid", "invalid"),
+    [
+        ("op,value,status write,1,ok write,2,zork read,1,ok", "zork=fail", "zork=ok"),
+        ("op,value,error write,1, write,2,zork read,2,", "zork=info", "zork=fail"),
+        ("op,value,zork write,1,aye write,2,nay read,1,aye", "outcome=zork", "none=zork"),
+        ("op,value,zork write,1,0 write,2,14 read,1,0", "error=zork", "none=zork"),
+        ("op,value read,zork write,1", "zork=null", "zork=value"),
+        ("op,value read,-1 write,1", "-1=null", "-1=value"),
+        ("op,value,ok put,1,true get,,false", "false=info", "false=absent"),
+        ("op,zork,result inc,5, read,,5", "input=zork", "none=zork"),
+        ("op,value inc,1 inc,2 read,2", "output=value", "value=value"),
+        ("op,result inc,0 inc,1 read,2", "inc=fetch-add", "inc=inc"),
+        ("op,arg,result put,5, put,6,5 put,7,5", "put=put", "put=exchange"),
+        ("op,value push,1 push,2 pop,1", "pop=dequeue", "pop=pop"),
+        ("op,lock,node acquire,a,n1 release,a,n2", "none=node", "client=node"),
+        ("op,value,a,b,result write,1,,, cas,,1,2,true", "expected=a,new=b", "expected=b,new=a"),
+        ("op,key,zork,value write,k,a,1 write,k,b,2 read,k,a,1 read,k,b,2", "key=zork+key", "none=zork"),
+        ('op,value,status,zork write,1,ok, cas,"[1,2]",ok,false read,2,ok,', "none=zork", "output=zork"),
+    ],
+)
+def test_questions(text: str, valid: str, invalid: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    assert run(["check", table(tmp_path, text)]) == 2
+    lines = re.findall(r"→ (\w+) +splitbrain (.*)", capsys.readouterr().out)
+    for code, (grade, option) in enumerate((("valid", valid), ("invalid", invalid))):
+        [command] = [command for said, command in lines if said == grade and option in command]
+        assert run(shlex.split(command)) == code
+
+
+@pytest.mark.parametrize(
+    ("text", "options", "right", "wrong"),
+    [
+        ("op,value,status write,1,ok write,2,ok read,{},zork", "", 2, 1),
+        ("op,message send,a1 send,a2 receive,{}", "", "a1", "a2"),
+        ("op,result get, incr,1 get,{}", "", 1, ""),
+        ("op,value read,{} write,full", "--model 'register:\"empty\"'", "empty", "full"),
+        ("op,value read,0 write,1 read,{}", "--answers 0=null", 1, 0),
+        ("op,value,result write,40, incr,,41 getset,7,{}", "", 41, 40),
+        ("op,old,new,result write,,5, cas,5,6,5 cas,5,7,{}", "", 6, 5),
+        ("op,value push,1 push,2 peek,2 pop,{}", "--model stack", 2, 1),
+        ("op,value push,1 push,2 pop,{}", "--model queue", 1, 2),
+        ("op,value enqueue,10 enqueue,9 enqueue,11 dequeue,{}", "--model priority-queue", 9, 10),
+        ("op,value push,10 push,11 push,9 pop,{}", "--model priority-queue:max", 11, 9),
+        ('op,value transfer,"[0,1,5]" read,"[-5,{}]"', "--model bank:0,overdraft", 5, 4),
+        ('op,value read,"[0,0]" transfer,"[0,1,5]" read,"[-5,{}]"', "--model bank:overdraft", 5, 4),
+        ('op,value transfer,"[0,1,5]" read,"[2,{}]"', """--model 'bank:{"0":7,"1":1}'""", 6, 5),
+        ("op,key,value read,x,5 delete,x, read,z, read,x,{}", """--model 'register:{"x":5}'""", "", 5),
+    ],
+)
+def test_verdicts(text: str, options: str, right: object, wrong: object, tmp_path: Path) -> None:
+    for code, last in enumerate((right, wrong)):
+        assert run(["check", table(tmp_path, text.format(last)), *shlex.split(options)]) == code
+
+
+STALE = [
+    {"client": 0, "op": f, "value": value, "start": 9 * at, "end": 9 * at + 5}
+    for at, (f, value) in enumerate((("write", 1), ("write", 2), ("read", 1)))
+]
+PAIRS = [" ".join(f"{name}={value}" for name, value in each.items()) for each in STALE]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        f"WARN gave up on {json.dumps(STALE)}",
+        f"level=warn n=3 history={json.dumps(STALE)}",
+        f"level=warn n=3 msg={json.dumps(json.dumps(STALE))}",
+        f"INFO {json.dumps({'seed': 1, 'history': STALE})}",
+        f"AssertionError: {STALE}",
+        f"INFO {STALE[0]}\nINFO {STALE[1]} {STALE[2]}",
+        "failed: " + "; ".join(PAIRS),
+        "failed: " + ", ".join(f"Op({each.replace(' ', ', ')})" for each in PAIRS),
+        json.dumps({"level": "warn", "time": 5, "text": f"history: {json.dumps(STALE)}"}),
+        "\n".join(json.dumps({"Action": "output", "Test": "T", "Output": f"a.go:1: {each}\n"}) for each in PAIRS),
+        "\n".join(json.dumps({"batch": 1, "done": each}) for each in ([], STALE[:2], STALE[2:])),
+        f"I saw this:\n\n```json\n{json.dumps(STALE, indent=1)}\n```\nIs it a bug?",
+        f"the test failed:\n{json.dumps(STALE, indent=1)}\ndone",
+        "".join(map(json.dumps, STALE)),
+    ],
+)
+def test_no_record_is_lost(text: str, tmp_path: Path) -> None:
+    (tmp_path / "history").write_text(text)
+    assert len(splitbrain.load(tmp_path / "history")) == 3
+    assert splitbrain.check(tmp_path / "history").validity == "invalid"
+
+
+def test_a_rare_word_late_in_a_long_file_is_noticed(tmp_path: Path) -> None:
+    rows = " ".join(f"write,{value}, read,{value}," for value in range(1, 700))
+    verdict = splitbrain.check(table(tmp_path, f"op,value,zork {rows} write,900,dropped read,699,"))
+    assert verdict.reason.startswith("It depends on what `zork` is")
+
+
+def test_too_many_readings_are_no_pass(tmp_path: Path) -> None:
+    rows = " ".join(f"write,{value},{word}" for value, word in enumerate(("aa", "bb", "cc", "dd", "ee", "ok")))
+    assert "too many readings" in splitbrain.check(table(tmp_path, f"op,value,status {rows}")).reason
