@@ -80,7 +80,7 @@ def with_usual_names(history: History, given: Mapping[str, str], known: Set[str]
     if unknown := functions(history) - known:
         from ...histories.formats.vocabulary import operation
 
-        names = {f: history.reading.names[f] if history.reading else operation(f) for f in unknown}
+        names = {f: history.reading.names.get(f, f) if history.reading else operation(f) for f in unknown}
     return renamed(history, {f: ours for f, ours in {**names, **given}.items() if f != ours})
 
 

@@ -12,8 +12,10 @@ from ...errors import HistoryError
 from ...histories import files, store
 from ...histories.columns import OUTCOMES, Columns
 from ...histories.event import NemesisEvent
+from ...histories.formats.head import Head
 from ...histories.history import History, InColumns
 from ...histories.operation import Operation, Outcome
+from ...histories.reading import Reading
 from .columns import Transactions
 from .reader import read
 from .step_objects import with_steps
@@ -73,6 +75,15 @@ class TransactionFile(InColumns):
         history = cls.__new__(cls)
         vars(history).update(path=path, data=data, transactions=given, warnings=(), coarse=False, initial=None)
         return history
+
+    @cached_property
+    def reading(self) -> Reading | None:  # type: ignore[override]
+        """The constant reading of the file, if it is in a format of Jepsen."""
+        head = Head(self.data[:BEGINNING])
+        if not head.is_edn and "process" not in head.object:
+            return None
+        records = self.data.count(b":process " if head.is_edn else b'"process"')
+        return Reading("jepsen" if head.is_edn else "elle", records=records) if records else None
 
     @cached_property
     def whole(self) -> History:

@@ -158,7 +158,11 @@ class _Search(Sample):
         if not self.answers(draft.having("output") + values, READING) and not draft.is_given("output"):
             shared = self.answers(inputs, READING) - (self.inputs(inputs, READING) if draft.invocations else set())
             are_arguments = tuple in map(type, shared) and any(stem(each) in _LISTS for each in inputs)
-            if shared and not are_arguments and not draft.having("output"):
+            is_placeholder = (
+                {*map(type, shared)} == {str} and len(shared) == 1 and not shared & self.inputs(inputs, WRITING)
+            )
+            is_placeholder &= any(self.answers([each], READING) > shared for each in self.free())
+            if shared and not are_arguments and not is_placeholder and not draft.having("output"):
                 draft.give("value", *draft.fields.pop("input"))
         if values and not draft.invocations and not draft.is_given("value"):
             self._value_as_answer(values)
@@ -218,7 +222,7 @@ class _Search(Sample):
             is_listed and sizes <= {0, 1} and ("add" in self.kinds or not written & self.read(whole=True))
         ):
             return
-        if keyed and not draft.having("key"):
+        if keyed and not (draft.having("key") and self.determines(draft.having("key"), f"{field}.0")):
             draft.give("key", f"{field}.0")
         draft.fields["input"] = (f"{field}.{keyed:d}",)
         self.leaves = [each for each in self.leaves if each != field]

@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 from decimal import Decimal
 from functools import lru_cache
 from itertools import pairwise
-from math import inf, isfinite
+from math import inf
 from typing import Any, Final
 
 from ....errors import HistoryError
@@ -84,7 +84,7 @@ def unit_of(times: Collection[Any]) -> str:
     hours = [int(time.partition(":")[0]) for time in times if isinstance(time, str) and _HOUR.match(time)]
     if any(earlier - later > _HOURS // 2 for earlier, later in pairwise(hours)):
         raise HistoryError("the times go past midnight, and have no date: write one before them")
-    numbers = [time for time in map(_number, times) if isinstance(time, int | float) and isfinite(time)]
+    numbers = [time for time in map(_number, times) if isinstance(time, int | float) and abs(time) < 2**64]
     if not numbers:
         return "ns"
     fractions = any(isinstance(time, float) for time in numbers)
