@@ -170,8 +170,8 @@ class Socket(socket.socket):
         return self._end.recv(size)  # type: ignore[no-any-return]
 
     def recv_into(self, buffer: Any, size: int = 0, flags: int = 0) -> int:
-        room = memoryview(buffer).cast("B")
-        data = self.recv(size or len(room), flags)
+        room = _room(buffer, size)
+        data = self.recv(len(room), flags)
         room[: len(data)] = data
         return len(data)
 
@@ -182,8 +182,8 @@ class Socket(socket.socket):
         return data, shown(self.family, source)
 
     def recvfrom_into(self, buffer: Any, size: int = 0, flags: int = 0) -> tuple[int, Any]:
-        room = memoryview(buffer).cast("B")
-        data, source = self.recvfrom(size or len(room), flags)
+        room = _room(buffer, size)
+        data, source = self.recvfrom(len(room), flags)
         room[: len(data)] = data
         return len(data), source
 
@@ -241,6 +241,14 @@ class Socket(socket.socket):
         """Have the process wait. Raises TimeoutError."""
         if not self._network.machine.scheduler.wait(self._waits, over):
             raise TimeoutError("timed out")
+
+
+def _room(buffer: Any, size: int) -> memoryview:
+    """The first `size` bytes of a buffer, or all of them for 0."""
+    room = memoryview(buffer).cast("B")
+    if not 0 <= size <= len(room):
+        raise ValueError("nbytes is negative or greater than the length of the buffer")
+    return room[: size or None]
 
 
 class _Closed:
