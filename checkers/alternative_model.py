@@ -12,12 +12,14 @@ import msgspec
 
 from ..histories.history import History
 from ..histories.operation import Operation, Value
+from ..histories.selection import on_keys
 from .checker import Budget, stages
 from .counters import CHANGES
 from .linearizability import linearizable
 from .linearizability.engines.choose import decide
 from .models import MODELS, Model, by_name
 from .models.model import ANY
+from .models.operation_names import functions
 from .models.values import canonical
 from .verdict import Evidence, Validity, Verdict
 
@@ -43,6 +45,8 @@ def valid_instead(history: History, model: Model, verdict: Verdict, budget: Budg
     """
     if verdict.validity is not Validity.INVALID or not verdict.evidence:
         return None
+    if model.name.partition(":")[0] == "kv" and _is_after_a_write(history, verdict.evidence[0]):
+        return None
     seconds = SECONDS if budget.seconds is None else min(SECONDS, budget.seconds)
     for name in _others(model, verdict.evidence):
         other = by_name(name)
@@ -54,6 +58,15 @@ def valid_instead(history: History, model: Model, verdict: Verdict, budget: Budg
         if found.validity is Validity.VALID:
             return name
     return None
+
+
+def _is_after_a_write(history: History, evidence: Evidence) -> bool:
+    """Whether the key certainly had a value during all of the evidence, so that its first value cannot matter."""
+    if "delete" in functions(history):
+        return False
+    earlier = on_keys(history, [evidence.key]).get(evidence.key, ())
+    first = min(evidence.operations, key=lambda each: each.call)
+    return any(each.f in ("put", "write") and each.outcome == "ok" and each.precedes(first) for each in earlier)
 
 
 def _proves(evidence: Evidence, other: Model) -> bool:

@@ -10,7 +10,7 @@ from ...histories.collector import without_collector
 from ...histories.columns import Columns
 from ...histories.history import History
 from ...histories.operation import Value
-from ..models.model import Model
+from ..models.model import Model, one_object
 from ..models.programs import Programmed
 from ..models.values import same
 from ..verdict import Evidence, Validity
@@ -97,7 +97,7 @@ def _suits(model: Model, history: History) -> bool:
     return (
         kernel.NATIVE
         and len(history) >= LONG
-        and model.partition is Model.partition
+        and model.partition in (Model.partition, one_object)
         and (specialist == "sets" or (type(model.step) is Programmed and specialist in _SEARCHED))
         and history.is_whole
         and {f for f, _ in history.counts} <= model.functions
@@ -105,7 +105,7 @@ def _suits(model: Model, history: History) -> bool:
 
 
 def _judge_objects(model: Model, history: Columns, clock: Clock, known: Known) -> None:
-    found = objects.objects(history)
+    found = objects.objects(model, history)
     known.keys.extend(found.keys)
     specialist = choose.specialist_of(model)
     searched: Iterable[int] = range(len(found.keys))

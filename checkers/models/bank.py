@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from ...errors import HistoryError
 from ...histories.operation import Operation
-from .model import ANY, Anomaly, Model, State, Step, unnamed
+from .model import ANY, Anomaly, Model, State, Step, one_object, unnamed
 from .programs import CANNOT, Do, Instruction, Programmed
 
 
@@ -31,7 +31,7 @@ def bank(accounts: int, balance: int) -> Model:
         anomaly=lambda culprit, kept, operations: (
             anomaly(accounts * balance, accounts, culprit) or unnamed(culprit, kept, operations)
         ),
-        partition=lambda _: None,
+        partition=one_object,
     )
 
 

@@ -112,16 +112,15 @@ class _Accounts(Struct, frozen=True):
     def program(self, operation: Operation) -> Sequence[Instruction]:
         """Each account is a cell, and so is whether it is known, if it was not at first."""
         unknown = self.balance is None
-        if unknown and self.overdraft:
-            raise NoProgramError  # Instructions for unknown amounts keep them above 0.
+        credit = _credit(operation) if unknown and self.overdraft else 0
         if operation.f == "hold":
             pairs = cast("Held", operation.input)
             known = [Instruction(Do.PUT, (name, "known"), 1) for name, _ in pairs if unknown]
-            return [*known, *(Instruction(Do.PUT, *pair) for pair in pairs)]
+            return [*known, *(Instruction(Do.PUT, name, held + credit) for name, held in pairs)]
         if operation.f == "read":
             if not unknown:
                 return [Instruction(Do.IS, *pair) for pair in _found(operation)]
-            return [Instruction(Do.COUNT, name, amount, (name, "known")) for name, amount in _found(operation)]
+            return [Instruction(Do.COUNT, name, held + credit, (name, "known")) for name, held in _found(operation)]
         instructions = []
         for name, change in _changes(operation):
             if unknown and operation.f == "transfer":
@@ -131,6 +130,14 @@ class _Accounts(Struct, frozen=True):
             else:
                 instructions.append(Instruction(Do.ADD, name, change))
         return instructions
+
+
+def _credit(operation: Operation) -> int:
+    """An amount that programs add to all balances. They keep unknown balances above 0, and no history uses this up."""
+    pairs = cast("Held", operation.input) if operation.f == "hold" else (*_found(operation), *_changes(operation))
+    if any(abs(amount) >= 2**30 for _, amount in pairs):
+        raise NoProgramError
+    return 2**60
 
 
 def _found(operation: Operation) -> Held:

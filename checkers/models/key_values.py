@@ -137,7 +137,8 @@ def anomaly(culprit: Operation, kept: Sequence[Operation], operations: Sequence[
         if refused and _is_made_of(found, {text(each) for each in mutators}):
             return "refused, yet visible", tuple(refused[:3])
         return "value nobody wrote", ()
-    twice = [each for each in written if _appears_too_often(each, found, written)]
+    writers = {text(each): each for each in reversed(written)}
+    twice = [each for each in written if each is writers[text(each)] and _appears_too_often(each, found, written)]
     if twice:
         return "duplicate append", tuple(twice[:1])
     earlier = [each for each in kept if each.precedes(culprit)]
@@ -183,5 +184,7 @@ def _is_made_of(whole: str, texts: Iterable[str]) -> bool:
 def _appears_too_often(mutator: Operation, found: str, written: Sequence[Operation]) -> bool:
     """Whether a text that is part of no other appears in the string more often than it was written."""
     part = text(mutator)
+    if found.count(part) < 2:
+        return False
     same = [each for each in written if text(each) == part]
     return bool(part) and found.count(part) > len(same) == sum(part in text(each) for each in written)

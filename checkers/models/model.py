@@ -62,6 +62,10 @@ def unnamed(_culprit: Operation, _kept: Sequence[Operation], _operations: Sequen
     return "not linearizable", ()
 
 
+def one_object(_operation: Operation) -> None:
+    """The partition of a model whose operations may be on several keys."""
+
+
 class Adapted(Struct, frozen=True):
     """A history in the words of a model, and the model that fits it; `notes` say what had to be decided for that."""
 

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from ...errors import HistoryError
 from ...histories.operation import Operation, Value
-from .model import ANY, Model, State, Step
+from .model import ANY, Model, State, Step, one_object
 from .programs import CANNOT, Do, Instruction, Programmed
 from .values import canonical
 
@@ -44,7 +44,7 @@ def transactions(initial: Value = "") -> Model:
         is_read=lambda operation: operation.f == "multi_get",
         observes=observes,
         blind=blind,
-        partition=lambda _: None,
+        partition=one_object,
         summary="several keys at one moment: multi_get keys → values; multi_put [key, value] pairs; swap two keys",
     )
 

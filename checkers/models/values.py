@@ -23,7 +23,7 @@ def canonical(value: Hashable) -> Hashable:
     if isinstance(value, float):
         return "float", value if value == value else "nan"
     if isinstance(value, tuple):
-        return "tuple", *map(canonical, value)
+        return ("tuple", *value) if _SIMPLE.issuperset(map(type, value)) else ("tuple", *map(canonical, value))
     if isinstance(value, frozenset):
         return "frozenset", frozenset(map(canonical, value))
     return type(value).__name__, value

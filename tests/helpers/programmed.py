@@ -72,6 +72,7 @@ KINDS: Final[Mapping[str, Kind]] = {
     "bank of three": Kind(bank(3, 3), asked(transfer=ACCOUNTS, read=((0, 1, 2), (1, 1), (2,))), ((3, 3, 3), (3,), 3)),
     "bank:3": Kind(by_name("bank:3"), asked(transfer=ACCOUNTS, read=(None,)), FOUND),
     "bank": Kind(by_name("bank"), asked(transfer=ACCOUNTS, read=(None,)), FOUND),
+    "bank:overdraft": Kind(by_name("bank:overdraft"), asked(transfer=ACCOUNTS, read=(None,)), (*FOUND, ((1, -1),))),
     "transactions": Kind(by_name("transactions"), on_keys, (("",), ("", ""), (1, "a"), (True,), None)),
     "versioned": Kind(
         by_name("versioned"), asked(put=((1, 0), (2, 1), (1, 2), (2, 0)), get=(None,)), (True, False, *VERSIONS)

@@ -40,11 +40,11 @@ class Objects(Struct, frozen=True):
         return self.rows[self.ends[place - 1] if place else 0 : self.ends[place]]
 
 
-def objects(history: Columns) -> Objects:
-    """An object for each key, in the order of first use."""
+def objects(model: Model, history: Columns) -> Objects:
+    """The objects in the order of first use, for a model whose partition depends on the key alone."""
     of_rows, first = kinds(history.key)
     places: dict[Value, int] = {}  # A key may have several numbers.
-    of_kinds = [places.setdefault(history.values[history.key[row]], len(places)) for row in first]
+    of_kinds = [places.setdefault(model.partition(each), len(places)) for each in history.operations(first)]
     place = picked(array("i", of_kinds), of_rows)
     rows, ends = grouped(place, len(places))
     operations = [end - begin for begin, end in zip((0, *ends), ends, strict=False)]

@@ -1,5 +1,6 @@
 """Finds the answers that an operation could have given, given all other answers up to its return."""
 
+from collections import deque
 from collections.abc import Iterator, Sequence
 from json import dumps
 from typing import Final
@@ -15,6 +16,9 @@ MOST: Final = 8
 
 WORK: Final = 20_000
 """Maximum number of steps of the search."""
+
+HOPELESS: Final = 4
+"""The search goes breadth first, and ends early if at its pace it would need this many times as many steps."""
 
 LONGEST: Final = 2_000
 """Maximum number of operations of an object whose answers are searched."""
@@ -33,13 +37,15 @@ def allowed_answers(model: Model, operations: Sequence[Operation], culprit: Oper
     required = sum(1 << place for place, each in enumerate(before) if each.return_ is not None and each.return_ <= end)
     found: set[str] = set()
     seen: set[object] = set()
-    work: list[tuple[int, State, str | None]] = [(0, model.initial, None)]
-    for _ in range(WORK):
+    work: deque[tuple[int, State, str | None]] = deque([(0, model.initial, None)])
+    for steps in range(WORK):
         if not work:
             return tuple(sorted(found, key=lambda text: (len(text), text)))
         if len(found) > MOST or clock.spent():
             break
-        done, state, answer = work.pop()
+        done, state, answer = work.popleft()
+        if steps * len(before) > HOPELESS * WORK * (done.bit_count() + 1):
+            break
         if (configuration := (done, canonical(state), answer)) in seen:
             continue
         seen.add(configuration)

@@ -33,7 +33,7 @@ def test_the_first_look_agrees_with_the_engines_in_python(name: str, share: floa
     assert 0.05 < sum(valid for valid, _ in results) / len(results) < 0.95
 
 
-@pytest.mark.parametrize("name", ["cas-register", "kv", "set", "counter", "versioned"])
+@pytest.mark.parametrize("name", ["cas-register", "kv", "set", "counter", "versioned", "bank", "transactions"])
 def test_a_valid_history_needs_no_operation_objects(name: str) -> None:
     kind = next(each for each in evidence.KINDS if each.name == name)
     history = History.from_columns(Columns.of(evidence.made(kind, 1_000, clients=5)))
