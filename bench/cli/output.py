@@ -1,10 +1,18 @@
-"""The exit code of a command whose output could not be written."""
+"""Prints lines, and gives the exit code of a command whose output could not be written."""
 
 import sys
 from contextlib import suppress
 
 from ...histories.standard_output import lost
 from ..exits import BAD_INPUT, worst
+
+
+def echo(text: str, *, err: bool = False) -> None:
+    """Print a line at once, to standard output or standard error."""
+    stream = sys.stderr if err else sys.stdout
+    if stream is not None:
+        stream.write(f"{text}\n")
+        stream.flush()
 
 
 def unless_lost(code: int) -> int:

@@ -9,13 +9,12 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING
 
-import click
-
 from ...checkers.checker import Budget
 from ...errors import SplitbrainError
 from ...histories.units import SECOND
-from ...reports.summary import Line, details, headline, paint
+from ...reports.summary import STYLES, Line, details, headline, paint
 from ...reports.words import printable
+from .output import echo
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -34,6 +33,8 @@ SLOWEST = 10.0
 
 COLOURS = ("FORCE_COLOR", "TTY_COMPATIBLE")
 """Variables that say that a file is to be written like a terminal."""
+
+ANSI = {"bold": "1", "dim": "2", "red": "31", "green": "32", "yellow": "33", "cyan": "36"}
 
 RUNNING = ("faults", "probes", "final")
 """The phases in which clients ask."""
@@ -55,7 +56,7 @@ class Status:
     def say(self, text: str) -> None:
         """Show this from now on."""
         if not self.in_place:
-            click.echo(printable(text), err=True)
+            echo(printable(text), err=True)
             return
         from rich.live import Live
         from rich.text import Text
@@ -92,7 +93,7 @@ class Reporter:
         """Take in how far the run is, to be shown when it is time."""
         if progress.waits.startswith("warning: "):  # it is needed before the run, and must stay on the screen
             with self.silent():
-                click.echo(printable(progress.waits), err=True)
+                echo(printable(progress.waits), err=True)
             return
         if self._progress is None or self._progress.phase != progress.phase:
             self._since = time.monotonic()
@@ -233,13 +234,27 @@ def show(lines: Sequence[Line]) -> None:
         return
     safe = [Line(printable(line.text), line.tone) for line in lines]
     if not (sys.stdout.isatty() or any(map(os.environ.get, COLOURS))):
-        click.echo("\n".join(line.text for line in safe))
+        echo("\n".join(line.text for line in safe))
         return
-    from rich.console import Console  # Only a terminal waits for it to load.
+    if _is_usual_terminal():
+        echo("\n".join(_coloured(part) for line in safe for part in folded(line)))
+        return
+    from rich.console import Console  # which takes as long to load as a small check
 
     console = Console(highlight=False, soft_wrap=True)
     shown = [part for line in safe for part in folded(line)] if console.is_terminal else safe
     console.print(paint(shown), soft_wrap=True)
+
+
+def _is_usual_terminal() -> bool:
+    """Whether the terminal certainly shows ANSI colours, and no variable asks for anything else."""
+    is_known = os.name == "posix" and os.environ.get("TERM", "").startswith(("xterm", "screen", "tmux"))
+    return is_known and os.environ.keys().isdisjoint(("NO_COLOR", *COLOURS))
+
+
+def _coloured(line: Line) -> str:
+    codes = ";".join(ANSI[word] for word in STYLES[line.tone].split())
+    return f"\x1b[{codes}m{line.text}\x1b[0m" if codes and line.text else line.text
 
 
 def folded(line: Line) -> list[Line]:

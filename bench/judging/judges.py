@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ...checkers import transactions
 from ...checkers.checker import Checker
 from ...checkers.linearizability import linearizable
 from ...checkers.models import Model
 from ...checkers.models.catalogue import named
 from ...checkers.models.operation_names import functions
-from ...checkers.transactions import are_transactions, isolation
 from ...errors import RunDirectoryError
 from ...histories.history import History
 from ...histories.reading import Reading
@@ -44,8 +44,8 @@ def judges(
 ) -> Judges:
     """The checkers that the user chose, else one that fits the operations. Raises NoModelError if none does."""
     guessed = chosen is None
-    if chosen is None and engine is None and are_transactions(history):
-        chosen = isolation()
+    if chosen is None and engine is None and transactions.are_transactions(history):
+        chosen = transactions.isolation()
     if chosen is None and "watch" in functions(history) and functions(history) & {"follow", "final-watch"}:
         chosen = named("watch")
     if chosen is None:

@@ -26,16 +26,16 @@ finds a cycle if there is none. `anomalies` names a violation, `verification` co
 `sentences` explains it.
 """
 
+from importlib import import_module
 from typing import TYPE_CHECKING
-
-from .checker import Isolation, isolation
-from .columns import Transactions
-from .levels import EVERY, LEVELS, level_named
-from .steps import are_transactions, transactions_of
-from .verdict import IsolationVerdict, LevelVerdict, judge
 
 if TYPE_CHECKING:
     from .anomalies import Anomaly, Reason
+    from .checker import Isolation, isolation
+    from .columns import Transactions
+    from .levels import EVERY, LEVELS, level_named
+    from .steps import are_transactions, transactions_of
+    from .verdict import IsolationVerdict, LevelVerdict, judge
 
 __all__ = [
     "EVERY",
@@ -53,10 +53,12 @@ __all__ = [
     "transactions_of",
 ]
 
+_MODULES = ("steps", "levels", "verdict", "checker", "anomalies")
+"""The modules with these names. A check of other histories loads only the first."""
+
 
 def __getattr__(name: str) -> object:
-    if name not in ("Anomaly", "Reason"):
+    if name not in __all__:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    from . import anomalies  # which takes long to load, and is needed only where something is wrong
-
-    return getattr(anomalies, name)
+    contents = (vars(import_module(f".{module}", __name__)) for module in _MODULES)
+    return next(content[name] for content in contents if name in content)

@@ -7,8 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.bench.cli import main
+from splitbrain.bench.cli import main, terminal
 from splitbrain.checkers.linearizability.engines import kernel
+from splitbrain.reports.summary import STYLES, Line
 
 NATIVE = "native" if kernel.NATIVE else "not native"
 OURS = """{"format":"splitbrain","version":1}
@@ -205,3 +206,28 @@ def test_answers_of_our_own_runs_are_values_whatever_they_say() -> None:
 def test_devices_are_refused(capsys: pytest.CaptureFixture[str]) -> None:
     assert check("/dev/zero") == 254
     assert capsys.readouterr().err == "splitbrain: /dev/zero: a device, not a file\n"
+
+
+def test_a_check_without_options_loads_no_parser_and_prints_the_same() -> None:
+    write("h.jsonl", OURS)
+    command = [sys.executable, "-X", "importtime", "-m", "splitbrain", "check"]
+    short, parsed = (
+        subprocess.run([*command, *more, "h.jsonl", "missing"], capture_output=True, text=True)
+        for more in ((), ("--",))
+    )
+    assert (short.returncode, short.stdout) == (parsed.returncode, parsed.stdout)
+    assert short.stdout.startswith("VALID")
+    assert ["click.core" in each.stderr for each in (short, parsed)] == [False, True]
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="rich chooses the colours there")
+def test_a_usual_terminal_gets_the_colours_of_rich(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
+    shown = []
+    for name in ("xterm", "another"):
+        monkeypatch.setenv("TERM", name)
+        terminal.show([Line(text, tone) for tone in STYLES for text in ("", "some words")])
+        shown.append(capsys.readouterr().out)
+    assert shown[0] == shown[1]

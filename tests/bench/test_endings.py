@@ -190,7 +190,7 @@ def test_ctrl_c_does_not_change_the_verdict_of_a_check(place: str, monkeypatch: 
     writes = [operation(number, "write", value, None) for number, value in enumerate(answers)]
     save(History([*writes, operation(2, "read", None, answers[0])]), "stale.jsonl")
     monkeypatch.setattr(PRESSES, "_waits", True)  # of the command before
-    press(f"cli.check.{place}", monkeypatch)
+    press(f"cli.checking.{place}", monkeypatch)
     assert main.run(["check", "stale.jsonl", "--report", "page.html"]) == 1
 
 

@@ -1,0 +1,163 @@
+"""Judges the histories that `splitbrain check` is given, and prints the results."""
+
+import os
+from collections.abc import Iterator, Sequence
+from fnmatch import fnmatch
+from typing import TYPE_CHECKING
+
+from ...checkers import transactions
+from ...checkers.checker import Budget, Checker
+from ...checkers.models import NAMES, Model
+from ...checkers.models.catalogue import named
+from ...checkers.models.operation_names import parse_names
+from ...errors import HistoryError, RunDirectoryError, SplitbrainError, UsageError
+from ...histories.collector import rare_collections
+from ...reports.words import printable, printable_json
+from ..exits import BAD_INPUT, NOT_A_PASS, of_grade, worst
+from ..interrupts import PRESSES
+from ..judging.judge import Asked, Checked, judge
+from .check_output import choices, details, headline, read_as, to_json, write_report
+from .histories import histories, parts, passed_over
+from .output import echo
+from .terminal import show
+
+if TYPE_CHECKING:
+    from ..workloads.workload import Workload
+
+
+@rare_collections()
+def check_paths(
+    paths: Sequence[str],
+    budget: Budget | None = None,
+    *,
+    models: Sequence[str] = (),
+    level: str | None = None,
+    renames: Sequence[str] = (),
+    workload: str | None = None,
+    format: str | None = None,
+    fields: Sequence[str] = (),
+    answers: Sequence[str] = (),
+    engine: str | None = None,
+    as_json: bool = False,
+    report: str | None = None,
+) -> int:
+    """Judge and show each history, and return the exit code. The options are described in check.py."""
+    if report is not None and len(paths) > 1:
+        raise UsageError(f"--report is for one history: {len(paths)} are named")
+    if report is not None and not os.path.isdir(os.path.dirname(report) or "."):
+        raise UsageError(f"--report {report}: there is no folder {os.path.dirname(report)}: make it first")
+    if level is not None and (models or workload):
+        raise UsageError("--level is for transactions, which need neither --model nor --workload: leave that out")
+    by_pattern = [_model(text) for text in models] if level is None else [("*", transactions.isolation(level))]
+    names = parse_names(renames)
+    by = None if workload is None else _workload(workload)
+    budget = budget or Budget()
+    found, codes = _found(paths)
+    if report is not None and len(found) > 1:
+        raise UsageError(f"--report is for one history: there are {len(found)} in {paths[0]}")
+    if report is not None and os.path.realpath(report) in {os.path.realpath(file) for _, file in found}:
+        raise UsageError(f"--report {report}: that is the history itself: name another file")
+    try:
+        for name, file in found:
+            codes.append(NOT_A_PASS)  # should it be interrupted
+            try:
+                asked = Asked(
+                    _model_for(name, by_pattern), by, format, engine, names, ",".join(fields), ",".join(answers)
+                )
+                again = _again(name, asked, models, level, workload)
+                for checked in _told(judge(file, asked, budget, name), as_json, again, alone=len(found) == 1):
+                    codes[-1] = of_grade(checked.grade)
+            except SplitbrainError as error:
+                codes[-1] = _refuse(name, error)  # The others are still to be checked.
+                continue
+            if report is not None:
+                try:
+                    write_report(checked, report)
+                except RunDirectoryError as error:
+                    echo(printable(f"splitbrain: {error}"), err=True)
+                    codes.append(BAD_INPUT)
+            if checked.judged.interrupted:
+                break
+    except KeyboardInterrupt:
+        if set(codes) == {NOT_A_PASS}:
+            raise
+        echo("splitbrain: interrupted; the verdicts that were printed are final", err=True)
+    return worst(codes)
+
+
+def _again(name: str, asked: Asked, models: Sequence[str], level: str | None, workload: str | None) -> list[str]:
+    """The words of the command that judges this history again; the answer to a question is added to them."""
+    given = [("model", each) for each in models] + [("f", "=".join(each)) for each in asked.names.items()]
+    others = {
+        "level": level,
+        "workload": workload,
+        "format": asked.format,
+        "fields": asked.fields,
+        "answers": asked.answers,
+    }
+    words = (word for flag, value in (*given, *others.items()) if value for word in (f"--{flag}", value))
+    return ["splitbrain", "check", name, *words]
+
+
+def _told(stages: Iterator[Checked], as_json: bool, again: Sequence[str], *, alone: bool) -> Iterator[Checked]:
+    """Show a history while it is judged, the verdict first. Each that is given has been shown."""
+    first = next(stages)
+    if as_json:
+        checked = [first, *stages][-1]
+        echo(printable_json(to_json(checked)))
+        yield checked
+    elif alone:
+        with PRESSES.held():
+            show([headline(first), *choices(first, again)])
+            yield first
+        checked = [first, *stages][-1]
+        show(details(checked, first))
+        yield checked
+    else:
+        checked = next(stages, first)  # Its one line tells no more than the name of what is wrong.
+        with PRESSES.held():
+            show([headline(checked), *choices(checked, again), *read_as(checked, briefly=True)])
+            yield checked
+
+
+def _found(paths: Sequence[str]) -> tuple[list[tuple[str, str]], list[int]]:
+    """The name and the file of each history, and the exit codes of paths that name none."""
+    found: list[tuple[str, str]] = []
+    codes: list[int] = []
+    for path in paths:
+        try:
+            files = histories(path)
+        except HistoryError as error:
+            codes.append(_refuse(path, error))
+        else:
+            found += files.files
+            if files.others:
+                echo(printable(f"splitbrain: {passed_over(files.others)}"), err=True)
+    if warning := parts(file for _, file in found):
+        echo(printable(f"splitbrain: {warning}"), err=True)
+    return found, codes
+
+
+def _model(text: str) -> tuple[str, Model | Checker]:
+    """The pattern of paths, and the model for them."""
+    kind = text.partition(":")[0]
+    pattern, _, name = ("*", "", text) if kind in NAMES else text.partition("=")
+    if not name:
+        pattern, name = "*", text
+    return pattern, named(name)
+
+
+def _workload(name: str) -> "Workload":
+    from .. import registry
+
+    return registry.workload(name)
+
+
+def _model_for(path: str, by_pattern: Sequence[tuple[str, Model | Checker]]) -> Model | Checker | None:
+    return next((model for pattern, model in reversed(by_pattern) if fnmatch(path, pattern)), None)
+
+
+def _refuse(path: str, error: SplitbrainError) -> int:
+    where = "" if isinstance(error, HistoryError) and error.path else f"{path}: "
+    echo(printable(f"splitbrain: {where}{error}"), err=True)
+    return BAD_INPUT

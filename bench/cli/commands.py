@@ -1,0 +1,75 @@
+"""The subcommands by name. Each is loaded when it is used."""
+
+import importlib
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Final
+
+import click
+
+from ... import __version__
+from ...histories.collector import loading_modules
+from ..exits import BAD_INPUT
+
+COMMANDS: Final = {
+    "demo": "Find a planted split-brain bug, then test the same store without the bug.",
+    "new": "Write a small project that works, to plug in a system of your own.",
+    "run": "Run a system under a workload while faults are injected, and judge what happened.",
+    "probe": "Judge a cluster that already runs while a command of yours disturbs it.",
+    "campaign": "Run many tests on all cores, and sort their failures by cause.",
+    "explore": "Try all orders of messages, timers and restarts, and show a shortest failing trace.",
+    "check": "Judge recorded histories.",
+    "explain": "Explain why a run failed: the violation, the needed faults, the state changes.",
+    "serve": "Show the runs of a directory in a browser.",
+    "replay": "Run a recorded test again, and compare the two runs.",
+    "shrink": "Find the fewest faults and operations with which a run still fails.",
+    "lab": "Start, check and grade the labs of a course on distributed systems.",
+    "versions": "Repeat a finding with several versions of a database, and compare how often each shows it.",
+    "maelstrom-node": "Serve as a node of Maelstrom: one of the bundled systems behind its protocol.",
+    "skill": "Write a short guide for coding agents.",
+    "clean": "Undo the faults and remove the processes and data that killed runs have left behind.",
+    "list": "List systems, their options, workloads, faults, models, checkers, bugs, or the runs that are kept.",
+}
+
+
+class LazyGroup(click.Group):
+    """A group whose commands are modules of this package, imported when they are used."""
+
+    def list_commands(self, ctx: click.Context) -> list[str]:
+        return list(COMMANDS)
+
+    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
+        if cmd_name not in COMMANDS:
+            return None
+        with loading_modules():
+            module = importlib.import_module(f".{cmd_name.replace('-', '_')}", __package__)
+        command: click.Command = module.command
+        return command
+
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        with formatter.section("Commands"):
+            formatter.write_dl(list(COMMANDS.items()))
+
+
+@click.group(
+    cls=LazyGroup,
+    context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 100},
+    epilog="Exit codes: 0 valid; 1 invalid or crashed; 2 unknown, vacuous, inert or interrupted; "
+    "254 bad arguments or input, or a system that does not start; 255 an error of Splitbrain's own.",
+)
+@click.version_option(__version__, message="splitbrain %(version)s")
+def cli() -> None:
+    """Test distributed systems: inject faults, record what clients saw, and judge whether it was allowed."""
+
+
+def dispatch(arguments: Sequence[str]) -> int:
+    """Parse the arguments, run their command, and return its exit code."""
+    try:
+        code = cli.main(list(arguments), prog_name="splitbrain", standalone_mode=False)
+    except click.ClickException as error:
+        with suppress(OSError):
+            error.show()
+        return BAD_INPUT
+    except click.Abort as error:
+        raise (error.__cause__ if isinstance(error.__cause__, KeyboardInterrupt) else KeyboardInterrupt()) from None
+    return code if isinstance(code, int) else 0
