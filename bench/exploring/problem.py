@@ -14,6 +14,7 @@ from ...systems.system import Tolerance
 from ..generators import Context, Request
 from ..preparation import deploy, resolve
 from ..test import Test
+from ..workloads.workload import Calls
 
 LINEARIZABLE: Final = "linearizable"
 INVARIANTS: Final = "invariants"
@@ -81,7 +82,8 @@ class Problem:
         careful = self.faults.fifo or self.faults.reliable
         self.duplicates = not careful and all(each.cut for each in tolerances.values())
         """Whether the fault model lets a message arrive twice."""
-        self._calls = workload.calls(test, stream(test.seed, "workload", "calls"))
+        self._calls, trial = (workload.calls(test, stream(test.seed, "workload", "calls")) for _ in range(2))
+        self._unprobed = {each.f for each in self._sample(trial)} - {probe().f for probe in trial.probes}
         self._choices: list[tuple[Request, ...]] = []
         self.choices(0)
 
@@ -93,7 +95,9 @@ class Problem:
     def choices(self, number: int) -> tuple[Request, ...]:
         """The requests that the operation with this number can be: one of each kind that the workload has."""
         while len(self._choices) <= number:
-            drawn = [probe() for probe in self._calls.probes] or self._sample()
+            drawn = [probe() for probe in self._calls.probes]
+            if self._unprobed:
+                drawn += [each for each in self._sample(self._calls) if each.f in self._unprobed]
             by_kind = {each.f: Request(each.f, to_key(each.key), to_value(each.input)) for each in drawn}
             if not self._choices and (unknown := sorted({*self.kinds} - {*by_kind})):
                 raise UsageError(f"the workload has no operation {unknown[0]}: choose from {', '.join(by_kind)}")
@@ -108,9 +112,10 @@ class Problem:
         """Whether the system promises to survive a restart of this server now."""
         return name in self.mortal and (self.faults.spare is None or self.faults.spare(excerpts, name))
 
-    def _sample(self) -> list[Request]:
+    def _sample(self, calls: Calls) -> list[Request]:
+        """Enough requests of the workload to have its rare kinds too."""
         threads = tuple(range(self.test.clients))
-        steps = [self._calls.faults.next(Context(0, threads, threads)) for _ in range(20)]
+        steps = [calls.faults.next(Context(0, threads, threads)) for _ in range(200)]
         return [step for step in steps if isinstance(step, Request)]
 
     def _choose_goals(self, model: Model | None) -> None:
