@@ -87,7 +87,7 @@ class Reading(Struct, frozen=True):
             meanings.setdefault(said, set()).add(meaning)
         for entries in (outcomes, answers):
             for f, said, meaning in entries:
-                if len(meanings[said]) > 1 or (entries is answers and re.fullmatch(f"{_LITERAL}|{ECHO}", said)):
+                if len(meanings[said]) > 1 or (entries is answers and re.fullmatch(f"{_LITERAL}|{ECHO}|{ALL}", said)):
                     found["answers", f"{word(f)}:{said}"] = meaning
                 elif said != meaning:
                     found["answers", said] = meaning

@@ -57,6 +57,9 @@ def test_python_has_the_reading_and_the_question(tmp_path: Path) -> None:
         ("op,value,error write,1, write,2,zork read,2,", "zork=info", "zork=fail"),
         ("op,value,zork write,1,aye write,2,nay read,1,aye", "outcome=zork", "none=zork"),
         ("op,value,zork write,1,0 write,2,14 read,1,0", "error=zork", "none=zork"),
+        ("op,value,status,error write,1,failed,timeout read,1,ok,", "failed=info", "failed=fail"),
+        ("op,value,status,zork put,1,ok,true put,2,ok,false get,1,ok,", "outcome=zork", "none=zork"),
+        ("op,arg,result add,3,0 add,2,0 read,0,5", "add:0=null", "add:0=value"),
         ("op,value read,zork write,1", "zork=null", "zork=value"),
         ("op,value read,-1 write,1", "-1=null", "-1=value"),
         ("op,value,ok put,1,true get,,false", "false=info", "false=absent"),
@@ -83,6 +86,8 @@ def test_questions(text: str, valid: str, invalid: str, tmp_path: Path, capsys: 
     ("text", "options", "right", "wrong"),
     [
         ("op,value,status write,1,ok write,2,ok read,{},zork", "", 2, 1),
+        ("op,arg,result append,ab,2 append,c,3 get,,{}", "", "abc", "ab"),
+        ("op,value,result,trace write,pending,,1 write,done,,2 read,,{},3", "", "done", "pending"),
         ("op,message send,a1 send,a2 receive,{}", "", "a1", "a2"),
         ("op,result get, incr,1 get,{}", "", 1, ""),
         ("op,value read,{} write,full", "--model 'register:\"empty\"'", "empty", "full"),

@@ -179,6 +179,8 @@ class _Search(Answers):
     def words(self, f: str) -> None:
         """Decide each answer that may be a word. A value that was written is never one."""
         kind, said = self.names[f], self.said[f]
+        if kind == "append" and int in map(type, said) and not self.are_numbers and str not in map(type, said):
+            self.decide(f, ALL, ["ok"], anywhere=False)  # the new length, as in Redis
         is_read = kind not in CHANGING or kind in ("exchange", "compare-exchange")
         strange = said - self.written if is_read and said - {None} else said
         texts = [each for each in strange if type(each) is str]
@@ -211,6 +213,7 @@ class _Search(Answers):
                 self.decide(f, word(value), ["null"])
 
     def _of_read(self, f: str, value: Any) -> Sequence[str]:
+        """The meanings that this answer of a read may have, the likeliest first."""
         kind, known = self.names[f], _known(value)
         if kind not in READING | CHANGING or kind == "generate":
             return ["info" if known == "info" and re.match("(?i)err|time", value) else "value"]
@@ -247,6 +250,7 @@ class _Search(Answers):
         return ["value", nothing, "info"]
 
     def _of_change(self, f: str, value: Any) -> Sequence[str]:
+        """The meanings that this answer of a change may have, the likeliest first."""
         kind, said, known = self.names[f], self.said[f], _known(value)
         if value is None or known == "null" or (type(value) is str and value in self.placeholders):
             others = [*islice((each for each in said if not is_blank(each) and each != value), 50)]
@@ -264,6 +268,8 @@ class _Search(Answers):
             return ["ok" if value or kind == "delete" else "fail" if kind in REFUSABLE | {"enqueue"} else "info"]
         if type(value) is not str:
             numbers = {each for each in said if type(each) is int}
+            if self.is_sum(f) and all(self.said[each] <= {0, None} for each in filter(self.is_sum, self.said)):
+                return ["value", "null"]  # Go writes 0 where there is no answer
             if kind == "cas" and value in (0, 1) and numbers <= {0, 1}:
                 return ["true" if value else "false"]
             if (

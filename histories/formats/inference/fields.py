@@ -9,10 +9,10 @@ from typing import Any, Final
 from ...reading import field_option
 from ..application.operations import PARTS, failure_in
 from ..rows.table import Table
-from ..vocabulary import CHANGING, COUNTING, OPERATIONS, READING, REFUSABLE, WRITING, known_meaning, operation
+from ..vocabulary import CHANGING, COUNTING, OPERATIONS, READING, WRITING, known_meaning, operation
+from .candidates import named, overlap
 from .draft import Draft
 from .field_names import HARMLESS, MACHINES, NUMBERED_SPACES, OFFICIAL, SPACES, stem, suggested
-from .layout import named, overlap
 from .sample import Sample, elements
 
 _FEW: Final = 8
@@ -69,6 +69,7 @@ class _Search(Sample):
             draft.give("remark", *(f for f in remarks if len({not failure_in(v) for v in self.table.column(f)}) > 1))
 
     def _holds_outcomes(self, field: str) -> bool:
+        """Whether a field such as `result` says how operations ended, and not what they answered."""
         said = self.answers([field])
         known = {*map(known_meaning, said)}
         if "output" not in suggested(field):
@@ -186,7 +187,7 @@ class _Search(Sample):
         are_words = all(type(each) is bool or (type(each) is str and known_meaning(each)) for each in said)
         has_inputs = all(self.inputs(inputs, {kind}) for kind in {*self.kinds} & WRITING)
         has_parts = PARTS.keys().isdisjoint(self.kinds) or self.inputs(inputs, PARTS)
-        confirms = said and are_words and said.isdisjoint(self.answers(values, READING))
+        confirms = said and are_words and said.isdisjoint(self.read(whole=True))
         counted = sum(map(COUNTING.__contains__, self.kinds))
         are_sums = {*map(type, said)} == {int} and said != {1} and max(map(abs, said)) <= counted
         confirms = confirms and (has_inputs or ("ok" in map(known_meaning, said) and bool(self.free())))
@@ -337,6 +338,7 @@ class _Search(Sample):
             yield "value"
 
     def _as_outcome(self, field: str) -> Iterator[str]:
+        """A field may mark failures if no other one does, and if it marks no read that has an answer."""
         cells = self.column(field, answered=True)
         said = {each for each, end in zip(cells, self.completed, strict=True) if end is not None}
         types = {*map(type, said - {None})}
@@ -345,7 +347,8 @@ class _Search(Sample):
         known = {known_meaning(each) for each in said - {None} if len(str(each)) > 1 or said == {"Y", "N"}} - {None}
         if suggested(field).keys() & {"input", "key", "client", "value"}:
             return
-        if self.has_outcomes() and not (types == {bool} and self.is_only_of(field, REFUSABLE, answered=True)):
+        is_flag = types == {bool} or (types == {str} and len(said - {None}) == 2)
+        if self.has_outcomes() and not (is_flag and self.is_only_of(field, CHANGING, answered=True)):
             return
         if len(said) == 1 and not (types == {str} and known & {"fail", "info"}):
             return
@@ -356,12 +359,19 @@ class _Search(Sample):
             yield from ["outcome"] * (False not in good)
         elif types == {int}:
             yield from ["outcome"] * (len(good) <= 1 and (all(map(known_meaning, said)) or said == {0, 1}))
-        elif types == {str} and len(said) <= _FEW and None not in good and good != said and (known or None not in said):
+        elif (
+            types == {str}
+            and len(said) <= _FEW
+            and (is_flag or None not in good)
+            and good != said
+            and (known or None not in said)
+        ):
             is_name = all(re.search(r"\d|^.$", each) for each in said - {None})
             if (known and not {*map(known_meaning, good)} & {"fail", "info"}) or (len(good) <= 1 and not is_name):
                 yield "outcome"
 
     def _as_identity(self, field: str) -> Iterator[str]:
+        """A field may be the client if its operations never overlap, and the key if values stay within it."""
         draft, cells = self.draft, self.column(field)
         said = {*cells}
         if (
@@ -383,7 +393,7 @@ class _Search(Sample):
         inside, across = self._flows(cells)
         is_phase = len([*groupby(cells)]) == len(said)
         if any(stem(each) in OFFICIAL or len(self.inputs([each])) > 1 for each in keys):
-            if inside and not across and not is_phase and int not in map(type, said):
+            if inside and not across and not is_phase and (inside > 1 or int not in map(type, said)):
                 yield from ["key"] * (not self.determines(draft.having("client"), field) or inside > 1)
         elif across <= (0 if is_phase and int in map(type, said) else 1 + inside // 4):
             yield "key"

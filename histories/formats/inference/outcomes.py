@@ -25,6 +25,8 @@ class _Column(Struct, frozen=True):
     seen: Set[tuple[str, Any]]
     proven: Set[Any]
     unknown: int
+    timed_out: Set[Any]
+    """The words beside an error that leaves the outcome open."""
 
 
 def infer_outcomes(draft: Draft, table: Table) -> None:
@@ -37,11 +39,12 @@ def infer_outcomes(draft: Draft, table: Table) -> None:
     outputs = cells.outputs()
     proofs = [kind in READING and proves_answer(each, written) for kind, each in zip(cells.kinds, outputs, strict=True)]
     ended = [end is not None for end in cells.layout.completed]
+    doubts = [known_meaning(each) == "info" for each in dict(endings).get("error", ())]
     for meaning, values in endings:
         rows = zip(cells.f, values, ended, strict=True)
         seen = {(f, each) for f, each, has_ended in rows if each is not None or (has_ended and meaning == "outcome")}
         unknown = sum(known_meaning(each) is None for each in {each for _, each in seen})
-        column = _Column(meaning, seen, {*compress(values, proofs)}, unknown)
+        column = _Column(meaning, seen, {*compress(values, proofs)}, unknown, {*compress(values, doubts)})
         for f, value in sorted(seen, key=repr):
             said, found = word(value), draft.outcomes.setdefault(f, {})
             if said not in found:
@@ -73,6 +76,8 @@ def _meanings(draft: Draft, column: _Column, f: str, value: Any) -> Sequence[str
         is_of_reads = all(draft.names[name] in READING for name, each in column.seen if each is False)
         if is_of_reads and (kind in ("dequeue", "pop") or "ok" in map(stem, draft.having("outcome"))):
             return ["info", "absent"]  # as Go's `value, ok := …`
+    if known == "fail" and column.meaning == "outcome" and value in column.timed_out and kind not in READING:
+        return ["fail", "info"]
     if known == "absent":
         return (
             ["ok" if is_proven else "absent"]
