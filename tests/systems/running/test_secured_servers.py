@@ -100,9 +100,8 @@ SERVERS = {
         """how="--no-defaults --datadir=$PWD/data --innodb-log-file-size=8M"
         $AS {mariadb-install-db} $how --skip-test-db
         echo "create database shop;\ngrant all on shop.* to app identified by '$PASSWORD' require ssl;" >init
-        echo 'flush privileges;' >>init
         $AS {mariadbd} $how --bind-address=$HOST --port=$PORT --socket=s --init-file=$PWD/init \
-            --ssl-cert=$PWD/cert --ssl-key=$PWD/key""",
+            --ssl-ca=$PWD/cert --ssl-cert=$PWD/cert --ssl-key=$PWD/key""",
         lambda site: galera.query(site, "show tables from shop").rows,
     ),
     "zookeeper": Server(
