@@ -66,7 +66,7 @@ def _to_value(raw: object, depth: int) -> Value:
     if isinstance(raw, list | tuple):
         if depth == 0:
             raise HistoryError(f"a value nests lists deeper than {MAX_DEPTH}: use a flatter one")
-        return tuple([_to_value(item, depth - 1) for item in raw])
+        return tuple([item if type(item) in ATOMS else _to_value(item, depth - 1) for item in raw])
     if isinstance(raw, int):
         return int(raw)
     if isinstance(raw, str):

@@ -15,7 +15,7 @@ from ...errors import HistoryError
 from ...histories.formats.inference.field_names import NAMES, stem
 from ...histories.operation import Operation, Value
 from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
-from .operation_names import renamed, reworded
+from .operation_names import renamed, with_values
 from .programs import Do, Instruction, NoProgramError, Programmed
 from .values import show
 
@@ -50,7 +50,7 @@ def bank_of(balance: "int | Held | None" = None, *, overdraft: bool = False) -> 
         is_reset=lambda operation: operation.f == "hold",
         observes=observes,
         beside=lambda operation: operation.output if operation.outcome == "ok" else None,
-        adapt=lambda model, history: Adapted(model, reworded(renamed(history, {"get": "read"}), _plain)),
+        adapt=lambda model, history: Adapted(model, with_values(renamed(history, {"get": "read"}), _plain)),
         others=frozenset({"get"}),
         summary="transfer [from, to, amount]; read → what accounts hold, never less than 0 (but see bank:overdraft)",
         assumes="" if balance is not None else "what accounts hold at first is what fits the first reads",

@@ -14,7 +14,7 @@ from ...histories.history import History
 from ...histories.operation import Operation, Value
 from . import stale_or_lost
 from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
-from .operation_names import answers, functions, inputs, renamed, reworded
+from .operation_names import functions, listed_answers, listed_inputs, renamed, with_values
 from .programs import Do, Elements, Instruction, Programmed, listed
 from .registers import NAMES, register
 from .store import store
@@ -52,7 +52,7 @@ def _adapted(model: Model, history: History, nothing: tuple[Value, ...]) -> Adap
     A register where values are put whole, strings where texts are appended to texts, else a store of anything.
     """
     history = renamed(history, {other: own for own, other in NAMES.items()})
-    found, given = answers(history, "get"), inputs(history, {"put", "append"})
+    found, given = listed_answers(history, "get"), listed_inputs(history, {"put", "append"})
     read = [each for each in nothing if each in found]
     appends = "append" in functions(history)
     if not appends and len(read) <= 1:
@@ -61,11 +61,11 @@ def _adapted(model: Model, history: History, nothing: tuple[Value, ...]) -> Adap
     if (
         appends
         and "delete" not in functions(history)
-        and all(isinstance(each, str) for each in (found - {None}) | given)
+        and ({*map(type, found)} - {type(None)}).union(map(type, given)) <= {str}
     ):
         strings = with_other(kv(), name=model.name)
-        if None in read and "" not in found | given:
-            empty = reworded(history, lambda each: replace(each, output="") if _found_nothing(each) else each)
+        if None in read and "" not in found + given:
+            empty = with_values(history, lambda each: replace(each, output="") if _found_nothing(each) else each)
             return Adapted(strings, empty)
         if None not in found and "" in nothing:
             return Adapted(strings, history)

@@ -38,7 +38,12 @@ def infer(history: History) -> Model:
     if writing and have_no_input(history, writing) and any(answers(history, f) - {None} for f in writing):
         those = ", ".join(sorted(writing))
         raise NoModelError(f"nobody says what to {those}: the system chose it, and no model judges that: {ADVICE}")
-    models = {name: kind.make() for name, kind in MODELS.items() if kind.suits}
+    models: dict[str, Model] = {}
+    for name, kind in MODELS.items():
+        if kind.suits:
+            models[name] = kind.make()
+            if names <= models[name].functions and loaded(kind.suits)(history):
+                return models[name]  # No later model fits better, so these need not be loaded.
     known = [name for name, model in models.items() if names <= model.functions | model.others]
     known.sort(key=lambda name: len(names - models[name].functions))
     odd = min((names - model.functions - model.others for model in models.values()), key=len)

@@ -8,8 +8,9 @@ from typing import Final
 from msgspec.structs import replace
 
 from ...errors import UsageError
-from ...histories.column_functions import distinct
-from ...histories.columns import OUTCOMES
+from ...histories.collector import without_collector
+from ...histories.column_functions import distinct, kinds, picked, rows_with
+from ...histories.columns import OUTCOMES, Columns
 from ...histories.history import History
 from ...histories.operation import Operation, Value
 
@@ -23,20 +24,34 @@ def functions(history: History) -> frozenset[str]:
 
 def answers(history: History, f: str) -> frozenset[Value]:
     """All that operations `f` answered. (1 stands for True and 1.0 too, as in any set.)"""
-    columns = history.columns
-    rows = zip(columns.f, columns.outcome, columns.output, strict=True)
-    named = {number for number in distinct(columns.f) if columns.values[number] == f}
-    return frozenset(
-        columns.values[each] for each in {output for name, end, output in rows if name in named and end == OK}
-    )
+    return frozenset(listed_answers(history, f))
 
 
 def inputs(history: History, names: Set[str]) -> frozenset[Value]:
     """All inputs of operations of these names."""
+    return frozenset(listed_inputs(history, names))
+
+
+def listed_answers(history: History, f: str) -> list[Value]:
+    """The same as `answers` without hashing them, so that some may appear twice."""
     columns = history.columns
-    named = {number for number in distinct(columns.f) if columns.values[number] in names}
-    given = {given for name, given in zip(columns.f, columns.input, strict=True) if name in named}
-    return frozenset(columns.values[each] for each in given)
+    rows = _rows_of(columns, {f})
+    return _listed(columns, picked(picked(columns.output, rows), rows_with(picked(columns.outcome, rows), {OK})))
+
+
+def listed_inputs(history: History, names: Set[str]) -> list[Value]:
+    """The same for `inputs`."""
+    columns = history.columns
+    return _listed(columns, picked(columns.input, _rows_of(columns, names)))
+
+
+def _rows_of(columns: Columns, names: Set[str]) -> "array[int]":
+    return rows_with(columns.f, {number for number in distinct(columns.f) if columns.values[number] in names})
+
+
+def _listed(columns: Columns, cells: "array[int]") -> list[Value]:
+    values = columns.values
+    return [values[number] for number in picked(cells, kinds(cells)[1])]
 
 
 def have_no_input(history: History, names: Set[str]) -> bool:
@@ -61,7 +76,8 @@ def renamed(history: History, names: Mapping[str, str]) -> History:
         if name is not None:
             numbers[number] = len(values)
             values.append(name)
-    f = array("i", [numbers.get(number, number) for number in columns.f])
+    kind, first = kinds(columns.f)
+    f = picked(array("i", [numbers.get(number, number) for number in picked(columns.f, first)]), kind)
     renamed = replace(columns, f=f, values=values)
     return history.with_columns(renamed)
 
@@ -69,6 +85,27 @@ def renamed(history: History, names: Mapping[str, str]) -> History:
 def reworded(history: History, word: Callable[[Operation], Operation]) -> History:
     """The history with each operation in other words; its place stays what it is."""
     return history.with_operations(map(word, history.operations))
+
+
+def with_values(history: History, word: Callable[[Operation], Operation]) -> History:
+    """The same as `reworded`, where `word` changes only input and output, by these, `f` and the outcome.
+
+    It is called once for all operations that are equal in these four.
+    """
+    if not history.is_whole:
+        return reworded(history, word)
+    columns = history.columns
+    kind, first = kinds(columns.f, columns.outcome, columns.input, columns.output)
+    values, given, answered = [*columns.values], picked(columns.input, first), picked(columns.output, first)
+    with without_collector():
+        for place, each in enumerate(map(word, columns.operations(first))):
+            for numbers, value in ((given, each.input), (answered, each.output)):
+                if value is not values[numbers[place]]:
+                    numbers[place] = 0 if value is None else len(values)
+                    values.append(value)
+    return history.with_columns(
+        replace(columns, input=picked(given, kind), output=picked(answered, kind), values=values)
+    )
 
 
 def with_usual_names(history: History, given: Mapping[str, str], known: Set[str] = frozenset()) -> History:

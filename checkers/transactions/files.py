@@ -17,8 +17,6 @@ from ...histories.history import History, InColumns
 from ...histories.operation import Operation, Outcome
 from ...histories.reading import Reading
 from .columns import Transactions
-from .reader import read
-from .step_objects import with_steps
 from .steps import history_with
 
 if TYPE_CHECKING:
@@ -39,6 +37,12 @@ def load(path: str | os.PathLike[str], format: str | None = None, fields: str = 
         return read_sessions(os.fspath(path), files.read(path).decode(errors="replace"))
     if b"append" not in begin and b"txn" not in begin and b'"ops"' not in begin and not _has_steps(begin):
         return store.load(path)
+    first = Head(begin).object
+    if first.get("op", first.get("f")) in ("get", "put", "append") and b"[" not in begin:
+        return store.load(path)  # Its appends are operations of their own.
+    from .reader import read
+    from .step_objects import with_steps
+
     data = files.read(path)
     given = read(data)
     if given is not None:

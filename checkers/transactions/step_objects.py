@@ -3,6 +3,7 @@
 {"session": 1, "start": 10, "end": 20, "ops": [{"t": "w", "k": "a", "v": 1}, {"t": "r", "k": "b", "v": null}]}
 """
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
@@ -24,6 +25,8 @@ PROCESSES: Final = ("process", "client", "session", "worker", "thread")
 
 def with_steps(data: bytes) -> bytes | None:
     """The records of a text in JSON with steps as lists, a line each; None if there are no steps that are objects."""
+    if not re.search(rb"\[\s*\{", data):
+        return None
     try:
         records = list(json_records(data))
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):

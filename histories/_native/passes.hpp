@@ -76,10 +76,26 @@ inline std::vector<Beside> beside(const int32_t* column, const uint8_t* small, s
 template <class Element>
 std::vector<int32_t> refine(std::vector<int32_t>& kinds, const Element* column) {
     std::vector<int32_t> first;
-    Numbering numbering;
+    const auto split = [&](auto number_of) {
+        for (size_t row = 0; row < kinds.size(); ++row) {
+            kinds[row] = number_of(kinds[row], column[row]);
+            if (static_cast<size_t>(kinds[row]) == first.size()) first.push_back(static_cast<int32_t>(row));
+        }
+    };
+    uint64_t width = 0, height = 0;
     for (size_t row = 0; row < kinds.size(); ++row) {
-        kinds[row] = numbering.number(kinds[row], column[row]);
-        if (static_cast<size_t>(kinds[row]) == first.size()) first.push_back(static_cast<int32_t>(row));
+        width = std::max(width, uint64_t{static_cast<uint32_t>(column[row])} + 1);
+        height = std::max(height, static_cast<uint64_t>(kinds[row]) + 1);
+    }
+    if (width * height <= 8 * kinds.size()) {  // There is room for every pair, so none needs a hash.
+        std::vector<int32_t> numbers(width * height, -1);
+        split([&](int32_t kind, uint32_t cell) {
+            int32_t& number = numbers[cell * height + kind];
+            return number < 0 ? number = static_cast<int32_t>(first.size()) : number;
+        });
+    } else {
+        Numbering numbering;
+        split([&](int32_t kind, int32_t cell) { return numbering.number(kind, cell); });
     }
     return first;
 }

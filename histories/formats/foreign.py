@@ -6,19 +6,23 @@ elle    {"process": 5, "type": "invoke", "f": "cas", "value": [1, 5], "time": 12
 """
 
 from itertools import chain, islice
+from typing import TYPE_CHECKING
 
 from ..history import History
 from ..reading import Options
 from .rows.known_formats import constant, names_fields, read_natively
-from .rows.table import Table
+
+if TYPE_CHECKING:
+    from .rows.table import Table
 
 
-def read(path: str, data: bytes, options: Options, format: str) -> History | Table:
+def read(path: str, data: bytes, options: Options, format: str) -> "History | Table":
     """The history in a file whose fields are all known, else its records. Raises `HistoryError`."""
     if not names_fields(options) and (history := read_natively(data, format)):
         return history
     from .etcd import Transactions, is_request  # slow to load
     from .notations.records import Records
+    from .rows.table import Table
 
     source = Records(path, data)
     records = iter(source)

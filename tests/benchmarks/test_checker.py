@@ -16,6 +16,7 @@ from random_columns import is_linearizable
 
 import splitbrain
 from splitbrain.checkers.linearizability.engines import kernel
+from splitbrain.histories.formats.rows.known_formats import read_natively
 
 SMALL = Shape(12, clients=3)
 SHAPES = {
@@ -119,6 +120,7 @@ def test_targets_are_missed_without_a_figure() -> None:
 def test_ordinary_histories_are_linearizable(kind: str, tmp_path: Path) -> None:
     clients.write(clients.Load(kind, 600, keys=2, clients=4), 1, tmp_path / "h.jsonl")
     assert splitbrain.check(tmp_path / "h.jsonl").validity == "valid"
+    assert not kernel.NATIVE or read_natively((tmp_path / "h.jsonl").read_bytes(), "paired")
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="it looks at the processor time of other processes as Linux has it")

@@ -10,7 +10,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from ....histories.column_functions import distinct
+from ....histories.column_functions import distinct, grouped
 from ....histories.columns import OUTCOMES, Columns
 from ....histories.operation import Value
 from ...models.model import Model
@@ -88,7 +88,7 @@ class _Values:
         are_simple = forms is values
         if are_simple and initial is None and len({*values}) == many:  # each has one number, and None the first
             numbers: dict[Hashable, int] = {}
-            self.same = array("i", range(many))
+            self.same = grouped(array("i", [0]) * many, 1)[0]  # 0, 1, 2, … without an object for each
         else:
             numbers = dict(zip(dict.fromkeys((canonical(initial), *forms)), itertools.count(), strict=False))
             self.same = array("i", map(numbers.__getitem__, forms))

@@ -18,6 +18,8 @@ from ...reading import ALL, ECHO, MEANINGS, Reading
 from ...value import to_value
 from ..vocabulary import COMPARING, COUNTING, READING
 
+_STORES = ({"read", "write"}, {"get", "put"}, {"get", "append"}, {"get", "put", "append"})
+
 
 class Answers:
     """The distinct inputs and answers of each operation, as numbers of `columns.values`."""
@@ -59,7 +61,33 @@ class Answers:
                 found.update(each[-1] for each in self.inputs(f) if type(each) is tuple and each)
             elif kind not in READING | COUNTING | {"delete", "acquire", "release", "txn", "transfer"}:
                 found |= self.inputs(f)
-        return found - {None}
+        found.discard(None)
+        return found
+
+    def are_all_written(self) -> bool:
+        """Whether only reads answer, and only with written values or appended texts, so that no answer is a word.
+
+        This spares most long histories the sets of all their values.
+        """
+        names, given, answered = self.names, self.columns.input, self.columns.output
+        if {*names} not in _STORES or any(f != kind for f, kind in names.items()):
+            return False
+        read = "read" if "read" in names else "get"
+        written, unused = array("i", [0]), self.of(read, given, ok=False)
+        for f in names.keys() - {read}:
+            written, unused = written + self.of(f, given, ok=False), unused + self.of(f, answered)
+        if distinct(unused) != {0} or not any(written):
+            return False
+        found, values = self.of(read, answered), self.values
+        if "append" not in names:
+            return kinds(written + found)[1][-1] < len(written)
+        beginnings = {
+            values[number][:3] if type(values[number]) is str else None
+            for number in picked(found, kinds(found)[1])
+            if number
+        }
+        pieces = {text[:3] for number in written if type(text := values[number]) is str}
+        return all(each and not pieces.isdisjoint((each, each[:1], each[:2])) for each in beginnings - {""})
 
     @cached_property
     def are_numbers(self) -> bool:

@@ -33,6 +33,8 @@ _TAKING: Final = ("dequeue", "pop", "take")
 def infer_answers(draft: Draft, history: History) -> None:
     """Decide the words in the answers of a history. Raises `HistoryError` if inputs are missing."""
     draft.name(history.columns.functions)
+    if not draft.options and Answers(history, draft.reading()).are_all_written():
+        return
     search = _Search(draft, history)
     search.collections()
     search.require_inputs()

@@ -1,13 +1,17 @@
 """The steps of inference, in their order."""
 
+from typing import TYPE_CHECKING
+
 from ...history import History
 from ...reading import NO_OPTIONS, Options, Reading
-from ..rows.table import Table
 from .answers import infer_answers
 from .draft import Draft
 
+if TYPE_CHECKING:
+    from ..rows.table import Table
 
-def infer(records: Table | History, options: Options = NO_OPTIONS) -> Reading:
+
+def infer(records: "Table | History", options: Options = NO_OPTIONS) -> Reading:
     """The reading of records. A history comes from a format whose fields are known, so only its answers are open.
 
     Raises `HistoryError` with advice if the records allow no reading.

@@ -19,15 +19,10 @@ from ...columns import NO_TIME, Columns
 from ...history import History
 from ...operation import Value, is_of_lock
 from ...reading import Options, Reading
+from ...units import SECOND
 from ...value import to_value
 from ..inference.field_names import HARMLESS, NUMBERED_SPACES, SPACES, stem, suggested
-from ..jepsen.forms import key_of, text_of, value_of
-from ..jepsen.nemesis import Nemesis
-from ..jepsen.ops import faults, op
-from ..jepsen.value_conventions import understood
-from ..notations import edn
 from ..notations.lines import connect_errors
-from ..notations.times import SECOND, unit_between
 from ..vocabulary import READING, UNITS, operation
 from . import plain
 from .processes import split_warnings
@@ -68,10 +63,13 @@ def is_complete(history: History, format: str, unused: Iterable[str]) -> bool:
             return False
     for f, kind in kinds.items():
         if kind in ("cas", "transfer", "read", "get", "dequeue"):
-            inputs = [values[each] for each in distinct(picked(columns.input, rows_with(columns.f, {f}))) if each]
+            rows = rows_with(columns.f, {f})
+            inputs = [values[each] for each in distinct(picked(columns.input, rows)) if each]
             if kind in READING:
                 are_keys = all(len(each) == 1 if type(each) is tuple else each and type(each) is str for each in inputs)
-                if inputs and format != "jepsen" and (are_keys or (format == "paired" and inputs != [""])):
+                are_accounts = "transfer" in kinds.values() and len(inputs) == 1 and any(picked(columns.output, rows))
+                may_be_answers = format == "paired" and inputs != [""] and not are_accounts
+                if inputs and format != "jepsen" and (are_keys or may_be_answers):
                     return False
             elif not inputs or any(type(each) is not tuple or all(map(_is_field, each)) for each in inputs):
                 return False
@@ -118,8 +116,10 @@ def _of_lines(found: Any, data: bytes, format: str) -> History | None:
         values[f] for f in distinct(columns.f)
     ):
         return None
-    events, unit = 2 * len(columns) - columns.completed.count(NO_TIME), 1
+    events, unit = 2 * len(columns) - (0 if columns.outcomes == {0} else columns.completed.count(NO_TIME)), 1
     if columns.invoked[0] >= SECOND:  # the first is the least
+        from ..notations.times import unit_between
+
         unit = UNITS[unit_between(columns.invoked[0], max(columns.invoked[-1], max(columns.completed)), events)]
     if unit > 1:
         ends = array("q", [time if time == NO_TIME else time * unit for time in columns.completed])
@@ -136,6 +136,10 @@ def _of_lines(found: Any, data: bytes, format: str) -> History | None:
             if columns.outcomes != {2} or not unused
             else None
         )
+    from ..jepsen.forms import value_of
+    from ..jepsen.nemesis import Nemesis
+    from ..jepsen.value_conventions import understood
+
     lines, nemesis = [msgspec.json.decode(line, type=_Fault) for line in others], Nemesis(once=True)
     done = [
         event for each in lines for event in nemesis.events(each.f or each.type, value_of(each.value), each.t * unit)
@@ -153,6 +157,10 @@ class _Fault(msgspec.Struct):
 
 
 def _of_jepsen(found: Any, data: bytes, format: str) -> History | None:
+    from ..jepsen.ops import faults, op
+    from ..jepsen.value_conventions import understood
+    from ..notations import edn
+
     raw, after_unknown, while_open, outright, untold, others, flags = found
     has_times, has_keys = bool(flags & 1), bool(flags & 2)
     columns = _with_texts(plain.to_columns(raw, _values(data, raw[-1], plain.to_array("q", untold))))
@@ -176,6 +184,9 @@ def _of_jepsen(found: Any, data: bytes, format: str) -> History | None:
 
 def _values(data: bytes, in_json: bytes, places: Sequence[int]) -> list[Value]:
     """The value of each number. Native code gives most in JSON, and of the rest the places in the file."""
+    from ..jepsen.forms import value_of
+    from ..notations import edn
+
     values = [*map(to_value, msgspec.json.decode(in_json))]
     texts = [data[begin:end].decode() for begin, end in zip(places[1::3], places[2::3], strict=True)]
     for number, form in zip(places[::3], edn.read("", 1, "\n".join(texts)), strict=True):
@@ -185,6 +196,11 @@ def _values(data: bytes, in_json: bytes, places: Sequence[int]) -> list[Value]:
 
 def _with_texts(columns: Columns) -> Columns:
     """The columns with texts for all nodes and errors, and with valid keys."""
+    texts = {type(columns.values[number]) for number in distinct(columns.node) | distinct(columns.error) if number}
+    if texts <= {str} and plain.are_keys(columns):
+        return columns
+    from ..jepsen.forms import key_of, text_of
+
     values = list(columns.values)
 
     def converted(column: "array[int]", convert: Callable[[Value], Value]) -> "array[int]":

@@ -1,0 +1,46 @@
+"""The shortcut for answers that were all written gives the same reading as the whole inference."""
+
+from random import Random
+
+import msgspec
+import pytest
+
+from splitbrain.errors import HistoryError
+from splitbrain.histories.formats.application.answers import Answers
+from splitbrain.histories.store import read
+
+VALUES: tuple[object, ...] = (None, "", "a", "ab", "abcd", "timeout", "nil", "1", 0, 1, -1, True, [], [1])
+NAMES = (("read", "write"), ("get", "put"), ("get", "append"), ("get", "put", "append"))
+
+
+def drawn(seed: int) -> bytes:
+    random = Random(seed)
+    names, values = random.choice(NAMES), random.sample(VALUES, 2)
+    return msgspec.json.Encoder().encode_lines(
+        {"client": 0, "op": f, "in": None, "out": None, "call": 2 * n + 1, "return": 2 * n + 2}
+        | {"out" if f == names[0] else "in": random.choice(values)}
+        for n, f in enumerate(random.choices(names, k=6))
+    )
+
+
+def loaded(data: bytes) -> object:
+    try:
+        history = read("h", data, "paired", {})
+    except HistoryError as error:
+        return str(error)
+    return history, history.reading
+
+
+def test_the_shortcut_changes_no_reading(monkeypatch: pytest.MonkeyPatch, share: float) -> None:
+    files = [*map(drawn, range(round(5_000 * share)))]
+    quick = [*map(loaded, files)]
+    shortcut, taken = Answers.are_all_written, []
+
+    def never(answers: Answers) -> bool:
+        taken.append(shortcut(answers))
+        return False
+
+    monkeypatch.setattr(Answers, "are_all_written", never)
+    for data, expected in zip(files, quick, strict=True):
+        assert loaded(data) == expected, data
+    assert sum(taken) > len(files) / 4
