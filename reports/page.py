@@ -1,7 +1,7 @@
 """The report of one run: a single HTML file that needs no network and is equal to the byte for equal runs."""
 
 from bisect import bisect_left
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -48,12 +48,15 @@ class FaultRow:
 
 @dataclass(frozen=True)
 class Stretch:
-    """The operations of a part of a run, as a timeline and for a table. `proof` has the indexes of the evidence."""
+    """The operations of a part of a run, as a timeline and for a table.
+
+    `proof` has the indexes of the evidence, each with its name in the cycle, or "".
+    """
 
     timeline: Markup
     operations: Sequence[Operation]
     omitted: int
-    proof: Collection[int]
+    proof: Mapping[int, str]
     names: Mapping[int, str]
     servers: Mapping[int, str]
     clock: Clock
@@ -150,7 +153,12 @@ def _top(run: JudgedRun) -> dict[str, object]:
                 around = _around(run, evidence)
     picture = picture_of(story, violation, spans(run.history.nemesis))
     values = {"violation": violation, "story": story, "picture": picture, "shown": shown, "around": around}
-    return {**values, "story_clock": Clock(origin), "usual_causes": usual_causes(shown.anomaly) if shown else ""}
+    return {
+        **values,
+        "story_clock": Clock(origin),
+        "reason": run.record.sentence,
+        "usual_causes": usual_causes(shown.anomaly) if shown else "",
+    }
 
 
 def _around(run: JudgedRun, evidence: Evidence) -> Stretch:
@@ -170,12 +178,12 @@ def _stretch(
 ) -> Stretch:
     """If the table has no room for all operations, it has those up to the end of the evidence."""
     names = client_names(run.history.operations)
-    proof = {each.index for each in evidence.operations} if evidence else set()
+    proof = {each.index: f"T{n} " * cycle for n, each in enumerate(evidence.operations if evidence else (), 1)}
     end = max([MOST_OPERATIONS, *(place for place, each in enumerate(operations, 1) if each.index in proof)])
     listed = operations[end - MOST_OPERATIONS : end]
     drawn = timeline(axis, operations, names, spans(run.history.nemesis), run.servers, evidence, cycle=cycle)
     servers = run.servers.asked if run.servers else {}
-    return Stretch(drawn, listed, len(operations) - len(listed), proof, names, servers, Clock(axis.origin))
+    return Stretch(drawn, listed, len(operations) - len(listed), proof, names, servers, axis.clock)
 
 
 def _logs(lines: Sequence[LogLine], evidence: Sequence[Evidence]) -> Sequence[LogLine]:

@@ -33,6 +33,12 @@ class Axis:
     last: int
     origin: int
 
+    @property
+    def clock(self) -> Clock:
+        """A clock with enough digits for this length of time."""
+        length = self.last - self.first
+        return Clock(self.origin, 3 if length >= 10_000_000 else 6 if length >= 10_000 else 9)
+
     def x(self, time: int | None) -> int:
         """The place of a time; None stands for the end."""
         within = self.last if time is None else min(max(time, self.first), self.last)
@@ -40,11 +46,10 @@ class Axis:
 
     def svg(self, parts: Iterable[str], height: int, label: str) -> Markup:
         """A picture of these parts, with the ticks of the axis below them."""
-        clock = Clock(self.origin, 3 if self.last - self.first >= 10_000_000 else 6)
         times = dict.fromkeys(self.first + (self.last - self.first) * tick // 5 for tick in range(6))
         ticks = "".join(
             f'<path class="tick" d="M{self.x(time)} 0v{height}"/>'
-            f'<text x="{self.x(time)}" y="{height + 14}" text-anchor="middle">{clock.at(time)}</text>'
+            f'<text x="{self.x(time)}" y="{height + 14}" text-anchor="middle">{self.clock.at(time)}</text>'
             for time in times
         )
         head = f'<svg class="chart" viewBox="0 0 {WIDTH} {height + 20}" role="img" aria-label="{escape(label)}">'

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Sequence
 from contextlib import closing
 from dataclasses import dataclass
+from math import inf
 
 from ...errors import ContractError
 from ...histories.event import Event
@@ -23,9 +24,15 @@ class Noise:
     seed: int
 
 
-def observed(prepared: Prepared, watch: Watch | None, waited: Callable[[], None]) -> tuple[Simulation, Summary]:
-    """Repeat the very same run, with every step recorded. `waited` is called now and then, and may raise to end it."""
+def observed(
+    prepared: Prepared, watch: Watch | None, waited: Callable[[], None], window: tuple[float, float] = (0, inf)
+) -> tuple[Simulation, Summary]:
+    """Repeat the very same run, with every step recorded. `waited` is called now and then, and may raise to end it.
+
+    State changes are recorded only within the `window` of time (nanoseconds).
+    """
     with closing(Record(None, watch)) as events, own_loop(), _world(prepared, observed=True) as world:
+        world.observe_states(*window)
         runner = Runner(prepared.test, prepared.system, prepared.workload, prepared.faults, events)
         if drive(runner, world, watch, lambda _: waited(), prepared.test):
             raise KeyboardInterrupt  # which alone ends a simulation early

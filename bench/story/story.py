@@ -1,16 +1,17 @@
 """Explains the failure of a simulated run. Repeats the run with every step recorded, and finds the needed faults."""
 
 from collections.abc import Iterator, Mapping, Sequence
-from itertools import chain, islice
+from itertools import islice
 from math import inf
 from time import monotonic, process_time
 from typing import Final
 
 from msgspec.structs import replace
 
-from ...checkers.verdict import Validity, Verdict
+from ...checkers.verdict import Evidence, Validity, Verdict
 from ...histories.history import History
 from ...histories.operation import Operation, Value
+from ...histories.units import MILLISECOND, SECOND
 from ...nemesis.fault import Effect
 from ...reports.record import RunRecord
 from ...reports.story.account import Account
@@ -37,6 +38,13 @@ SECONDS: Final = 10.0
 """How much processor time the search for a story may take."""
 
 
+AFTER: Final = 300 * MILLISECOND
+"""Time for which events are still of interest after a violation, or after a request that never succeeds."""
+
+LONG: Final = 10 * SECOND
+"""If a system fails to recover later than this, only the state changes around that time are recorded."""
+
+
 class OutOfTimeError(Exception):
     """There was no time left."""
 
@@ -59,6 +67,7 @@ class Inquiry:
         self._until = inf if seconds is None else monotonic() + seconds
         self._most = process_time() + SECONDS
         self._keys: tuple[Value, ...] = ()
+        self._end = 0
         self._culprit: Operation | None = None
         self.steps: tuple[Step, ...] = ()
         """The steps of the observed run, once a repeat was equal to the run."""
@@ -74,8 +83,9 @@ class Inquiry:
         prepared = self._prepared
         stops = prepared.test.stop_on_violation
         watch = Watch(prepared.workload.checkers, bool(prepared.system.monitors)) if stops else None
+        suspects = [*proven(self._verdicts, self._history), *named_operations(self._verdicts, self._history)]
         try:
-            world, summary = observed(prepared, watch, self._wait)
+            world, summary = observed(prepared, watch, self._wait, self._window(suspects))
         except OutOfTimeError:
             return Story(sentences=(), note="There was no time left to find out how it came about.")
         if event_log_of(world) != self._record.event_log:
@@ -86,8 +96,7 @@ class Inquiry:
         self.steps = world.steps
         deployment = prepared.deployment
         trace = Trace(self.steps, tuple(deployment.servers), deployment.groups)
-        suspects = chain(proven(self._verdicts, self._history), named_operations(self._verdicts, self._history))
-        evidence = [each for first in islice(suspects, 1) for each in first.operations]
+        evidence = [each for first in suspects[:1] for each in first.operations]
         keys = (show(each.input if each.key is None else each.key) for each in evidence)
         narrator = Narrator(trace, " ".join((*keys, *(what for _, _, what in islice(self._seen(), 1)))))
         found = self._told(narrator, Fates(trace, summary.units, world.effects, Clock()))
@@ -100,7 +109,15 @@ class Inquiry:
         if tried and not is_steered and (self._verdicts or self._record.findings or self._record.crashes):
             found = self._confirmed(found, world, minimal)
         needed = [each for each in world.effects if each.unit in found.needs]
-        return detailed(found, narrator, self._history, evidence, needed)
+        return detailed(found, narrator, self._history, evidence, needed, self._end)
+
+    def _window(self, suspects: Sequence[Evidence]) -> tuple[float, float]:
+        """The time in which state changes may explain the failure: up to the last violation that may be told."""
+        ends = [each.completed or each.invoked for evidence in suspects for each in evidence.operations]
+        ends += [time for _, time, _ in islice(self._seen(), 1)]
+        if ends or (waiting := self._unserved()) is None:
+            return 0, max(ends, default=inf) + AFTER
+        return (0 if waiting.invoked < LONG else waiting.invoked - AFTER), waiting.invoked + AFTER
 
     def _wait(self) -> None:
         if monotonic() > self._until or process_time() > self._most:
@@ -133,16 +150,19 @@ class Inquiry:
         for evidence in named_operations(self._verdicts, self._history):
             if told := account.of(evidence):
                 return Story(sentences=told, messages=account.messages)
-        return Story(sentences=self._unserved(trace))
+        if (waiting := self._unserved()) is None:
+            return Story(sentences=())
+        self._end = waiting.invoked + AFTER
+        return Story(sentences=in_vain(trace, waiting))
 
-    def _unserved(self, trace: Trace) -> tuple[Sentence, ...]:
-        """What became of the first request after the heal that nobody answered, if that is what is wrong."""
+    def _unserved(self) -> Operation | None:
+        """If the system did not recover, the first request after the faults of a kind that never succeeded again."""
         if not self._record.liveness.promised or self._record.liveness.met:
-            return ()
-        healed = self._record.healed_at or 0
-        waiting = (each for each in self._history.operations if each.outcome == "info" and each.invoked >= healed)
-        first = next(waiting, None)
-        return () if first is None else in_vain(trace, first)
+            return None
+        later = [each for each in self._history.operations if each.invoked >= (self._record.healed_at or 0)]
+        served = {(each.node, each.f) for each in later if each.outcome == "ok"}
+        failed = (each for each in later if each.outcome != "ok")
+        return min(failed, key=lambda each: (each.node, each.f) in served, default=None)
 
     def _with_invariant(self, told: tuple[Sentence, ...], narrator: Narrator) -> tuple[Sentence, ...]:
         """The sentences, with the first invariant that was broken before clients could see anything."""

@@ -27,15 +27,24 @@ ADDED: Final = 3
 
 
 def detailed(
-    story: Story, narrator: Narrator, history: History, evidence: Sequence[Operation], needed: Sequence[Effect]
+    story: Story,
+    narrator: Narrator,
+    history: History,
+    evidence: Sequence[Operation],
+    needed: Sequence[Effect],
+    until: int = 0,
 ) -> Story:
-    """The story with its details. `evidence` has the operations that show the violation, `needed` its faults."""
+    """The story with its details. `evidence` has the operations that show the violation, `needed` its faults.
+
+    Events are chosen up to the last sentence, or up to the time `until` if that is later.
+    """
     trace, final = narrator.trace, story.sentences[-1]
     by_index = {each.index: each for each in history.operations}
     concerned = [by_index[each.operation] for each in story.sentences if each.operation in by_index]
     last = anchor(narrator, final) or trace.steps[trace.at(final.time)]
     nodes = {each.node for each in story.sentences if not each.aside} | narrator.named_servers
-    best = ranked(narrator, last, nodes, [*concerned, *evidence[-ENOUGH:]])
+    end = trace.steps[trace.at(until)] if until > final.time else last
+    best = ranked(narrator, end, nodes, [*concerned, *evidence[-ENOUGH:]])
     faults = sorted(_faults(narrator, story.sentences, needed), key=lambda each: each.time)[-ADDED:]
     changes = _state_changes(narrator, [*faults, *story.sentences], best)
     sentences = [*faults, *story.sentences[:-1], *changes]

@@ -38,7 +38,7 @@ class Narrator:
 
     def changes(self, step: Step) -> list[Change]:
         """The changes of a step in memory, the most relevant first. For a restart, they are what the server lost."""
-        if step.kind == "kill":
+        if step.kind == "kill" or not step.changes:
             return []
         if step.kind != "start":
             return sorted(changes_of(step), key=self._rank)

@@ -118,7 +118,7 @@ def in_vain(trace: Trace, operation: Operation) -> tuple[Sentence, ...]:
             what = (step.node, kind(step.subject), answered)
             said[what] += 1
             since.setdefault(what, step.time)
-    first = Sentence(time=begun.time, node=begun.node, text=f"{begun.node} {asks(operation)}, and gets no answer")
+    first = Sentence(time=begun.time, node=begun.node, text=f"{begun.node} {asks(operation)}, and does not succeed")
     told = [first]
     for what, times in said.most_common(VISITS):
         node, asked, answered = what

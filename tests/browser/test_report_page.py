@@ -31,6 +31,7 @@ PROBLEMS = """() => {
 LAYOUT = """() => [...document.querySelectorAll('h1, .step, .row, .cause, summary')]
   .map(each => [each.innerText.replace('Copy', '').trim().split(/\\s+/), each.getBoundingClientRect().toJSON()])"""
 PAPER = "parseInt(getComputedStyle(document.documentElement).backgroundColor.slice(4))"
+UNITS = {"ns": 1, "µs": 1e3, "ms": 1e6, "s": 1e9}
 WIDE, NARROW = {"width": 1400, "height": 900}, {"width": 400, "height": 900}
 
 
@@ -77,8 +78,11 @@ def test_the_page_of_each_system(name: str, reader: Reader, tmp_path: Path) -> N
     failing_run(name, tmp_path / "run")
     page = reader.read(tmp_path / "run" / "report.html")
     assert not re.search(r"\bprocess \d", page.inner_text("body"))
-    assert page.locator(".row.wrong").count() == 1
-    times = [float(text.removesuffix(" s")) for text in page.locator("time").all_inner_texts() if text]
+    assert page.locator(".row.wrong, .picture .cycle").count() == 1
+    if page.locator(".picture .cycle").count():
+        return
+    shown = page.locator("time").all_inner_texts()
+    times = [float(number) * UNITS[unit] for number, unit in map(str.split, filter(None, shown))]
     assert times == sorted(times)
     for _ in range(3):
         page.keyboard.press("Tab")

@@ -9,6 +9,7 @@ from record import table
 from splitbrain import run
 from splitbrain.bench.registry import SYSTEMS, system
 from splitbrain.bench.run import RunResult
+from splitbrain.checkers.checker import Budget
 
 QUICK = ("exactly_once", "versioned")
 EVERY_SYSTEM = [
@@ -21,4 +22,4 @@ def failing_run(name: str, directory: Path) -> RunResult:
     known = table()
     bug = min(system(name).bugs, key=lambda bug: known[f"{name}/{bug}"][2:] != ["linearizable"])
     workload, seed, *_ = known[f"{name}/{bug}"]
-    return run(made(name, str(workload), int(str(seed)), bug), directory, trials=False)
+    return run(made(name, str(workload), int(str(seed)), bug), directory, budget=Budget(None), trials=False)

@@ -7,6 +7,7 @@ the run, and the event log has the same hash.
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from inspect import isfunction, unwrap
+from math import inf
 from pathlib import PurePath
 from typing import Any, Final
 
@@ -42,6 +43,8 @@ class ObservedSimulator(Simulator):
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
         self.observations: dict[int, Observation] = {}
+        self.window: tuple[float, float] = (0, inf)
+        """States are compared only between these times (nanoseconds), because copying them takes most of the time."""
         self._known: dict[str, tuple[dict[str, object], dict[str, object]]] = {}
         self._begun: dict[str, int] = {}
         """The positions of events whose handlers go on after they have let something go, by node."""
@@ -68,6 +71,22 @@ class ObservedSimulator(Simulator):
         super()._settle(host, event)
 
     def _observe(self, host: Host, position: int, event: object) -> None:
+        found = self._changes(host)
+        role = "" if host.is_client else host.believes()
+        before = self.observations.get(position, NOTHING)
+        self.observations[position] = Observation(
+            role,
+            before.changes + (found or ()),
+            before.outputs + tuple(host.outputs),
+            before.synced or host.mark is not None,
+            "" if self._platform or found is None else _handler(host, event),
+        )
+
+    def _changes(self, host: Host) -> tuple[Change, ...] | None:
+        """The changes of memory and disk since the node's last handler; None if they are not known."""
+        if not self.window[0] <= self.now <= self.window[1]:
+            self._known.pop(host.name, None)
+            return None
         seen = {id(part.instance) for part in host.parts.values()}
         memory: dict[str, object] = {
             f"{path}/{name}" if path else name: frozen(value, seen)
@@ -76,18 +95,12 @@ class ObservedSimulator(Simulator):
             if name != "subnodes"
         }
         disk = dict(host.disk.visible)
+        is_first = host.name not in self._known and self.window[0] > 0
         old_memory, old_disk = self._known.get(host.name, ({}, disk))
         self._known[host.name] = (memory, disk)
-        found = (*changed((), old_memory, memory), *changed((), old_disk, disk, stored=True))
-        role = "" if host.is_client else host.believes()
-        before = self.observations.get(position, NOTHING)
-        self.observations[position] = Observation(
-            role,
-            before.changes + found,
-            before.outputs + tuple(host.outputs),
-            before.synced or host.mark is not None,
-            "" if self._platform else _handler(host, event),
-        )
+        if is_first:
+            return None
+        return (*changed((), old_memory, memory), *changed((), old_disk, disk, stored=True))
 
     def _memory(self, node: Node) -> Mapping[str, object]:
         return vars(node) if self._platform is None else self._platform.memory(node)

@@ -199,6 +199,11 @@ class Simulation(BaseWorld[Simulator]):
         """The events as parts of a gzip file of JSON Lines, once there are more than a page tells of."""
         return self._log.compressed
 
+    def observe_states(self, since: float, until: float) -> None:
+        """Limit the time (nanoseconds) in which an observed run records state changes."""
+        assert isinstance(self._controls, ObservedSimulator)
+        self._controls.window = since, until
+
     @property
     def steps(self) -> tuple[Step, ...]:
         """The events in order, as they are known; what handlers did only if they were observed."""
