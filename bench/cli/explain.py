@@ -4,16 +4,18 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import click
+from msgspec.structs import replace
 
 from ...checkers.checker import budget_of
 from ...errors import RunDirectoryError, SplitbrainError
 from ...histories.store import load
 from ...reports.summary import Line, event_lines, finding_lines, headline, shrunk_lines, story_lines, violation_lines
 from ...reports.words import printable
+from .. import registry
 from ..directories.directory import Results, find_run, read_plan, read_recorded, read_results
 from ..directories.names import HISTORY, REPORT, RESULTS, SMALLEST
 from ..directories.writer import results_of
-from ..exits import of_grade
+from ..exits import INVALID, of_grade
 from ..judging.stages import judging
 from ..preparation import resolve
 from ..run import Recording, run
@@ -61,7 +63,12 @@ def _results(path: Path, test: Test) -> Results:
     if results.format > 1:
         return results
     history = load(path / HISTORY)
-    *_, judged = judging(history, resolve(test)[1].checkers, budget_of(None), answers_are_judged=True)
+    try:
+        checkers = registry.workload(test.workload).checkers if ":" in test.system else resolve(test)[1].checkers
+    except SplitbrainError as error:
+        click.echo(printable(f"warning: the evidence is shown only in the report: {error}"), err=True)
+        return replace(results_of(results.record, history, []), cause="")
+    *_, judged = judging(history, checkers, budget_of(None), answers_are_judged=True)
     return results_of(results.record, history, judged.verdicts)
 
 
@@ -89,12 +96,13 @@ def _lines(path: Path, results: Results, smallest: Results | None, events: bool)
     yield Line(f"  {'; '.join(f'{name} {value}' for name, value in results.record.facts)}", "dim")
     shown = smallest or results
     yield from (Line(""),) if smallest is None else shrunk_lines(smallest.size, results.size)
-    if shown.violation is None:
+    if of_grade(shown.record.grade) != INVALID:
         yield Line("No violation was found, so there is nothing to explain.")
         yield from (Line(f"warning: {text}", "unsure") for text in results.record.warnings)
     else:
-        yield from violation_lines(shown.violation)
-        yield from (line for line in finding_lines(shown.record) if shown.violation.sentence not in line.text)
+        if shown.violation is not None:
+            yield from violation_lines(shown.violation)
+            yield from (line for line in finding_lines(shown.record) if shown.violation.sentence not in line.text)
         yield from story_lines(shown.record)
         yield from event_lines(shown.record) if events else ()
     yield Line("")

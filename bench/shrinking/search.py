@@ -68,14 +68,14 @@ class Search:
         self._cause = cause
         self._wanted = wanted
         self.left = events
-        self._over = over
+        self.out_of_time = over
         self._tell = tell
         self._tried: dict[Test, set[int]] = {}
 
     @property
     def over(self) -> bool:
         """Whether no more may be tried."""
-        return self.interrupted or self.left <= 0 or self._over()
+        return self.interrupted or self.left <= 0 or self.out_of_time()
 
     def first(self, tests: Iterable[Test], noise: int) -> bool:
         """Whether one of the tests fails: the search goes on with the first that does."""
@@ -132,17 +132,18 @@ def shrink(
     cause: Cause,
     *,
     over: Callable[[], bool] = lambda: False,
+    hurry: Callable[[], bool] = lambda: False,
     tell: Callable[[RunResult], None] = lambda _: None,
 ) -> Shrunk:
     """Look for the smallest test that fails for the same cause as the run, whose faults were planned so.
 
     The same run gives the same test, unless `over` ends the search before its time. `tell` is given each result that is
-    smaller than those before.
+    smaller than those before. Once `hurry` is true, the search only removes faults that are not needed.
     """
     if result.test.trace or resolve(result.test)[1].script:
         return Shrunk(None, 0, False)  # A trace was shortened by its search, and a script has no parts to leave out.
     cost = result.events + TRY
-    search = Search(cause, cause(result), EVENTS * cost, over, tell)
+    search = Search(cause, cause(result), EVENTS * cost, lambda: over() or hurry(), tell)
     for steps, noise in ROUNDS:
         if search.result is not None or search.first(chosen(result, plan), noise):
             search.improve(steps, noise)
@@ -151,7 +152,7 @@ def shrink(
         search.improve(*ROUNDS[-1])
     search.left = POLISH * cost
     search.improve(FINE, 4)
-    search.left, test = POLISH * cost, None
+    search.left, search.out_of_time, test = POLISH * cost, over, None
     while search.result is not None and test != (test := search.result.test):
         search.improve((fewer_faults,), 0)
     return Shrunk(search.result, search.runs, search.interrupted, minimal=test is not None and not search.over)

@@ -40,8 +40,11 @@ def keep_smallest(
     tell(result)
     plan, end = read_plan(directory), process_time() + seconds
     plan = plan_of(result.test) if plan is None else plan
-    shrunk = shrink(result, plan, cause, over=lambda: process_time() > end, tell=tell)
-    finished = process_time() <= end and not shrunk.interrupted
+    soon = end - seconds / 5
+    shrunk = shrink(
+        result, plan, cause, over=lambda: process_time() > end, hurry=lambda: process_time() > soon, tell=tell
+    )
+    finished = process_time() <= soon and not shrunk.interrupted
     if shrunk.result is None:
         return None, finished
     test, where = shrunk.result.test, directory / SMALLEST

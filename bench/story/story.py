@@ -1,5 +1,6 @@
 """Explains the failure of a simulated run. Repeats the run with every step recorded, and finds the needed faults."""
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
 from math import inf
@@ -98,7 +99,8 @@ class Inquiry:
         trace = Trace(self.steps, tuple(deployment.servers), deployment.groups)
         evidence = [each for first in suspects[:1] for each in first.operations]
         keys = (show(each.input if each.key is None else each.key) for each in evidence)
-        narrator = Narrator(trace, " ".join((*keys, *(what for _, _, what in islice(self._seen(), 1)))))
+        named = (word for verdict in self._verdicts for word in re.findall(r'"\w+"', verdict.reason.partition(";")[0]))
+        narrator = Narrator(trace, " ".join((*keys, *named, *(what for _, _, what in islice(self._seen(), 1)))))
         found = self._told(narrator, Fates(trace, summary.units, world.effects, Clock()))
         if not found.sentences:
             return None

@@ -46,13 +46,14 @@ def detailed(
     end = trace.steps[trace.at(until)] if until > final.time else last
     best = ranked(narrator, end, nodes, [*concerned, *evidence[-ENOUGH:]])
     faults = sorted(_faults(narrator, story.sentences, needed), key=lambda each: each.time)[-ADDED:]
-    changes = _state_changes(narrator, [*faults, *story.sentences], best)
+    changes = list(_state_changes(narrator, [*faults, *story.sentences], best))
     sentences = [*faults, *story.sentences[:-1], *changes]
     complete = sorted((*shortened(sentences, 1), final), key=lambda each: each.time)
     anchors = [step for each in complete if (step := anchor(narrator, each)) and step.kind not in ("send", "pass")]
     answers = [step for each in concerned for step in trace.chain(each)[-1:]]
     chosen = list(dict.fromkeys(step.position for step in (*anchors, *answers, *best)))[:MOST_EVENTS]
-    suspects = [last, *(step for step in best if step.kind != "invoke" and narrator.changes(step))]
+    unusual = [trace.steps[each.position] for each in changes if each.position is not None and not each.aside]
+    suspects = [last, *unusual, *(step for step in best if step.node in trace.servers and narrator.changes(step))]
     return replace(
         story,
         sentences=with_marks(narrator, complete, by_index),

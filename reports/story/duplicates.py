@@ -42,7 +42,7 @@ def written_again(trace: Trace, fates: Fates, operation: Operation, it: Value, l
             if has and replaced:
                 if again := [*_again(trace, fates, operation, it, begun, step)]:
                     text = f"{trace.server(step)} has {value(operation, it)} again"
-                    yield from (*again, Sentence(time=step.time, node=node, text=text, repeats=operation.index))
+                    yield from (*again, Sentence(time=step.time, node=node, text=text))
                     return
                 break
             had, replaced = had or has, replaced or (had and not has)

@@ -9,7 +9,7 @@ from ...histories.event import Invocation
 from ...histories.operation import Operation, Value
 from ...histories.units import MILLISECOND
 from ..meaning import READS, WRITERS, refused
-from ..words import answer, duration, name, plain, request, show
+from ..words import answer, clipped, duration, name, plain, request, show
 from .steps import ABSENT, Sent, Step
 
 if TYPE_CHECKING:
@@ -70,10 +70,12 @@ def asks(operation: Operation) -> str:
     if operation.f in WRITERS:
         return f"writes {value(operation, given)}"
     if operation.f == "cas" and isinstance(given, tuple) and len(given) == 2:
-        verb = "tries to replace" if refused(operation) else "replaces"
+        verb = "replaces" if operation.outcome == "ok" and not refused(operation) else "tries to replace"
         return f"{verb} {value(operation, given[0])} with {show(given[1], SHOWN)}"
     if operation.f == "append":
         return f"appends {show(given, SHOWN)}{key and f' to {key}'}"
+    if operation.f == "txn":
+        return f"runs a transaction ({clipped(request(operation, 400), 2 * SHOWN)})"
     what = plain(operation.f) if given is None else request(operation, SHOWN)
     if operation.f == "poll" and given is not None:
         return f"polls {key} from {show(given, SHOWN)}"
@@ -102,7 +104,7 @@ def denied(operation: Operation) -> bool:
 
 def answers(operation: Operation) -> str:
     """What a server does that answers: `answers 8`, `refuses`, or `answers` alone where there is nothing in it."""
-    said = answer(operation, SHOWN)
+    said = clipped(answer(operation, 400), 60)
     alone = {"done": "answers", "refused": "refuses", "no answer": "answers too late"}
     return alone.get(said, f"answers {'that it ' if said == 'found another value' else ''}{said}")
 

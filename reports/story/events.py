@@ -29,7 +29,10 @@ class Narrator:
     def __init__(self, trace: Trace, violation: str) -> None:
         self.trace = trace
         self._words = _words(violation) - {"the", "and", "not", "has", "for", *trace.servers}
-        self.named_servers = set(re.findall(r"[\w/-]+", violation)) & set(trace.servers)
+        keys = {step.subject.key for step in trace.steps if isinstance(step.subject, Invocation)}
+        words = set(re.findall(r"[\w/-]+", violation))
+        self._keys = (words & keys) | set(re.findall(r'"([a-z]\w*)"', violation)) - set(trace.servers)
+        self.named_servers = words & set(trace.servers)
         self._frequency = Counter(
             variable(change) for step in trace.steps if step.kind not in ("start", "kill") for change in step.changes
         )
@@ -48,6 +51,11 @@ class Narrator:
     def is_named(self, change: Change) -> bool:
         """Whether the violation uses a word of the place of this change."""
         return not self._is_routine(change) and bool(self._words & _words(place(change)))
+
+    def names_key(self, step: Step) -> bool:
+        """Whether the message or request of the step has a key that the violation names."""
+        text = describe(step.subject) if self._keys else ""
+        return any(f'"{key}"' in text for key in self._keys)
 
     def brief(self, step: Step, *more: str) -> str:
         """The step in a short sentence, with its two most relevant changes. `more` are further verb phrases."""

@@ -43,6 +43,7 @@ def outline(history: History, verdicts: Sequence[Verdict], servers: ServerRecord
     ]
     leaders = [] if servers is None else list(_leaders(servers, first, last))[-LEADERS:]
     told = [*faults, *leaders, *(_operation(each, names[each.process], servers) for each in shown)]
+    told[-1] = replace(told[-1], time=shown[-1].completed or shown[-1].invoked)  # the wrong answer comes last
     notes = (
         f"The evidence has {len(recorded):,} operations; {len(shown)} are shown." * (len(recorded) > len(shown)),
         "The faults shown were active at that time; it is not known whether the failure needs them." * bool(faults),

@@ -40,7 +40,7 @@ def ranked(narrator: Narrator, last: Step, nodes: Collection[str], operations: S
     for step in reversed(steps):
         found = changes[step.position]
         own = [change for change in found if not is_nested(change)]
-        score = 4.0 * (step.position in causes) + 3 * (step.position in served) + _notable(trace, step)
+        score = 4.0 * (step.position in causes) + 3 * (step.position in served) + _notable(narrator, step, nodes)
         score += 3 / min([kinds[_kind(step)], *(frequency[variable(each)] for each in found)]) ** 0.5
         score += 2 * any(variable(each) in broken for each in found) + 2 * any(map(narrator.is_named, found))
         score += 1.5 * bool(own)
@@ -51,6 +51,8 @@ def ranked(narrator: Narrator, last: Step, nodes: Collection[str], operations: S
         alike = (step.node, _kind(step), frozenset(map(variable, found)))
         same = repr((_kind(step), own or found or step.subject, step.kind in ("kill", "start") and step.node))
         scores[step.position] = score / (1 + later[alike] / 4 + later[same] * (0.5 if step.node in nodes else 1.5))
+        if found and later[same] < 3:
+            scores[step.position] = max(scores[step.position], LEAST)
         later.update((alike, same))
     return sorted((step for step in steps if scores[step.position] >= LEAST), key=lambda step: -scores[step.position])
 
@@ -63,13 +65,17 @@ def _counts(trace: Trace, step: Step) -> bool:
     return step.kind in ("deliver", "drop", "invoke") or (step.kind == "kill" and step.node in trace.servers)
 
 
-def _notable(trace: Trace, step: Step) -> float:
-    """The score of a step that is of interest in any run."""
+def _notable(narrator: Narrator, step: Step, nodes: Collection[str]) -> float:
+    """The score for the kind of a step. An omission often shows as a message on the key that is lost or ignored."""
+    trace = narrator.trace
     if step.kind in ("kill", "start"):
         return 4
-    if step.kind == "invoke" or (step.role in PRIMARY_ROLES and step.role != trace.role(step.node, step.position - 1)):
-        return 3
-    return 1.5 if step.kind == "deliver" and oddity(step, trace) else 0
+    if step.kind == "invoke":
+        return 3 if narrator.names_key(step) else 1
+    if step.role in PRIMARY_ROLES and step.role != trace.role(step.node, step.position - 1):
+        return 3 if trace.groups.get(step.node) in map(trace.groups.get, nodes) else 0
+    is_missed = not step.changes and step.node in nodes and step.src in trace.servers and narrator.names_key(step)
+    return 5 * is_missed + 1.5 * bool(step.kind == "deliver" and oddity(step, trace))
 
 
 def _kind(step: Step) -> tuple[str, str]:

@@ -1,7 +1,7 @@
 """Finds operations that a server carried out more than once, in any system whose state names the keys.
 
-An operation counts as repeated if its request arrived more than once, and a server changed the key in its way more
-often than all operations of the history can account for.
+An operation counts as repeated if its request arrived more than once, and a server made its change twice. A change
+counts only if the server made it while handling that request, or if no other operation can have made it.
 """
 
 from collections.abc import Iterator, Sequence
@@ -51,6 +51,7 @@ def _second_times(
     begun = trace.invoked(operation)
     if begun is None:
         return
+    direct = {step.position for step in trace.requests(operation) if operation.f != "swap"}
     for node in sorted(trace.servers, key=lambda node: node != last.node):
         done: dict[tuple[object, ...], Change] = {}
         for step in trace.of(node, begun.position, last.position):
@@ -62,9 +63,11 @@ def _second_times(
             for change in changes_of(step):
                 if change.after == ABSENT:
                     done.pop(change.path, None)
-                elif _is_effect(change, operation):
+                elif _is_effect(change, operation) and (operation.f != "swap" or _moves_value(change, writes)):
                     others = (each for each in writes if each is not operation and each.invoked <= step.time)
-                    if change.path in done and not any(_may_cause(change, each) for each in others):
+                    if step.position not in direct and any(_may_cause(change, each) for each in others):
+                        continue
+                    if change.path in done:
                         yield step, change
                     done[change.path] = change
 
@@ -77,12 +80,18 @@ def _is_effect(change: Change, operation: Operation) -> bool:
             continue
         if operation.f == "append" and isinstance(after, str) and isinstance(value, str):
             return after == f"{'' if before in (ABSENT, None) else before}{value}"
-        if change.added:
+        if change.added or (before is ABSENT and after == (value,)):
             return after == (value,)
         if operation.f in ("add", "transfer"):
             return type(after) is int and (0 if before == ABSENT else before) == _minus(after, value)
         return key is not None and is_place_of(change.path[-1], key) and (operation.f == "swap" or after == value)
     return False
+
+
+def _moves_value(change: Change, writes: Sequence[Operation]) -> bool:
+    """Whether the change puts or removes a value that a client wrote. A lock on the same key does not."""
+    values = (value for each in writes for _, value in _writes(each) if value is not None)
+    return any(value in (change.before, change.after) for value in values)
 
 
 def _may_cause(change: Change, operation: Operation) -> bool:

@@ -246,7 +246,11 @@ class SameState:
         store = node.store.snapshot()
         known, other = state.after.setdefault((node.group, slot), (store, node_id))
         if known != store:
-            return Broken(f"after slot {slot}, {node_id} and {other} of {node.group} have different states")
+            assert isinstance(known, tuple)
+            assert isinstance(store, tuple)
+            parts = zip(node.store.part_names(), known, store, strict=False)
+            what = next((name for name, theirs, ours in parts if theirs != ours), "states")
+            return Broken(f"after slot {slot}, {node_id} has other {what} than {other} had")
         state.seen[node_id] = slot
         return state
 

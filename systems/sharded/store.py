@@ -109,6 +109,10 @@ class ShardStore:
         newer = self.configuration.number > number
         return newer or (self.configuration.number == number and shard not in self.awaited)
 
+    def part_names(self) -> tuple[str, ...]:
+        """The names of the parts of a snapshot, in order."""
+        return "configurations", "values or last replies", "awaited shards", "leaving shards"
+
     def snapshot(self) -> Data:
         """The whole state, duplicate tables and unfinished moves included."""
         shards = tuple((number, *shard.snapshot()) for number, shard in sorted(self.shards.items()))

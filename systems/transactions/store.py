@@ -246,6 +246,10 @@ class TransactionStore(ShardStore):
 
     # Snapshots
 
+    def part_names(self) -> tuple[str, ...]:
+        states = (f"{state} transactions" for state in ("begun", "voting", "decided", "prepared", "newest"))
+        return *super().part_names(), *states, "draining shards"
+
     def snapshot(self) -> Data:
         """The whole state. Locks are what is voted on and prepared."""
         shards = super().snapshot()

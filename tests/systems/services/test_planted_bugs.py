@@ -24,7 +24,7 @@ def test_a_wrong_variant_is_found_and_the_right_one_passes(variant: str) -> None
     ("variant", "said"),
     [
         ("reads_locally", "when s3 has it too"),
-        pytest.param("answers_early", "s2 is killed, loses what is not on disk yet", marks=pytest.mark.slow),
+        pytest.param("answers_early", "s2 is killed, loses its memory and some disk writes", marks=pytest.mark.slow),
         pytest.param("writes_again", "once more: c4 has sent it again, since no answer came", marks=pytest.mark.slow),
     ],
 )
