@@ -26,12 +26,16 @@ def main() -> None:
         with sync_playwright() as driver:
             chromium = os.environ.get("SPLITBRAIN_CHROMIUM", "/usr/bin/chromium")
             page = driver.chromium.launch(executable_path=chromium, args=FLAGS).new_page(offline=True)
+            session = page.context.new_cdp_session(page)
+            session.send("Performance.enable")
             times = []
             for _ in range(5):
                 page.goto(path.as_uri())
                 times.append(page.evaluate(PAINTED))
+            metrics = {each["name"]: each["value"] for each in session.send("Performance.getMetrics")["metrics"]}
         size = f"{len(result.history):,} operations: {path.stat().st_size / 1000:.0f} kB"
         sys.stdout.write(f"{size}, shown after {median(times):.0f} ms (median), {max(times):.0f} ms at most\n")
+        sys.stdout.write(f"processor time of the renderer, for all five: {metrics['ProcessTime']:.2f} s\n")
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""What the name of an anomaly means and where it usually comes from: for reports, which are read far from the manual.
+"""The meaning and the usual causes of each anomaly, for reports that are read without the manual.
 
 docs/anomalies.md says the same (tests/reports/test_anomalies.py).
 """
@@ -9,8 +9,8 @@ from typing import Final
 MEANINGS: Final[Mapping[str, tuple[str, str]]] = {
     "stale read": (
         "An answer misses an acknowledged change. Others still found that change afterwards, "
-        "or had before and nobody looked again.",
-        "reads answered by a replica that lags behind, or by an old leader that has not noticed",
+        "or found it before and did not read again.",
+        "reads answered by a replica that lags behind, or by an old leader that does not know it was replaced",
     ),
     "lost write": (
         "An acknowledged change is gone: nobody ever finds it, or the object goes on from the state before it.",
@@ -43,7 +43,7 @@ MEANINGS: Final[Mapping[str, tuple[str, str]]] = {
     ),
     "duplicate append": (
         "A text is there more often than it was appended.",
-        "requests sent again that are done again, for want of a table of those that were answered",
+        "retried requests that are applied again, because the server keeps no table of answered requests",
     ),
     "appends in two orders": (
         "Two answers hold the same texts in different orders.",
@@ -55,10 +55,10 @@ MEANINGS: Final[Mapping[str, tuple[str, str]]] = {
     ),
     "append that answers another string": (
         "An append answered a string that does not end with its text.",
-        "an answer to another request, or one that was read after others had gone on",
+        "an answer to another request, or a value that was read after later appends",
     ),
     "put that replaced nothing": (
-        "What was there before a put is still there after it.",
+        "The value from before a put is still there after it.",
         "a put that is done as an append, or replicas with different states",
     ),
     "lost update": (
@@ -88,11 +88,11 @@ MEANINGS: Final[Mapping[str, tuple[str, str]]] = {
     ),
     "two owners": (
         "A lock was given to one client while another held it.",
-        "a lease that ran out while its holder was slow, or a lock service that forgot",
+        "a lease that ran out while its holder was slow, or a lock service that lost its state",
     ),
     "acquired while it was held": (
         "A lock was given out although it was held, or all of its permits were.",
-        "a lease that ran out while its holder was slow, or a lock service that forgot",
+        "a lease that ran out while its holder was slow, or a lock service that lost its state",
     ),
     "token not greater than before": (
         "A fencing token is no greater than one that was given out earlier.",
@@ -104,7 +104,7 @@ MEANINGS: Final[Mapping[str, tuple[str, str]]] = {
     ),
     "released without being held": (
         "A client released a lock that it did not hold, and was told that this was done.",
-        "a lock that anybody may release (the model mutex:anybody), or a service that does not look at who asks",
+        "a lock that anybody may release (the model mutex:anybody), or a service that does not check the owner",
     ),
     "lost element": (
         "An element that had been added is missing, and nobody finds it afterwards.",
@@ -118,11 +118,11 @@ MEANINGS: Final[Mapping[str, tuple[str, str]]] = {
         "An element was taken out that nobody puts in.",
         "an answer to another request, or a queue that was not empty before the test",
     ),
-    "element there twice": ("A set holds an element twice.", "adds that are done again, for they were sent again"),
+    "element there twice": ("A set holds an element twice.", "retried adds that are applied again"),
     "not a set": ("The answer of a read is no list of elements.", "an answer to another request"),
     "reads disagree": (
         "Of two reads each found an element that the other did not.",
-        "replicas that took over different elements",
+        "replicas that received different elements",
     ),
     "read before its add": (
         "An element was found before its add was called.",
@@ -130,7 +130,7 @@ MEANINGS: Final[Mapping[str, tuple[str, str]]] = {
     ),
     "dequeued twice": (
         "Two clients got an element that was put in once.",
-        "a queue that delivers again when it does not hear of an acknowledgement, or two leaders",
+        "a queue that delivers again when an acknowledgement is lost, or two leaders",
     ),
     "found empty, yet was not": (
         "A queue was found empty although there was an element in it all the time.",

@@ -1,4 +1,4 @@
-"""When which fault was active, as the journal saw it."""
+"""The intervals in which faults were active, from the history."""
 
 import re
 from collections.abc import Iterable

@@ -1,4 +1,4 @@
-"""How many operations there were, how long they took, and how many were answered per second."""
+"""Counts operations, and computes their latencies and their rate over time."""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence

@@ -1,4 +1,4 @@
-"""What an operation says about the value of its key, for the f's of the bundled models.
+"""Derives the value of a key from an operation, for the operations of the bundled models.
 
 Used to check a sentence against the whole history before it is said. Everything here errs on one side: an operation
 that is not understood may have written anything, and has shown nothing.

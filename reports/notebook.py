@@ -1,4 +1,4 @@
-"""What histories, verdicts and runs show of themselves in a notebook: a few words, and a picture without scripts.
+"""Shows histories, verdicts and runs in a notebook: a few words, and a picture without scripts.
 
 A notebook may be opened anywhere, also where scripts are not run, so the picture is a plain SVG of few operations. The
 whole report of a run is `report.html` in its directory.

@@ -1,4 +1,4 @@
-"""What the terminal shows of one run: the same words as the page, as lines with a tone."""
+"""Builds the lines that the terminal shows of one run, each with a tone."""
 
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Final, Literal

@@ -1,1 +1,1 @@
-"""Why a run went wrong: what its nodes did, and the few steps of it that led to the violation, in sentences."""
+"""Explains a failure by the few steps of its nodes that led to the violation."""

@@ -1,4 +1,4 @@
-"""What was done more than once although one operation asked for it, and what was done although it was refused."""
+"""Finds operations of the evidence that took effect twice, or took effect although they were refused."""
 
 from collections.abc import Iterator, Sequence
 

@@ -1,4 +1,4 @@
-"""What clients and servers do, in the words of a sentence: `c2 writes x = 8`, `s1 (leader) gets Copy from s2`."""
+"""Phrases for the actions of clients and servers: `c2 writes x = 8`, `s1 (leader) gets Copy from s2`."""
 
 from collections.abc import Collection, Mapping
 from typing import TYPE_CHECKING, Final

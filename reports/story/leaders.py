@@ -1,4 +1,4 @@
-"""Who began to lead between the operations of a story."""
+"""Finds the changes of leader between the operations of a story."""
 
 from collections.abc import Iterator, Sequence
 

@@ -1,4 +1,4 @@
-"""How a server lost what it had known already: it was killed, or something older took the place of the value."""
+"""Finds the step in which a server lost a value: it was killed, or an older value replaced the newer one."""
 
 from ...histories.operation import Operation, Value
 from ..words import name

@@ -1,4 +1,4 @@
-"""Why a server had not heard of something: what became of the messages that told of it, and which faults did that."""
+"""Explains why a value did not reach a server: the messages that were lost or late, and the faults behind that."""
 
 from collections.abc import Iterator, Sequence
 

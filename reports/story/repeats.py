@@ -82,6 +82,8 @@ def _is_effect(change: Change, operation: Operation) -> bool:
             return after == f"{'' if before in (ABSENT, None) else before}{value}"
         if change.added or (before is ABSENT and after == (value,)):
             return after == (value,)
+        if operation.f == "transfer" and before is ABSENT:  # The account had its opening balance.
+            return type(after) is int and change.path[-1] == key
         if operation.f in ("add", "transfer"):
             return type(after) is int and (0 if before == ABSENT else before) == _minus(after, value)
         return key is not None and is_place_of(change.path[-1], key) and (operation.f == "swap" or after == value)

@@ -1,4 +1,4 @@
-"""Whom a server told of a value before it answered, and what these had said to that.
+"""Finds the servers to which a server sent a value before it answered, and their replies.
 
 For runs of which only the messages are known: whether others have a value is what they say.
 """

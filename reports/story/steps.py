@@ -1,4 +1,4 @@
-"""What happened in a simulated run, step by step: what each node handled, what that changed, and what it sent."""
+"""The steps of an observed run: the event that a node handled, its state changes, and the messages that it sent."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass

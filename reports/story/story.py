@@ -1,4 +1,4 @@
-"""How a violation came about, in a few sentences that name servers, messages and values."""
+"""The story of a violation as data: its sentences, the marks of its picture, and its events."""
 
 from collections.abc import Sequence
 from typing import Final, Literal

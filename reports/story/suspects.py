@@ -1,4 +1,4 @@
-"""Which operations to tell of: those of the evidence, or those that a checker without evidence names."""
+"""Chooses the operations of a story: those of the evidence, or those that a checker without evidence names."""
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
