@@ -143,10 +143,12 @@ def values_reused(columns: Columns) -> Iterator[str]:
     rows = rows_with(columns.f[:LOOKED_AT], mutators)
     given = picked(columns.input, rows)
     of_rows, first = kinds(given)
-    written = all_canonical([*map(columns.values.__getitem__, picked(given, first))])
+    written = all_canonical([columns.values[number] for number in picked(given, first)])
     if len({*written}) < len(written):  # a value has several numbers
         numbers = {value: number for number, value in enumerate(written)}
         given = picked(array("i", map(numbers.__getitem__, written)), of_rows)
+    elif len(written) == len(rows):
+        return
     total, again = len(rows), len(rows) - len(kinds(picked(columns.key, rows), given)[1])
     if again > REUSED * total:
         yield (

@@ -44,14 +44,16 @@ class Status:
     """One line on stderr that says how far it is: in place on a terminal, else each time a new one."""
 
     def __init__(self) -> None:
-        from rich.console import Console
-
-        self._console = Console(stderr=True)
+        self._console = None
         self._live: Live | None = None
+        if (sys.stderr is not None and sys.stderr.isatty()) or any(map(os.environ.get, COLOURS)):
+            from rich.console import Console
+
+            self._console = Console(stderr=True)
 
     @property
     def in_place(self) -> bool:
-        return self._console.is_terminal
+        return self._console is not None and self._console.is_terminal
 
     def say(self, text: str) -> None:
         """Show this from now on."""

@@ -1,6 +1,6 @@
 """Runs an event loop inside another one: a notebook has one of its own, and so have worlds that are not simulated."""
 
-import asyncio
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 
@@ -8,6 +8,11 @@ from contextlib import contextmanager
 @contextmanager
 def own_loop() -> Iterator[None]:
     """Hide the event loop that this is called from, if any, so that another can run: the outer one waits anyway."""
+    if "asyncio" not in sys.modules:  # Then no loop runs, and a simulated run need not load it.
+        yield
+        return
+    import asyncio
+
     try:
         outer = asyncio.get_running_loop()
     except RuntimeError:

@@ -40,6 +40,12 @@ inline uint64_t eight_bytes(const char* at) {
 
 constexpr uint64_t each_byte = 0x0101010101010101;
 
+// Zero if the character is not among the bytes. Otherwise the lowest bit that is set is in the first byte that holds it.
+inline uint64_t places_of(uint8_t character, uint64_t bytes) {
+    bytes ^= character * each_byte;
+    return (bytes - each_byte) & ~bytes & 0x80 * each_byte;
+}
+
 inline bool are_digits(uint64_t bytes) {
     const auto begin_with_3 = [](uint64_t all) { return (all & 0xf0 * each_byte) == 0x30 * each_byte; };
     return begin_with_3(bytes) && begin_with_3(bytes + 6 * each_byte);
@@ -131,6 +137,11 @@ private:
     Text string() {
         const char* begin = at_;
         take('"');
+        while (end_ - at_ >= 8) {
+            const uint64_t bytes = eight_bytes(at_), marks = places_of('"', bytes) | places_of('\\', bytes);
+            at_ += marks ? __builtin_ctzll(marks) / 8 : 8;
+            if (marks) break;
+        }
         while (peek() != '"') at_ += *at_ == '\\' ? 2 : 1;
         ++at_;
         return since(begin);

@@ -81,13 +81,15 @@ class Answers:
         found, values = self.of(read, answered), self.values
         if "append" not in names:
             return kinds(written + found)[1][-1] < len(written)
-        beginnings = {
-            values[number][:3] if type(values[number]) is str else None
-            for number in picked(found, kinds(found)[1])
-            if number
-        }
-        pieces = {text[:3] for number in written if type(text := values[number]) is str}
-        return all(each and not pieces.isdisjoint((each, each[:1], each[:2])) for each in beginnings - {""})
+        texts = [values[number] for number in picked(found, kinds(found)[1]) if number]
+        if not {*map(type, texts)} <= {str}:
+            return False
+        beginnings = {text[:3] for text in texts} - {""}
+        for numbers in (written[:1000], written):  # As a rule, the first texts explain all beginnings.
+            pieces = {text[:3] for number in numbers if type(text := values[number]) is str}
+            if not any(pieces.isdisjoint((each, each[:1], each[:2])) for each in beginnings):
+                return True
+        return False
 
     @cached_property
     def are_numbers(self) -> bool:
