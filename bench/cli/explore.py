@@ -69,7 +69,7 @@ def search_options(command: F) -> F:
         number("--servers", help="Number of servers. [default: at most 3; in some walks the system's number]"),
         number("--clients", help="Number of clients. [default: 3, but no more than operations]"),
         number("--keys", default=1, help="Number of keys."),
-        length("--for", help="Maximum processor time of the search. [default: 60s; with a bound 10m]"),
+        length("--for", default="60s", help="Maximum processor time of the search."),
         size("--memory", default="4G", help="Maximum memory for the states."),
         number("--seed", low=0, default=0, help="Seed of the walks and of the operations' arguments."),
         click.option(
@@ -143,7 +143,7 @@ def _planned(usual: Test, options: dict[str, Any]) -> tuple[Problem, Plan]:
         breadth=search != "walks",
         walks=0 if search == "breadth" else None,
         first=options["first"],
-        seconds=options["for"] / SECOND if options["for"] else 600 if bounds and search == "breadth" else 60,
+        seconds=options["for"] / SECOND,
         memory=options["memory"],
         wait=options["wait"],
         seed=options["seed"],

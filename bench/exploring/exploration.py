@@ -71,6 +71,8 @@ class Explored:
     staged: int = 0
     unreached: str = ""
     seconds: float = 0.0
+    progress: str = ""
+    """The last report of progress."""
 
 
 def explore(problem: Problem, plan: Plan, say: Callable[[str], None] = lambda _: None) -> Explored:
@@ -104,7 +106,7 @@ def explore(problem: Problem, plan: Plan, say: Callable[[str], None] = lambda _:
 class _Exploration:
     def __init__(self, problem: Problem, plan: Plan, say: Callable[[str], None]) -> None:
         self.result = Explored()
-        self._problem, self._plan, self._say = problem, plan, say
+        self._problem, self._plan, self._listener = problem, plan, say
         self._end = process_time() + plan.seconds
         self._space = Space(problem, plan.wait)
         self._prefix: list[Step] = []
@@ -125,6 +127,10 @@ class _Exploration:
             self._walk()
         if result.failed and not result.shortest and plan.polish:
             self._polish(result.failed)
+
+    def _say(self, words: str) -> None:
+        self.result.progress = words
+        self._listener(words)
 
     def _reach(self, goal: str) -> bool:
         """Go on from the nearest state in which a staged goal holds. Returns whether there is one."""

@@ -58,7 +58,7 @@ class Problem:
         self.deployment = deploy(self.system, test)
         if self.system.database or self.system.program or self.deployment.platform:
             raise UsageError(
-                f"{test.system} is not made of splitbrain.Node classes, so its states cannot be copied: "
+                f"{test.system} does not run as splitbrain.Node objects here, so its state cannot be copied: "
                 "test it with `splitbrain run` or `splitbrain campaign`"
             )
         self.servers = tuple(self.deployment.servers)

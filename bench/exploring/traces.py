@@ -52,6 +52,8 @@ def described(problem: Problem, explored: Explored) -> Iterator[Line]:
         "exhausted": "no trace within the bounds breaks a goal",
         "vacuous": "no operation is answered within the bounds, so the search proves nothing: raise --timers or "
         "--operations",
+        "out of time": "no violation was found, but the search is not complete: raise --for, or give smaller bounds",
+        "out of memory": "no violation was found, but the search is not complete: raise --memory, or lower the bounds",
     }.get(verdict, "no violation was found, but the search is not complete")
     if explored.unreached:
         sentence = f"the staged goal {explored.unreached!r} was not reached: give a role, answered=N or module:function"
@@ -73,6 +75,8 @@ def described(problem: Problem, explored: Explored) -> Iterator[Line]:
         yield Line(
             f"  walks       {explored.walks:,} with {explored.steps:,} steps, {explored.answered:,} operations answered"
         )
+    elif verdict == "interrupted" or explored.unreached:
+        yield Line(f"  stopped at  {explored.progress}")
     yield Line(f"  time        {explored.seconds:.1f} s of the processor", "dim")
 
 
