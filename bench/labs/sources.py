@@ -1,19 +1,28 @@
 """Reads the Python files of a solution, and imports them from memory."""
 
+import builtins
 from collections.abc import Mapping
 from importlib import import_module
 from importlib.abc import Loader, MetaPathFinder
 from importlib.machinery import ModuleSpec
 from pathlib import Path
 from types import CodeType, ModuleType
-from typing import Final
+from typing import Any, Final
 
 from ...errors import ContractError, UsageError
-from ...systems.node import ClientNode, Node
+from ...histories.event import Invocation
+from ...histories.operation import Value
+from ...systems.node import ClientNode, Context, Message, Node, Storage
 
 TEMPLATES: Final = Path(__file__).parents[1] / "templates" / "labs"
 LARGEST: Final = 1 << 20
 """The maximum size of all files of a solution, in bytes."""
+
+CONTRACT: Final = ModuleType("splitbrain")
+"""The package as a solution sees it. It is the same outside the sandbox, so that `import *` gives the same names."""
+vars(CONTRACT).update(
+    {each.__name__: each for each in (ClientNode, Context, Invocation, Message, Node, Storage)}, Value=Value
+)
 
 
 def read_sources(folder: Path, lab: str) -> dict[str, bytes]:
@@ -50,6 +59,7 @@ class Importer(MetaPathFinder, Loader):
         code = self._compiled[module.__name__]
         if isinstance(code, Exception):
             raise code
+        vars(module)["__builtins__"] = {**vars(builtins), "__import__": _import}
         exec(code, vars(module))
 
 
@@ -62,3 +72,7 @@ def node_class(name: str, *, client: bool) -> type[Node]:
     if not (isinstance(found, type) and issubclass(found, base)):
         raise ContractError(f"solution.py needs a class {attribute}(splitbrain.{base.__name__})")
     return found
+
+
+def _import(name: str, *arguments: Any, **options: Any) -> ModuleType:
+    return CONTRACT if name == CONTRACT.__name__ else builtins.__import__(name, *arguments, **options)

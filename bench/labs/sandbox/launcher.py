@@ -6,15 +6,11 @@ import signal
 import socket
 import sys
 from importlib import import_module
-from types import ModuleType
 from typing import Final, NoReturn
 
 import msgspec
 
-from ....histories.event import Invocation
-from ....histories.operation import Value
-from ....systems.node import ClientNode, Context, Message, Node, Storage
-from ..sources import Importer
+from ..sources import CONTRACT, Importer
 from . import confinement, wire
 from .guest import Guest
 
@@ -58,9 +54,7 @@ def _hide_package() -> None:
     """Replace the package by a module with the node contract only."""
     for name in [name for name in sys.modules if name.partition(".")[0] == "splitbrain"]:
         del sys.modules[name]
-    public = sys.modules["splitbrain"] = ModuleType("splitbrain")
-    vars(public).update({each.__name__: each for each in (ClientNode, Context, Invocation, Message, Node, Storage)})
-    vars(public)["Value"] = Value
+    sys.modules["splitbrain"] = CONTRACT
 
 
 def _live(name: str, channel: socket.socket) -> NoReturn:

@@ -149,7 +149,11 @@ def negative(run):
 
 def test_search_shows_the_shortest_trace(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "meta_path", sys.meta_path[:])
-    write_solution("ping_pong", Path("mine"), "Client.answers = lambda *_: True")
+    write_solution(
+        "ping_pong",
+        Path("mine"),
+        "Request = 1\nfrom splitbrain import *\nassert Request == 1\nClient.answers = lambda *_: True",
+    )
     assert main.run(["lab", "search", "mine", "--operations", "2", "--emit-test", "found.py"]) == 1
     assert "a trace of 7 steps" in capsys.readouterr().out
     assert 'system="unconfined:ping_pong@mine"' in Path("found.py").read_text()
