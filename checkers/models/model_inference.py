@@ -138,6 +138,8 @@ def transactions(history: History) -> bool:
 def elements(history: History) -> bool:
     """Whether reads answer lists, or nothing, and what is in them can have been added."""
     found = (answers(history, "read") | answers(history, "get")) - {None}
+    if not found and any(type(each) is int and each > len(history) for each in answers(history, "add")):
+        return False  # a sum, because no set has so many elements
     lists = [each for each in found if isinstance(each, tuple)]
     shown = {isinstance(element, tuple) for each in lists for element in each}
     added = {isinstance(each, tuple) for each in inputs(history, {"add"})}

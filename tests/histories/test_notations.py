@@ -24,6 +24,13 @@ def test_verdicts(held_back: bool, wrong: int, right: int) -> None:
     assert results["right"] >= right
 
 
+def test_notations_that_are_easily_misread() -> None:
+    seeds = (2585, 6408, 8342, 11112, 16774, 19396, 19789)
+    assert [
+        each.written.seed for each in judged(written(f"1.{seed}") for seed in seeds) if each.result == "wrong"
+    ] == []
+
+
 @pytest.mark.slow
 def test_many_verdicts() -> None:
     results = Counter(

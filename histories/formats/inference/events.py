@@ -34,11 +34,13 @@ class Events(Intervals):
             if len(said) > 20 or (len(said) <= 1 and stem(field) not in ("type", "event")):
                 continue
             opening = [each for each in said if (word(each) in given if given else invokes(each))]
+            is_sure = draft.is_given("type") or (by_word and "type" in suggested(field))
             if field == "type" and said.keys() <= {"ok", "fail", "info"}:
                 opening = ["invoke"]
             elif not by_word and (draft.is_given("type") or "type" in suggested(field) or not suggested(field)):
                 opening = [*said][:1]
-            is_sure = draft.is_given("type") or (by_word and "type" in suggested(field))
+            elif not opening and is_sure and "outcome" not in suggested(field) and len(said) == 2:
+                opening, is_sure = [*said][:1], False
             if not opening or (not is_sure and any(f[row] and types[row] is None for row in rows)):
                 continue
             events = [

@@ -35,6 +35,7 @@ def infer_fields(draft: Draft, table: Table) -> None:
     search.parts()
     search.missing_values()
     search.parts(is_last=True)
+    search.swaps()
     if not draft.having("key"):
         draft.give("key", *[each for each in search.named("key") if stem(each) in _THINGS][:1])
     for field in search.free():
@@ -171,7 +172,9 @@ class _Search(Sample):
     def _counts_requests(self, field: str) -> bool:
         """Whether the field has a number beside every read, although the answers are elsewhere."""
         cells = [each for each, kind in zip(self.column(field), self.kinds, strict=True) if kind in READING]
-        is_weak = stem(field) in ("req", "request", "step", "by") and self.draft.having("output", "value")
+        is_weak = stem(field) in ("req", "request", "step", "by") and (
+            self.draft.having("output", "value") or self.draft.invocations
+        )
         return (
             bool(is_weak)
             and None not in self.column(field)
@@ -264,6 +267,13 @@ class _Search(Sample):
                 option = ",".join(f"{meaning}=NAME" for meaning in meanings)
                 why = f"the input of {kind} must be the list [{', '.join(meanings)}], or fields: say --fields {option}"
                 raise self.table.blame(self.layout.asked[self.kind_rows[kind][0]], why)
+
+    def swaps(self) -> None:
+        """A field such as `value` holds the answers of compare-and-sets if it holds none of their inputs."""
+        for field in self.draft.having("value") if not self.draft.invocations else ():
+            said = self.answers([field], {"cas"})
+            if said and said <= {False, True} and field not in self.draft.having("expected", "new"):
+                self.draft.give("swapped", field)
 
     def missing_values(self) -> None:
         """Inputs and answers under unknown names. The best evidence is that reads answer the values of writes."""

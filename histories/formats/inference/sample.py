@@ -63,7 +63,14 @@ class Sample:
             return True
         if not self.draft.free([field]) and self.draft.free(inner) == inner:
             return True
-        telling = {"value", "input", "output", "error", "key"}
+        telling = {
+            "value",
+            "input",
+            "output",
+            "error",
+            "key",
+            *(["outcome"] if "output" in meanings and stem(field) != "value" else []),
+        }
         names = [suggested(stem(each)).keys() for each in inner]
         if self.draft.free(inner) != inner or any(each & telling and not each & {"amount", "new"} for each in names):
             return "transfer" in self.kinds and self._has_balances(field)
