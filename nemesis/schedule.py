@@ -269,8 +269,6 @@ def _drawn(run: Run, families: Sequence[Family], first: int, random: Random) -> 
         shape = weighted(shapes, random) if family == "partition" else ""
         if family == "links.hold":
             on = random.choice((f"{on} > all", f"all > {on}"))
-        if family == "power":
-            lasts += int(profile.delays[family] / run.model.tempo)
         drawn.append(
             Fault(
                 unit=unit,
@@ -311,7 +309,9 @@ def _profile(families: Sequence[Family], run: Run, random: Random) -> Profile:
     if "links.hold" in families:
         return changed(profile, bandwidths={"links.hold": random.choice((0, within(*PACE)))})
     if "power" in families:
-        return changed(profile, delays={"power": within(*UNSYNCED)})
+        unsynced = within(*UNSYNCED)  # is part of the fault, which may be half as long as `lasts`
+        lasts = profile.lasts["power"] + int(2 * unsynced / run.model.tempo)
+        return changed(profile, delays={"power": unsynced}, lasts={"power": lasts})
     if "clients.timeout" in families:
         return changed(profile, delays={"clients.timeout": within(*DELAY)})
     return _with_packets(profile, random) if any(family in PACKETS for family in families) else profile

@@ -84,6 +84,7 @@ class Gateway:
         self._prefix = site.prefix and f"{site.prefix}/"
         self._headers: dict[str, str] = {}
         self._serializable = site.options.get("reads") == "serializable"
+        self._guarded = site.options.get("adds") == "guarded"
         self._http = http.client.HTTPConnection(site.address, CLIENTS)
         self._http.auto_open = 0  # a connection that it made by itself would have another port, and no TLS
         self._http.sock = self._end = site.connect(CLIENTS)
@@ -131,7 +132,7 @@ class Gateway:
                 return self._compare_and_set(key, old, new)
             case "add", element:
                 key = f"{self._prefix}{ELEMENTS}{element:012}"
-                self.ask("kv/put", {"key": encoded(key), "value": encoded(str(element))})
+                self._add({"key": encoded(key), "value": encoded(str(element))})
                 return None
             case _:
                 raise Refused(f"etcd does not know {op.f}")
@@ -156,6 +157,14 @@ class Gateway:
     def _read(self, key: str) -> Value:
         answer = self.ask("kv/range", {"key": encoded(key), "serializable": self._serializable})
         return next((json.loads(value) for value in _values(answer)), None)
+
+    def _add(self, put: dict[str, str]) -> None:
+        """A guarded put first compares every element, so that members take long to apply it, as under heavy load."""
+        unleased = {**_under(self._prefix + ELEMENTS), "target": "LEASE", "result": "EQUAL", "lease": 0}
+        if not self._guarded:
+            self.ask("kv/put", put)
+        elif not self.ask("kv/txn", {"compare": [unleased], "success": [{"requestPut": put}]}).get("succeeded"):
+            raise Refused("an element has a lease")
 
     def _elements(self) -> Value:
         ends = _under(self._prefix + ELEMENTS)
@@ -190,5 +199,5 @@ system = external(
     Etcd(),
     note="a majority of members must be up and connected; serializable reads may be stale, as etcd documents",
     workloads=("register", "set"),
-    options={"reads": ("linearizable", "serializable")},
+    options={"reads": ("linearizable", "serializable"), "adds": ("plain", "guarded")},
 )
