@@ -46,17 +46,15 @@ LARGEST = 1 << 20
 """Bytes of a compressed history that is stored, at most."""
 SHORT, LONG = 40, 160
 """How much of a version and of a sentence the table shows, in characters."""
-HEAD = """# Findings
+HEAD = """## Cases
+`python benchmarks/findings.py --write docs/findings.md` wrote this section on {processors} processors, with a row for
+each case of `benchmarks/cases.py` that it ran. *Found* means that the history shows a defect, or a behaviour of which
+the documentation warns. *Confirmed* means that no run showed an error, which is not a proof. Runs in real time never
+repeat exactly, so the same command may need more tries.
 
-What the bench finds in databases that people run, and what it confirms of them. Written by
-`python benchmarks/findings.py --write docs/findings.md` on {processors} processors; each row is a case of
-`benchmarks/cases.py`. *Found* means that the history shows what the documentation of the database warns of, or a
-defect; *confirmed* that no run shows anything wrong, which is no proof. Faults are aimed by the seed, but what happens
-in real time is not: the same command need not find it at the same time, or at all.
-
-`python benchmarks/findings.py --commands CASE` prints the command of a case with seed 1. Where there were more runs,
-they had the seeds after it, and the last column is about the last of them. Histories of what was found are in
-`tests/findings`: `splitbrain check tests/findings/CASE.jsonl.gz --report page.html` shows one.
+`python benchmarks/findings.py --commands CASE` prints the command of a case with seed 1. Further runs had the next
+seeds, and the last column describes the last run. The histories of findings are in `tests/findings`:
+`splitbrain check tests/findings/CASE.jsonl.gz --report page.html` shows one.
 
 | case | database | version | workload and faults | came out | runs | operations | in the words of the report |
 |---|---|---|---|---|---|---|---|
@@ -229,7 +227,8 @@ def main(names: tuple[str, ...], runs_dir: Path, folder: Path | None, write: Pat
     text = HEAD.format(processors=os.cpu_count()) + "".join(f"{one.cells}\n" for one in shown.values())
     click.echo(text)
     if write is not None:
-        write.write_text(text)
+        before = write.read_text().partition("## Cases\n")[0] if write.exists() else ""
+        write.write_text(before + text)
     sys.exit(0 if all(one.as_expected for one in shown.values()) else 1)
 
 
