@@ -1,1 +1,1 @@
-"""What happened in a run: operations, events and journals, and the files that they are kept in."""
+"""Histories of operations and events, and the files in which they are stored."""

@@ -1,4 +1,4 @@
-"""What etcd's robustness tests leave: a folder with a file of requests for each client, which make one history."""
+"""Reads the folder of one of etcd's robustness tests, which has a file of requests for each client."""
 
 import os
 import re

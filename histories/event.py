@@ -1,4 +1,4 @@
-"""What a journal holds: invocations, completions and nemesis events, in the order in which they happened."""
+"""The events of a journal: invocations, completions and nemesis events."""
 
 from typing import TypeAlias
 

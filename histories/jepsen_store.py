@@ -1,4 +1,4 @@
-"""What Jepsen leaves of a test: a folder with one history, in several notations, and much else."""
+"""Finds the history in the folder that Jepsen stores for a test."""
 
 import os
 from collections.abc import Iterable, Sequence

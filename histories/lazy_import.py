@@ -1,4 +1,4 @@
-"""Methods of histories and verdicts whose work is done by what is built on them, such as plots and data frames.
+"""Imports a function of a higher layer on first use, for methods such as `History.plot`.
 
 Its function is found by name when the method is called, so that nothing here imports what stands above.
 """

@@ -1,4 +1,4 @@
-"""Writes a file whole or not at all: a full disk leaves what was there before, and no half of a new one."""
+"""Writes a file whole or not at all, so that a full disk leaves the old file as it was."""
 
 import os
 from collections.abc import Iterable

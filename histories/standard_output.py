@@ -1,4 +1,4 @@
-"""Keeps a process going when what it prints cannot be written: what it does must not depend on that."""
+"""Keeps a process going when its standard output cannot be written."""
 
 import io
 import os

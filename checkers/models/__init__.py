@@ -1,4 +1,4 @@
-"""Models: what each operation is allowed to answer, one operation at a time. Names are loaded when they are used."""
+"""Models define the allowed answers of each operation. Their names are loaded on first use."""
 
 from importlib import import_module
 from typing import TYPE_CHECKING

@@ -1,4 +1,4 @@
-"""The bank of somebody else's history: accounts of any names, which hold what somebody says, or what fits the reads.
+"""Infers the accounts and first balances of a bank in a foreign history, from an option or from the reads.
 
 (`hold`, which sets all accounts, and `move`, which asks nobody for cover, exist in evidence only.)
 """

@@ -1,4 +1,4 @@
-"""All that a history may be judged by: models, and checkers of collections, with what may be said after their names.
+"""The names that `--model` takes, with their arguments: models, and checkers of collections.
 
 Models are exact. The checkers are quick, and need no answer to every question. A new one is one more line of MODELS, or
 of CHECKERS.

@@ -1,4 +1,4 @@
-"""What a model is: a sequential specification, and what checkers may assume about it."""
+"""`Model` is a sequential specification, with optional properties that checkers may rely on."""
 
 from collections.abc import Callable, Hashable, Iterable, Sequence, Set
 from dataclasses import dataclass

@@ -1,1 +1,1 @@
-"""What Jepsen writes: its operations, its habits, its files and its log."""
+"""Reads Jepsen's histories and logs."""

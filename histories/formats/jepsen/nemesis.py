@@ -1,4 +1,4 @@
-"""What Jepsen's nemesis does: it writes two lines for each thing, before and after, with a name of the test's own."""
+"""Reads the events of Jepsen's nemesis, which writes one line before and one line after each action."""
 
 from collections.abc import Iterator, Mapping
 from typing import Any, Final

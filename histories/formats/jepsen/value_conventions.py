@@ -1,4 +1,4 @@
-"""What the values of Jepsen's operations mean, which depends on the test that wrote them.
+"""The conventions by which Jepsen's tests write the values of their operations.
 
 * `[key value]`, where a test has many keys (`jepsen.independent`). An operation without a key belongs to every key.
 * `[version value]`, of a register whose database counts versions: see the model `versioned-register`.

@@ -1,4 +1,4 @@
-"""Records as programs print what they hold, in one line or several:
+"""Reads data structures as programs print them, in one line or several:
 
 {ClientId:0 Input:{Op:write Value:3} Call:10 Return:20}             Go, with %+v
 Operation { client_id: 0, kind: Write, value: Some(3) }             Rust, with {:?}

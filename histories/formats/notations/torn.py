@@ -1,4 +1,4 @@
-"""Whether JSON was cut off, as a crash or a full disk leaves it: told by the text, not by what a decoder says of it."""
+"""Detects JSON that a crash or a full disk cut off. It uses the text, not the error message of a decoder."""
 
 import json
 import re

@@ -1,1 +1,1 @@
-"""From what was recorded of invocations and completions to the operations of a history."""
+"""Pairs recorded invocations and completions into the operations of a history."""
