@@ -17,10 +17,11 @@ namespace splitbrain {
 // Many small tables instead of a large one, so that growing never takes long.
 class Configurations {
 public:
-    // `lasting`: it grows as long as the search goes on.
-    Configurations(int words, int classes, bool dominance, bool lasting)
+    // `lasting`: it grows as long as the search goes on. `few`: it stays small, so that one table is enough.
+    Configurations(int words, int classes, bool dominance, bool lasting, bool few = false)
         : words_(words), shared_(lasting && classes > SharedCounts::width), packed_(shared_ ? blocks(classes) : (classes + 3) / 4),
-          stride_(1 + words + (packed_ ? 1 + packed_ : 0)), dominance_(dominance), key_(stride_) {}
+          stride_(1 + words + (packed_ ? 1 + packed_ : 0)), dominance_(dominance), key_(stride_),
+          last_shard_(few ? 0 : 63) {}
 
     // Whether it was taken.
     bool add(uint32_t position, int32_t state, const uint64_t* mask, const std::vector<uint16_t>& used) {
@@ -34,7 +35,7 @@ public:
             std::memcpy(key_.data() + 2 + words_, used.data(), used.size() * sizeof(uint16_t));
         }
         const uint64_t hash = hash_of(key_.data());
-        Shard& shard = shards_[hash >> 58];
+        Shard& shard = shards_[hash >> 58 & last_shard_];
         if (shard.slots.size() * 3 <= shard.count * 4 + 4) grow(shard);
         const size_t limit = shard.slots.size() - 1;
         size_t at = hash & limit;
@@ -139,6 +140,7 @@ private:
     size_t stride_;
     bool dominance_;
     std::vector<uint64_t> key_;
+    size_t last_shard_;
     std::array<Shard, 64> shards_;
     SharedCounts counts_;
     uint64_t size_ = 0, bytes_ = 0;

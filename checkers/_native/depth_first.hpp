@@ -16,7 +16,9 @@ template <class Model, int Words>
 class DepthFirst {
 public:
     DepthFirst(Model& model, const Events& events, const Layout& layout, unsigned rules, Meter& meter)
-        : window_(model, events, layout, rules), seen_(window_.words(), window_.classes(), rules & dominance, true),
+        : window_(model, events, layout, rules),
+          seen_(window_.words(), window_.classes(), rules & dominance, true,
+                Model::is_register && events.size() < 10'000 && layout.slots + window_.classes() <= 6),
           meter_(meter) {
         // Of memory that is only reserved nothing is taken; but to move it while it grows would take long.
         window_.order.reserve(layout.slot.size());
