@@ -15,6 +15,9 @@ from .table import duration
 
 SEEDS: Final = (1, 2, 3)
 ROUNDS: Final = 3
+ENOUGH: Final = 4.0
+"""A history gets no further round once a process has taken this many seconds."""
+
 QUICK: Final = 10_000
 LONG: Final = 1_000_000
 """The most operations with --quick, and the number from which a history has one seed only."""
@@ -95,4 +98,6 @@ def _times(bar: Bar, seed: int, peer: Peer | None, folder: Path, limits: Limits)
                 best[place] = min(best[place], cell.seconds)
             elif place == 0 and code in (0, 1):
                 raise ValueError(f"splitbrain check on {bar.title}, seed {seed}: exit code {code}")
+        if max(best if other else best[:1]) > ENOUGH:
+            break
     return best[0], best[1]
