@@ -9,6 +9,7 @@ from ...checkers.models.values import show
 from ...histories.units import MILLISECOND, SECOND
 from ...nemesis.fault import Fault
 from ...reports.summary import Line
+from ...reports.words import counted
 from ..test import Test
 from ..worlds.simulated.moves import times
 from .breadth_first import EXHAUSTED, STOPPED
@@ -66,7 +67,7 @@ def described(problem: Problem, explored: Explored) -> Iterator[Line]:
         yield Line(f"  first       {explored.staged} steps to reach the staged goals")
     done = [bounds for bounds, searched in explored.searches if searched.end == EXHAUSTED]
     for bounds, searched in explored.searches:
-        figures = f"{searched.states:,} states, {_counted(searched.answered, 'operation')} answered"
+        figures = f"{searched.states:,} states, {counted(searched.answered, 'operation')} answered"
         if searched.end == STOPPED:
             yield Line(f"  unfinished  {bounds}: {figures}, complete up to {searched.depth} steps")
         elif not any(other != bounds and other.includes(bounds) for other in done):
@@ -83,7 +84,7 @@ def described(problem: Problem, explored: Explored) -> Iterator[Line]:
 def _found(failed: Execution, explored: Explored) -> Iterator[Line]:
     effect = {LINEARIZABLE: "ends in an answer that is not linearizable", CRASH: "ends in an exception"}
     broken = effect.get(failed.failure, f"breaks the invariant {failed.failure}")
-    yield Line(f"FOUND  a trace of {_counted(len(failed.steps), 'step')} {broken}", "bad")
+    yield Line(f"FOUND  a trace of {counted(len(failed.steps), 'step')} {broken}", "bad")
     after = f" after the first {explored.staged} steps" if explored.staged else ""
     bounds = explored.shortest
     yield Line(f"No shorter trace fails with {bounds}{after}." if bounds else "A shorter trace may exist.", "dim")
@@ -113,8 +114,4 @@ def _sentence(step: Step) -> str:
         return f"{move.node} invokes {request.f}({arguments})"
     if move.verb == "fires":
         return f"{move.node}: the timer {move.subject} fires"
-    return f"{move.node} is killed and restarts" + f" with {_counted(move.keeps, 'unsynced write')}" * bool(move.keeps)
-
-
-def _counted(number: int, noun: str) -> str:
-    return f"{number:,} {noun}{'s' * (number != 1)}"
+    return f"{move.node} is killed and restarts" + f" with {counted(move.keeps, 'unsynced write')}" * bool(move.keeps)

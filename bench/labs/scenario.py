@@ -248,7 +248,9 @@ class Scenario:
         """Demand that the memory and the disk of each server hold no more than this together."""
         for name in servers:
             size = self.world.size(name) // 1000
-            self.require(size <= kilobytes, f"{name} holds {size:,} kB {after}, but may hold {kilobytes} kB", name)
+            self.require(
+                size <= kilobytes, f"{name} holds {size:,} kB {after}, but may hold at most {kilobytes} kB", name
+            )
 
     def _perform(self, action: Action) -> None:
         self.world.perform(action)

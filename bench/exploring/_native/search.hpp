@@ -64,10 +64,11 @@ private:
     void event(const Row& row, Number node, Kind kind, Number argument = 0, std::size_t from = 0, std::size_t to = 0) {
         for (Number wait = 0; wait < 2; ++wait) {
             bool timed = false;
-            for (const Transition& transition : space_.transitions(row[NODES + node], kind, argument, row[CLOCK] + wait)) {
+            for (const auto& transition : space_.transitions(row[NODES + node], kind, argument, row[CLOCK] + wait)) {
                 timed |= transition.timed;
                 if (transition.stalls && !row[KILLS]) continue;
-                if (kind != INVOKE && !wait && !space_.fifo && same(row, node, transition) && !adds(row, transition)) continue;
+                const bool optional = kind != INVOKE && !wait && !space_.fifo;
+                if (optional && same(row, node, transition) && !adds(row, transition)) continue;
                 after_ = row;
                 if (!apply(after_, node, transition)) {
                     next().clear();
@@ -101,7 +102,8 @@ private:
     }
 
     bool adds(const Row& row, const Transition& transition) const {
-        return std::any_of(transition.sends.begin(), transition.sends.end(), [&](Number each) { return is_new(row, each); });
+        const Row& sends = transition.sends;
+        return std::any_of(sends.begin(), sends.end(), [&](Number each) { return is_new(row, each); });
     }
 
     bool apply(Row& row, Number node, const Transition& transition) {
@@ -173,7 +175,8 @@ Searched search(Space& space, Row row) {
     std::vector<Hash> hashes;
     Searched result;
     const auto traced = [&](End end, Origin last) {
-        for (result.path = {last.position}; last.parent; result.path.push_back(last.position)) last = origins[last.parent];
+        for (result.path = {last.position}; last.parent; result.path.push_back(last.position))
+            last = origins[last.parent];
         std::reverse(result.path.begin(), result.path.end());
         result.end = end;
         return result;

@@ -40,7 +40,7 @@ def long_run(run: Scenario) -> None:
 
 @case(STORE, 4, clients=3)
 def old_replies_are_forgotten(run: Scenario) -> None:
-    """Clients put and get values of 20 kB, then overwrite them in 300 small puts. The server may then hold 15 kB."""
+    """Each client puts and gets 20 kB, then overwrites it by 100 small puts. The server then holds at most 15 kB."""
     for client in run.clients:
         run.ask("put", f"k{client}", str(client) * 20_000, client)
         run.ask("get", f"k{client}", client=client)

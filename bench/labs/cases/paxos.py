@@ -119,7 +119,7 @@ def minority_decides_nothing(run: Scenario) -> None:
 @case(LOG, 4, clients=3)
 def forgetting(run: Scenario) -> None:
     """Five values of 20 kB are decided. They are kept until every peer is done and has proposed again. A peer may then
-    hold 15 kB, and ignores `begin` for a forgotten instance."""
+    hold at most 15 kB, and ignores `begin` for a forgotten instance."""
     peers = Peers(run)
     for instance in range(5):
         peers.begin(instance, ["s1"], 20_000)

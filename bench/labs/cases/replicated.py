@@ -211,7 +211,7 @@ def far_behind(run: Scenario) -> None:
 
 
 def log_stays_short(run: Scenario) -> None:
-    """After 400 puts of 1 kB on two keys and 1 s of rest, a server may hold 300 kB. Then all servers restart."""
+    """After 400 puts of 1 kB on two keys and 1 s of rest, a server holds at most 300 kB. Then all servers restart."""
     for turn in range(400):
         run.ask("put", "xy"[turn % 2], run.word() + "v" * 1000)
     run.wait(1000)

@@ -163,7 +163,8 @@ restarts_before_replies = case(STORE, 6)(stores.restarts_before_replies)
 
 @case(STORE, 6)
 def old_shards_are_deleted(run: Scenario) -> None:
-    """A shard with 100 kB leaves g1. After 2 s, 200 small puts at g1 and 1 s more, a server of g1 may hold 80 kB."""
+    """A shard with 100 kB leaves g1. After 2 s, 200 small puts at g1 and 1 s more, a server of g1 holds at most 80
+    kB."""
     large, small, *_ = owned(run, "g1", 2)
     run.ask("put", large, "v" * 100_000)
     order(run, "move", (KEYS.index(large), "g2"))

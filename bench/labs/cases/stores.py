@@ -72,7 +72,7 @@ def late_duplicates(run: Scenario) -> None:
 
 
 def restarts_before_replies(run: Scenario) -> None:
-    """The replies to one client are lost while another client goes on. Then all servers restart."""
+    """The replies to one client are lost while another client goes on. Then every server restarts."""
     for _ in range(3):
         reads(run, "x")
         run.lose_replies("c0")
