@@ -101,7 +101,7 @@ def again(test: Test, unseeded: Sequence[str] = ()) -> str:
 def facts(test: Test) -> tuple[tuple[str, str], ...]:
     """The test's parameters in the order in which people want to know them."""
     bug = () if test.bug is None else (("bug", test.bug),)
-    asked = counted(test.operations, "operation")
+    asked = counted(sum(each.at is not None for each in test.requests) if test.trace else test.operations, "operation")
     if test.rate is not None and test.operations > test.rate * test.time / SECOND:  # time ends the run
         asked = f"{counted(test.rate, 'operation')} a second" + ("" if test.probe else f" for {duration(test.time)}")
     network = (

@@ -122,7 +122,7 @@ def grade(submissions: Path, secret: Path, out: Path, workers: int | None) -> No
 
 
 def _lines(mark: Mark) -> Iterator[Line]:
-    head = f"{mark.number:2}  {mark.case:32}{mark.points:3} of {mark.possible}"
+    head = f"{mark.number:2}  {mark.case:36}{mark.points:3} of {mark.possible}"
     if not mark.reason:
         yield Line(f"PASS  {head}", "good")
         return

@@ -5,11 +5,10 @@ from dataclasses import replace
 
 from msgspec import structs
 
-from ...checkers.models.values import show
 from ...histories.units import MILLISECOND, SECOND
 from ...nemesis.fault import Fault
 from ...reports.summary import Line
-from ...reports.words import counted
+from ...reports.words import counted, show
 from ..test import Test
 from ..worlds.simulated.moves import times
 from .breadth_first import EXHAUSTED, STOPPED

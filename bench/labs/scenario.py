@@ -13,6 +13,7 @@ from ...histories.units import MILLISECOND
 from ...nemesis.family import Family
 from ...nemesis.fault import Fault, Trigger, Unit
 from ...nemesis.topology import split
+from ...reports.words import counted
 from ...systems.streams import stream
 from ..actions import Action, Arm, Completed, Inject, InvariantBroken, Invoke, Undo
 from ..generators import Request
@@ -70,6 +71,7 @@ class Scenario:
         self._runner = runner
         self._open: dict[int, Invocation] = {}
         self._busy: dict[int, tuple[Callable[[int], Request], float, float]] = {}
+        self._traffic: dict[int, tuple[int, int]] = {}
         self._next: dict[int, float] = {}
         self._faults: list[int] = []
         self._units, self._words = count(), count(1)
@@ -111,6 +113,7 @@ class Scenario:
         if client in self._open:
             self.finish(self._open[client])
         op = self._open[client] = self._runner.invoke(Request(f, key, input, client), self.world.now)
+        self._traffic[op.operation] = self._messages(op)
         self.world.perform(Invoke(client, op))
         return op
 
@@ -284,10 +287,20 @@ class Scenario:
             elif op is not None and 0 < within < self.now - op.time / MILLISECOND:
                 self._unanswered(op, within)
 
+    def _messages(self, op: Invocation) -> tuple[int, int]:
+        """The numbers of messages so far from the operation's client, and to it."""
+        return self.world.sent([str(op.node)], self.servers), self.world.sent(self.servers, [str(op.node)])
+
     def _unanswered(self, op: Invocation, within: float) -> NoReturn:
-        active = [f"{each.family} {each.detail}" for each in self.world.effects if each.stopped is None]
-        faults = f"faults at the end of that time: {'; '.join(active)}" if active else "no fault was active at the end"
-        self.fail(f"{_named(op)} was not answered within {within / 1000:g} s ({faults})", str(op.node))
+        requests, replies = map(int.__sub__, self._messages(op), self._traffic[op.operation])
+        roles = ", ".join(f"{name} {role}" for name, role in self.world.roles().items() if role not in ("", "follower"))
+        faults = ", ".join(f"{each.family} {each.detail}" for each in self.world.effects if each.stopped is None)
+        self.fail(
+            f"{_named(op)} was not answered within {within / 1000:g} s; since its invocation the client has sent "
+            f"{counted(requests, 'message')}, and the servers have sent it {replies:,} "
+            f"({roles and f'roles: {roles}; '}faults still active: {faults or 'none'})",
+            str(op.node),
+        )
 
 
 def _named(op: Invocation) -> str:

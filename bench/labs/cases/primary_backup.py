@@ -144,8 +144,8 @@ unreliable = case(STORE, 6, clients=4)(stores.unreliable)
 
 @case(STORE, 4, clients=1)
 def clients_remember_the_view(run: Scenario) -> None:
-    """During 100 operations without faults, the client sends the view service at most 10 messages, and the servers at
-    most two each in 25 ms. Then the view service is cut off, and the store must still answer."""
+    """During 100 operations without faults, the view service gets at most 10 messages from the client, and at most two
+    in 25 ms from each server. Then the view service is cut off, and the store must still answer."""
     _members(run)
     begun, asked, pinged = run.now, run.world.sent(["c0"], ["vs"]), run.world.sent(run.servers, ["vs"])
     stores.appends(run, 100)
