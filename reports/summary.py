@@ -7,7 +7,7 @@ from msgspec import Struct
 
 from ..checkers.verdict import Validity, Verdict
 from ..histories.history import History
-from .words import Clock, duration, plain
+from .words import Clock, counted, duration, plain
 
 if TYPE_CHECKING:
     from rich.text import Text
@@ -141,7 +141,7 @@ def _evidence(record: "RunRecord", history: History, verdicts: Sequence[Verdict]
         yield Line(f"{explanation.anomaly}: {first}", "bad")
         yield from (Line(f"  {text}") for text in rest)
     if len(found) > MOST_EVIDENCE:
-        yield Line(f"  … and evidence for {len(found) - MOST_EVIDENCE} more keys in the report", "dim")
+        yield Line(f"  … and evidence for {counted(len(found) - MOST_EVIDENCE, 'more key')} in the report", "dim")
 
 
 def _smallest(run: "JudgedRun", recorded: tuple[int, int]) -> Iterator[Line]:
@@ -197,7 +197,7 @@ def _faults(record: "RunRecord", history: History) -> Iterator[Line]:
     for position, text in enumerate(_aligned(rows, left=4)):
         yield Line(f"  {text}", "dim" if position == 0 else "plain")
     if len(record.effects) > MOST_FAULTS:
-        yield Line(f"  … and {len(record.effects) - MOST_FAULTS:,} more faults in the report", "dim")
+        yield Line(f"  … and {counted(len(record.effects) - MOST_FAULTS, 'more fault')} in the report", "dim")
     yield from (Line(text) for text in under_faults(record, history))
 
 

@@ -8,6 +8,7 @@ from fnmatch import fnmatchcase
 from typing import Final, NamedTuple
 
 from ..exits import INVALID
+from .former_causes import former_cause
 from .row import Row
 
 GRADES: Final = ("valid", "invalid", "unknown", "inert", "vacuous", "crashed")
@@ -76,8 +77,10 @@ class Tally:
         first = group is None
         if group is None:
             group = self.groups[row.system, row.cause] = Group(row.system, row.cause)
-            group.new = self._before is not None and group.name not in self._before
-            group.known = any(_is(name, each) for name in (group.name, row.cause) for each in self._known)
+            causes = (row.cause, former_cause(row.cause))
+            names = [f"{row.system}: {cause}" for cause in causes]
+            group.new = self._before is not None and not any(name in self._before for name in names)
+            group.known = any(_is(name, each) for name in (*names, *causes) for each in self._known)
         group.count += 1
         insort(group.examples, row, key=lambda each: each.cost)
         del group.examples[self._keep :]

@@ -154,18 +154,22 @@ class Account:
         if self._trace.is_overheard:
             return self._consulted(operation, it, begun, last)
         sent: dict[str, dict[str, None]] = {}
+        fates: list[Step] = []
         for step in self._trace.of(last.node, begun.position, last.position):
             for dst, message in step.sends:
                 if dst in self._trace.servers and dst != last.node and self._trace.tells(message, operation.key, it):
                     sent.setdefault(kind(message), {})[dst] = None
-                    self._messages |= dict.fromkeys(fate.position for fate in self._trace.fates(step, dst, message))
+                    fates += self._trace.fates(step, dst, message)
+        self._messages |= dict.fromkeys(fate.position for fate in fates)
         told = " and ".join(f"{what} to {listed(sorted(nodes))}" for what, nodes in list(sent.items())[:2])
         left = self._left(last, begun.node)
         knowing = [node for node in self._trace.servers if node != last.node and self._knows(node, operation, left)]
-        if knowing:
-            when = f" when {listed(knowing)} {'has' if len(knowing) == 1 else 'have'} it too"
+        delivered = {fate.node for fate in fates if fate.kind == "deliver" and fate.position <= left}
+        reached = [node for node in knowing if node in delivered]
+        if reached:
+            when = f" after it has reached {listed(reached)}"
         else:
-            when = " before any other server has it" if told else ""
+            when = " before any other server has it" if told and not knowing else ""
         return f"sends {told} and " if told else "", when
 
     def _consulted(self, operation: Operation, it: Value, begun: Step, last: Step) -> tuple[str, str]:
@@ -225,7 +229,7 @@ class Account:
     def _answer(self, culprit: Operation, missing: Sequence[Operation], route: Sequence[Step]) -> Sentence:
         begun, last = self._trace.invoked(culprit), route[-1]
         assert begun is not None
-        heard = [each for each in missing if self._knows(last.node, each, last.position)]
+        heard = [each for each in missing if each.f != "txn" and self._knows(last.node, each, last.position)]
         though = self._although(heard[-1], last) if heard else ""
         sends, when, seen = "", "", shown(culprit)
         if self._trace.is_overheard:

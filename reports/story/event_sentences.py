@@ -212,4 +212,5 @@ def oddity(step: Step, trace: "Trace") -> str:
     if any(fate.kind == "deliver" and fate.position < step.position for fate in came):
         return " for the second time"
     late = step.time - step.sent
-    return f" ({duration(late)} after it was sent)" if late >= LATE else ""
+    retry = " again" if trace.is_retry(step) else ""
+    return retry + (f" ({duration(late)} after it was sent)" if late >= LATE else "")

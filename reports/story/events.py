@@ -65,6 +65,8 @@ class Narrator:
             return self._loss(step, kind(step.subject))
         found = [each for each in self.changes(step) if each.after != step.role and not self._is_routine(each)]
         changes = [briefly(each) for each in [*filter(self.is_named, found)] or found][:2]
+        if _stored(step) and not step.synced and any(dst not in self.trace.servers for dst, _ in step.sends):
+            changes.append("writes to disk without a sync")
         cause = begins(step, self.trace, full=step.kind == "deliver" and bool(oddity(step, self.trace)))
         return listed([f"{self._who(step)} {cause}", *self._new_role(step), *changes, *more])
 

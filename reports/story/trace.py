@@ -102,6 +102,20 @@ class Trace:
                 found.setdefault(during[step.caused_by], []).append(step)
         return found
 
+    def is_retry(self, step: Step) -> bool:
+        """Whether the server has received an equal request of the same operation before."""
+        return step.position in self._retries
+
+    @cached_property
+    def _retries(self) -> set[int]:
+        first: dict[tuple[int, str, str], Step] = {}
+        return {
+            step.position
+            for operation, steps in self._requests.items()
+            for step in steps
+            if first.setdefault((operation, step.node, repr(step.subject)), step) is not step
+        }
+
     def causes(self, step: Step) -> Iterator[Step]:
         """The step, then the step that sent its message or set its timer, and so on."""
         yield step

@@ -34,6 +34,9 @@ def assert_true(result: RunResult) -> None:
             assert (*gets.groups(), sentence.time) in received, sentence.text
         if arrives := re.search(r"still on its way: it arrives at ([\d.]+) s", sentence.text):
             assert float(arrives[1]) >= round(sentence.time / 1e9, 3), sentence.text
+        if at and (reached := re.search(r"after it has reached (.*)", sentence.text)):
+            during = (each for each in received if operation.invoked <= each[3] <= (operation.completed or 0))
+            assert set(re.split(", | and ", reached[1])) <= {dst for dst, _, src, _ in during if src == at[2]}
         for mark in sentence.marks:
             if mark.sender:
                 assert ("drop" if mark.kind == "lost" else "deliver", mark.sender, mark.node, mark.time) in messages

@@ -1,5 +1,8 @@
 """Failures are sorted by cause, and what needs attention comes first."""
 
+import json
+from pathlib import Path
+
 from splitbrain.bench.campaign.row import Row
 from splitbrain.bench.campaign.tally import Tally
 
@@ -56,3 +59,16 @@ def test_known_failures_do_not_count_for_the_exit_code() -> None:
     assert set(tally.codes) == {0}
     tally.add(row(2, "unknown", "b"))
     assert set(tally.codes) == {0, 2}
+
+
+def test_a_cause_is_still_known_by_its_former_wording() -> None:
+    """The file has the causes of the same failing runs, after and before invariants were reworded."""
+    recorded = json.loads(Path(__file__).with_name("former_causes.json").read_text(encoding="utf-8"))
+    for cause, former in recorded.items():
+        for known in (former, f"raft: {former}", f"*{former[-30:]}"):
+            tally = Tally(known=[known], before={f"raft: {former}"})
+            group = tally.add(row(1, cause=cause))
+            assert group is not None
+            assert (group.known, group.new, tally.failures) == (True, False, 0), known
+            tally.add(row(2, cause=f"{cause.partition(':')[0]}: another way to break it"))
+            assert tally.failures == 1

@@ -23,7 +23,7 @@ def test_a_wrong_variant_is_found_and_the_right_one_passes(variant: str) -> None
 @pytest.mark.parametrize(
     ("variant", "said"),
     [
-        ("reads_locally", "when s3 has it too"),
+        ("reads_locally", "after it has reached s3"),
         pytest.param("answers_early", "s2 is killed, loses its memory and some disk writes", marks=pytest.mark.slow),
         pytest.param("writes_again", "once more: c4 has sent it again, since no answer came", marks=pytest.mark.slow),
     ],

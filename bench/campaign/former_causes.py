@@ -1,0 +1,91 @@
+"""Translates a cause into its former wording, so that the `known` causes of existing campaign files go on matching.
+
+If you reword the sentence of a bundled invariant, add a line here.
+"""
+
+import re
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+_UNASKED: Final = ("which no client requested", "which nobody has asked for")
+
+REWORDED: Final[Mapping[str, Sequence[tuple[str, str]]]] = {
+    "accepted-first": [
+        (
+            "the primary .*",
+            "… primary of view … does not hold just the replies that its backup has yet to accept: "
+            "carried out … accepted … held …",
+        )
+    ],
+    "all-prepared": [("is committed, although", "is to be committed, and"), ("… but …", "… and …")],
+    "chosen-by-majority": [
+        (
+            "treats slot … as chosen without the votes of a majority:(?: …)?",
+            "takes slot … for chosen, but no majority has voted:",
+        ),
+    ],
+    "cleared-last": [("has saved only … slots", "has executed … only")],
+    "commit-in-log": [
+        ("has the commit index … but its", "takes entries up to … for committed; its"),
+        ("entries, but only", "entries, of which"),
+        ("the commit index of … went back from … to", "… took entries up to … for committed, now"),
+    ],
+    "complete": [("the write of", "the")],
+    "counts-up": [(" but it may only grow by one", "")],
+    "deleted": [("after its handover in", "which was received for")],
+    "happens-before": [
+        (": post … of origin …", ":"),
+        ("of origin", "of process"),
+        ("has a vector that is", "its vector is"),
+        ("has the Lamport stamp", "its Lamport stamp is"),
+        ("another post had the same", "another one had this"),
+    ],
+    "in-order": [
+        ("uses (.*) never made", r"goes by \1 has not made"),
+        ("… has (.*) instead of", r"at … \1 : it was"),
+    ],
+    "leader-completeness": [
+        ("lacks the committed entry … of term …", "has not the entry … of term … which is committed,")
+    ],
+    "locked": [
+        ("is still open, but does not hold the", "is not over and has no"),
+        ("has ended, but still holds", "is over and has"),
+        ("holds (.*) whose shard has left", r"has \1 which is not here any more"),
+    ],
+    "log-matching": [("another server", "another")],
+    "moves-whole": [("its old owner had$", "it was given away with")],
+    "never-older": [
+        ("the key … which had the stamp", "… which it had of"),
+        ("went back to an older value .*", "has … of … and had it of …"),
+    ],
+    "one-change": [
+        ("changed the members before .*", "has changed the members in term … and committed nothing of it yet")
+    ],
+    "one-command": [_UNASKED, ("applies .*but … applied.*", "applies …")],
+    "one-decision": [("but another participant", "another one")],
+    "one-leader": [("… and … are both leader in term …", "in term … leads, and … does")],
+    "one-order": [("ordered differently on … and", "in one order on … not on")],
+    "one-value": [_UNASKED, ("but another replica executed", "another replica")],
+    "one-vote": [("its vote is now", "goes by"), ("was never cast", "it has not given")],
+    "promises-kept": [
+        ("the promise of … fell from (.*…) to", r"… has promised \1 now goes by"),
+        ("the promise of … fell from (.*) to", r"… has promised \1, now goes by"),
+    ],
+    "replicated": [
+        ("lost an entry .*", "has said in term … that its log has the entry … of term … which is not there")
+    ],
+    "same-state": [
+        ("have different states", "differ"),
+        ("has other .* than … had", "and … of … differ"),
+        ("discarded its log .*", "has applied … entries, and forgotten …"),
+    ],
+    "siblings-stay": [("a value that it must keep: write number", "value")],
+}
+"""For each invariant, patterns of today's causes, each with its former text."""
+
+
+def former_cause(cause: str) -> str:
+    """The cause as earlier versions worded it; the cause itself if its wording is unchanged."""
+    for pattern, former in REWORDED.get(cause.partition(":")[0], ()):
+        cause = re.sub(pattern, former, cause)
+    return cause
