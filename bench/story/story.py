@@ -145,6 +145,11 @@ class Inquiry:
                 index = {operation.index: operation for operation in self._history.operations}
                 self._culprit = index.get(evidence.culprit)
                 return Story(sentences=self._with_invariant(told, narrator), messages=account.messages)
+        if self._prepared.workload.script:  # A case blames the client whose operation was not answered.
+            blamed = {finding.node for finding in self._record.findings}
+            for each in self._history.operations:
+                if each.node in blamed and each.outcome == "info" and (told := in_vain(trace, each)):
+                    return Story(sentences=told)
         for node, time, what in self._seen():
             story = back_from(narrator, node, time, what)
             if story.sentences:
