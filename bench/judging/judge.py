@@ -209,7 +209,9 @@ def _judged(by: Judges, budget: Budget) -> Iterator[Judged]:
         if not by.guessed:
             raise
         # Nobody said that this is what the history is.
-        yield Judged((_undecided(f"it is no {by.model and by.model.name}, {error.reason}: {ADVICE}"),))
+        yield Judged(
+            (_undecided(f"it is no {by.model.name if by.model else 'known history'}, {error.reason}: {ADVICE}"),)
+        )
     except (AttributeError, TypeError, ValueError) as error:
         from ...checkers.models.contract import misstep
 

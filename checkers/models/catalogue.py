@@ -113,7 +113,7 @@ MODELS: Final[Mapping[str, Kind]] = {
     "kv": Kind("key_values.kv", holding("key_values.kv_holding"), "model_inference.kv"),
     "set": Kind("grow_only_sets.grow_only_set", None, "model_inference.elements"),
     "counter": Kind("counters.counter", holding("counters.counter", integer=True), "model_inference.sums"),
-    "queue": Kind("queues.queue", None, "model_inference.anything"),
+    "queue": Kind("queues.queue", None, "model_inference.single_elements"),
     "unordered-queue": Kind("bag.unordered_queue"),
     "stack": Kind("stacks.stack", None, "model_inference.anything"),
     "priority-queue": Kind("stacks.priority_queue", lambda text: loaded("stacks.priority_queue")(text)),

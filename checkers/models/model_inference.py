@@ -146,6 +146,12 @@ def elements(history: History) -> bool:
     return not found or (bool(lists) and (not shown or not added or bool(shown & added)))
 
 
+def single_elements(history: History) -> bool:
+    """Whether dequeues answer one element each, and not batches."""
+    found = {*map(type, answers(history, "dequeue") - {None})}
+    return found != {tuple} or tuple in map(type, inputs(history, {"enqueue"}))
+
+
 def fences(history: History) -> bool:
     """Whether all locks that were given out came with a fencing token that is called so."""
     found = answers(history, "acquire")

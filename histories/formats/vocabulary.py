@@ -124,6 +124,8 @@ def known_meaning(value: object) -> str | None:
         return None
     if status := re.fullmatch(r"(?:HTTP\S* )?([2-5]\d\d)(?: [A-Za-z -]+)?", value):
         return known_meaning(int(status[1]))
+    if re.search(r"(?i)[:(].*(?:timed?[ _-]?out|deadline)", value):  # as in `failed: timeout`
+        return "info"
     head = re.search(r"\bcode = (\w+)", value) or re.match(r"([^(:]+)(?:\(|: )", value)
     found = filter(None, map(_MEANINGS.get, (*stems(value), *(stems(head[1]) if head else ()))))
     return next(found, "info" if re.search(FAILURE, value) else None)

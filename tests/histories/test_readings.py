@@ -60,6 +60,8 @@ def test_python_has_the_reading_and_the_question(tmp_path: Path) -> None:
         ("op,value,status,error write,1,failed,timeout read,1,ok,", "failed=info", "failed=fail"),
         ("op,value,status,zork put,1,ok,true put,2,ok,false get,1,ok,", "outcome=zork", "none=zork"),
         ("op,arg,result add,3,0 add,2,0 read,0,5", "add:0=null", "add:0=value"),
+        ("client,op,ret 1,trylock,0 2,trylock,16", "16=fail", "16=value"),
+        ("op,value,status put,2,ConditionException get,2,ok", "Exception=info", "Exception=fail"),
         ("op,value read,zork write,1", "zork=null", "zork=value"),
         ("op,value read,-1 write,1", "-1=null", "-1=value"),
         ("op,value,ok put,1,true get,,false", "false=info", "false=absent"),
@@ -88,6 +90,7 @@ def test_questions(text: str, valid: str, invalid: str, tmp_path: Path, capsys: 
         ("op,value,status write,1,ok write,2,ok read,{},zork", "", 2, 1),
         ("op,arg,result append,ab,2 append,c,3 get,,{}", "", "abc", "ab"),
         ("op,value,result,trace write,pending,,1 write,done,,2 read,,{},3", "", "done", "pending"),
+        ("op,value,status put,1,failed:timeout get,{},ok", "", 1, 2),
         ("op,message send,a1 send,a2 receive,{}", "", "a1", "a2"),
         ("op,result get, incr,1 get,{}", "", 1, ""),
         ("op,value read,{} write,full", "--model 'register:\"empty\"'", "empty", "full"),
@@ -168,3 +171,9 @@ def test_cases_from_public_reports(real_data: Path) -> None:
         options, codes = others.get(name, listed)
         code = run(["check", str(folder / "histories" / name), *shlex.split(options)])
         assert str(code) in codes.replace("254", "254,2").split(","), name
+
+
+def test_conditions_and_batches_are_not_judged_as_plain_operations(tmp_path: Path) -> None:
+    path = table(tmp_path, "op,expected,value put,,a put,z,b get,,b")
+    assert (run(["check", path]), run(["check", path, "--fields", "none=expected"])) == (254, 0)
+    assert run(["check", table(tmp_path, "op,value enqueue,1 dequeue,[1]")]) == 2

@@ -68,7 +68,9 @@ class Cells:
         found = self.answered("output", "value")
         if self.fields("value") and not self.reading.invocations:
             rows = zip(self.kinds, self.answered("output"), found, strict=True)
-            found = [any_ if kind in READING or kind not in OPERATIONS else own for kind, own, any_ in rows]
+            found = [
+                any_ if kind in READING or kind == "txn" or kind not in OPERATIONS else own for kind, own, any_ in rows
+            ]
         for row, swapped in self.marked("swapped"):
             found[row] = swapped if self.kinds[row] == "cas" else found[row]
         for row, fence in self.marked("fence"):

@@ -72,6 +72,11 @@ class _Search(Answers):
         """Whether the operation changes a counter, and so may answer its sum."""
         return self.counts and self.names[f] in COUNTING | {"add"}
 
+    def has_codes(self, f: str) -> bool:
+        """Whether an acquire may answer as in C: 0 if it got the lock, else the number of an error."""
+        said = self.said[f]
+        return self.names[f] == "acquire" and 0 in said and len(said) <= _FEW and said.isdisjoint((1, -1))
+
     def rename(self, f: str, *kinds: str) -> None:
         """Take the operation for the first kind, and ask about the others."""
         if ("f", f) not in self.draft.options:
@@ -194,6 +199,7 @@ class _Search(Answers):
         chosen: set[Any] = {*texts} - (unknown if len(unknown) > _FEW else set())
         chosen |= {each for each in strange if each in _SPECIAL} if not _SPECIAL.isdisjoint(strange) else set()
         chosen |= {each for each in said if type(each) is not tuple and word(each) in given} if given else set()
+        chosen |= said if self.has_codes(f) else set()
         for value in sorted(chosen, key=repr):
             is_value = value not in strange or (value is not None and value == self.initial)
             meanings = ["value"] if is_value else self._of_read(f, value) if is_read else self._of_change(f, value)
@@ -261,6 +267,10 @@ class _Search(Answers):
                 return ["ok"] if self.has_outcomes and not is_confirmed else ["info", "ok", "false"]
             if kind == "acquire" and (is_confirmed or int in map(type, others)):
                 return ["fail"]
+            if kind == "acquire" and any(
+                type(each) is str and not _known(each) and stems(each)[0] not in TAKEN for each in others
+            ):
+                return ["fail", "ok"]  # the others may be tokens
             if is_confirmed and not self.has_outcomes and kind in ("write", "put"):
                 return ["info"]
             return ["value" if value is None else "null"]
@@ -272,6 +282,8 @@ class _Search(Answers):
             numbers = {each for each in said if type(each) is int}
             if self.is_sum(f) and all(self.said[each] <= {0, None} for each in filter(self.is_sum, self.said)):
                 return ["value", "null"]  # Go writes 0 where there is no answer
+            if value and self.has_codes(f):
+                return ["fail", "value"]
             if kind == "cas" and value in (0, 1) and numbers <= {0, 1}:
                 return ["true" if value else "false"]
             if (

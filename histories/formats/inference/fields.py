@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from itertools import groupby, permutations
 from typing import Any, Final
 
+from ....errors import HistoryError
 from ...reading import field_option
 from ..application.operations import PARTS, failure_in
 from ..rows.table import Table
@@ -36,6 +37,7 @@ def infer_fields(draft: Draft, table: Table) -> None:
     search.missing_values()
     search.parts(is_last=True)
     search.swaps()
+    search.require_no_conditions()
     if not draft.having("key"):
         draft.give("key", *[each for each in search.named("key") if stem(each) in _THINGS][:1])
     for field in search.free():
@@ -165,7 +167,9 @@ class _Search(Sample):
             )
             is_placeholder &= any(self.answers([each], READING) > shared for each in self.free())
             if shared and not are_arguments and not is_placeholder and not draft.having("output"):
-                draft.give("value", *draft.fields.pop("input"))
+                answering = [each for each in inputs if self.answers([each], READING)]
+                draft.fields["input"] = tuple(each for each in inputs if each not in answering)
+                draft.give("output" if draft.having("input") else "value", *answering)
         if values and not draft.invocations and not draft.is_given("value"):
             self._value_as_answer(values)
 
@@ -275,6 +279,15 @@ class _Search(Sample):
             if said and said <= {False, True} and field not in self.draft.having("expected", "new"):
                 self.draft.give("swapped", field)
 
+    def require_no_conditions(self) -> None:
+        """Raises `HistoryError` if writes have a further input that may be a condition, such as `NX` in Redis."""
+        fields = [each for each in self.free() if stem(each).startswith(("expect", "ifmatch"))]
+        fields += self.draft.free(f"{each[:-1]}2" for each in self.draft.having("input") if each.endswith(".1"))
+        for field in fields:
+            if field in self.table and any(self.inputs([field], {"write", "put"})):
+                why = f"`{field}` may be a condition of writes: record these as cas, or say --fields none={field}"
+                raise HistoryError(why, self.table.source.path)
+
     def missing_values(self) -> None:
         """Inputs and answers under unknown names. The best evidence is that reads answer the values of writes."""
         draft = self.draft
@@ -368,7 +381,7 @@ class _Search(Sample):
         if types == {bool}:
             yield from ["outcome"] * (False not in good)
         elif types == {int}:
-            yield from ["outcome"] * (len(good) <= 1 and (all(map(known_meaning, said)) or said == {0, 1}))
+            yield from ["outcome"] * (len(good) <= 1 and (all(map(known_meaning, said)) or said - {None} == {0, 1}))
         elif (
             types == {str}
             and len(said) <= _FEW

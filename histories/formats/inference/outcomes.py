@@ -1,5 +1,6 @@
 """Infers the meaning of each distinct word that says how an operation ended."""
 
+import re
 from collections.abc import Sequence, Set
 from itertools import compress
 from typing import Any, Final
@@ -76,8 +77,10 @@ def _meanings(draft: Draft, column: _Column, f: str, value: Any) -> Sequence[str
         is_of_reads = all(draft.names[name] in READING for name, each in column.seen if each is False)
         if is_of_reads and (kind in ("dequeue", "pop") or "ok" in map(stem, draft.having("outcome"))):
             return ["info", "absent"]  # as Go's `value, ok := …`
-    if known == "fail" and column.meaning == "outcome" and value in column.timed_out and kind not in READING:
+    if known == "fail" and column.meaning != "error" and value in column.timed_out and kind not in READING:
         return ["fail", "info"]
+    if known == "info" and kind in CHANGING and re.search("(?i)condition|conflict|mismatch|abort|reject", str(value)):
+        return ["info", "fail"]
     if known == "absent":
         return (
             ["ok" if is_proven else "absent"]
@@ -90,7 +93,7 @@ def _meanings(draft: Draft, column: _Column, f: str, value: Any) -> Sequence[str
         return ["ok", known]
     if (
         known == "info"
-        and kind in REFUSABLE
+        and kind in REFUSABLE | {"txn"}
         and str(value).lower() in ("false", "no", "n")
         and not draft.having("error")
     ):
