@@ -32,6 +32,14 @@ REWORDED: Final[Mapping[str, Sequence[tuple[str, str]]]] = {
     ],
     "complete": [("the write of", "the")],
     "counts-up": [(" but it may only grow by one", "")],
+    "crash": [
+        ("give a text, or", "say it in words, or"),
+        ("do not have their declared types", "are not what they say"),
+        (" but all servers, restarts", " and lies outside of all: servers, restarts"),
+        ("sent an invalid frame", "has said what no server says"),
+        ("a line to standard output that is not a message", "to standard output what is no message"),
+        ("write logs to standard error", "what is for people goes to standard error"),
+    ],
     "deleted": [("after its handover in", "which was received for")],
     "happens-before": [
         (": post … of origin …", ":"),
@@ -81,7 +89,7 @@ REWORDED: Final[Mapping[str, Sequence[tuple[str, str]]]] = {
     ],
     "siblings-stay": [("a value that it must keep: write number", "value")],
 }
-"""For each invariant, patterns of today's causes, each with its former text."""
+"""For each invariant, and for crashes, patterns of today's causes, each with its former text."""
 
 
 def former_cause(cause: str) -> str:

@@ -59,7 +59,7 @@ def test_tests_without_them_keep_their_names_and_files(tmp_path: Path) -> None:
     assert run_id(test) == "81e5e734efbd"
     run(test, tmp_path / "mine")
     stored = msgspec.json.decode((tmp_path / "mine" / "test.json").read_bytes())
-    assert list(stored["test"])[-1] == "remote"
+    assert list(stored["test"])[-2:] == ["remote", "task_order"]
 
 
 def test_values_are_those_of_histories() -> None:
@@ -71,7 +71,7 @@ def test_values_are_those_of_histories() -> None:
 @pytest.mark.parametrize(
     ("request_", "message"),
     [
-        (Request("read", thread=2), "request 0 is of thread 2, and there are 2, from 0"),
+        (Request("read", thread=2), "request 0 has thread 2, but the 2 clients are numbered from 0"),
         (Request("read", at=SECOND), "request 0 comes at 1 s, and faults end at 1 s: give the test more `time`"),
         (Request("read", at=-1), "request 0: at is -1: give a whole number, or None"),
         (Request("read", at=0.5), "request 0: at is 0.5: give a whole number, or None"),  # type: ignore[arg-type]

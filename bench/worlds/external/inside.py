@@ -82,8 +82,10 @@ def _guard(servers: tuple[str, ...], more: int) -> None:
 def _new(end: socket.socket, family: int = -1, type: int = -1, proto: int = -1, fileno: int | None = None) -> None:
     """A UDP socket can send without connecting, so it is made in the thread's network from the start."""
     inside = _inside.get()
-    if inside and inside.servers and fileno is None and family in (-1, socket.AF_INET) and type == socket.SOCK_DGRAM:
-        fileno = inside.make(type).detach()
+    is_new_udp = fileno is None and family in (-1, socket.AF_INET) and type == socket.SOCK_DGRAM
+    if inside and inside.servers and is_new_udp and not _thread.dials:
+        with dialling():  # because `make` may create a socket itself
+            fileno = inside.make(type).detach()
     _NEW(end, family, type, proto, fileno)
 
 
@@ -105,6 +107,6 @@ def _move(end: socket.socket, address: Any) -> None:
     if inside is None or end.type not in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
         what = "only the thread of a client gets there, by TCP or UDP: use site.connect(port), or --network loopback"
         raise OSError(EHOSTUNREACH, what, f"{address[0]}:{address[1]}")
-    with inside.make(end.type) as made:
+    with dialling(), inside.make(end.type) as made:
         made.settimeout(end.gettimeout())
         os.dup2(made.fileno(), end.fileno(), inheritable=False)

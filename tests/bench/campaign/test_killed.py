@@ -56,6 +56,8 @@ def test_a_full_disk(seed: int) -> None:
         code = begin().wait()
         before = lines()
         assert code == (1 if before else 254)  # what is known to be wrong is told
+        with pytest.raises(OSError, match="No space"):  # a page that did not fit has left its room free
+            (runs / "ballast").write_bytes(bytes(2048 * size))
         assert begin().wait() == 254  # there is no room for another
         subprocess.run(["mount", "-o", "remount,size=16m", runs], check=True)
         assert begin("--resume").wait() == 1

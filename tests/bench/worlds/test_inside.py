@@ -31,9 +31,10 @@ def test_a_socket_that_is_connected_to_a_server_is_one_from_inside(port: int) ->
         with dialling(), socket.create_connection((SERVER, port)) as end:
             assert len(made) == 1
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as end:
+            assert end.getsockname()[0] == "127.1.2.3"  # it can send without connecting
             end.connect((SERVER, port))
             assert (end.getsockname()[0], end.type) == ("127.1.2.3", socket.SOCK_DGRAM)
-            made.pop()
+            del made[1:]
         with socket.create_server(("127.0.0.1", 0)) as other, socket.create_connection(other.getsockname()):
             assert len(made) == 1
     assert "connect" not in vars(socket.socket)

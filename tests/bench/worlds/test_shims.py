@@ -14,11 +14,12 @@ from pathlib import Path
 
 import pytest
 
+from splitbrain.bench import registry
 from splitbrain.bench.worlds.external.programs import find
 from splitbrain.bench.worlds.shims import ClockShim, DiskShim, Snapshot, objection, together
 from splitbrain.bench.worlds.shims.library import library, missing
 from splitbrain.errors import UsageError
-from splitbrain.systems.database import Program
+from splitbrain.systems.database import programs_of
 
 SECOND = 1_000_000_000
 MINUTE = 60 * SECOND
@@ -468,10 +469,12 @@ print("".join(fails() for _ in range(200)))
 # Which programs
 
 
-@pytest.mark.parametrize("program", ["etcd", "nats-server"])
-def test_go_programs_are_refused(program: str) -> None:
+@pytest.mark.parametrize(("name", "program"), [("etcd", "etcd"), ("nats", "nats-server")])
+def test_go_programs_are_refused(name: str, program: str) -> None:
+    database = registry.system(name).database
+    assert database is not None
     try:
-        path = find({program: Program(install="")}, {})[program]
+        path = find(programs_of(database), {})[program]
     except UsageError:
         pytest.skip(f"there is no {program}")
     assert objection(path).endswith(

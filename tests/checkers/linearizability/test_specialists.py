@@ -175,7 +175,7 @@ def test_a_refused_element_that_is_read_is_called_so() -> None:
         ("kv", [("append", "a", None), ("put", "aa", None)], "strings can be cut into texts in more than one way"),
         ("set", [("add", 1, None), ("add", 1, None)], "an element is added twice"),
         ("queue", [("enqueue", 1, None), ("enqueue", 1, None)], "a value is enqueued twice"),
-        ("counter", [("add", 1, None), ("add", 2, None)], "it does not go in equal steps"),
+        ("counter", [("add", 1, None), ("add", 2, None)], "the counter does not go in equal steps"),
         ("counter", [("add", 1, 1)], "an operation answers the sum that it led to"),
     ],
 )
@@ -184,7 +184,9 @@ def test_what_an_engine_does_not_apply_to_is_searched(
 ) -> None:
     result = decide(by_name(name), sequence(*steps), UNLIMITED)
     assert result.validity is Validity.VALID
-    engine = {"a value is enqueued twice": "ranks", "it does not go in equal steps": "sums"}.get(reason, "search")
+    engine = {"a value is enqueued twice": "ranks", "the counter does not go in equal steps": "sums"}.get(
+        reason, "search"
+    )
     assert (result.engine, result.choice) == (engine, f"not {ENGINES[name]}: {reason}")
 
 

@@ -45,8 +45,8 @@ def lose_entry(replica: RaftReplica) -> None:
         (change_value, "x is 2 here and 1 there"),
         (change_reply, "c0 is Reply"),
         (change_vote, "has voted for"),
-        (skip_entry, "has applied 3 entries, of which 2 are committed"),
-        (lose_entry, "has said in term 1 that its log has the entry 2"),
+        (skip_entry, "has applied 3 entries, but only 2 are committed"),
+        (lose_entry, "lost an entry that it acknowledged in term 1: entry 2"),
     ],
 )
 def test_a_follower_that_changes_between_two_heartbeats(change: Callable[[RaftReplica], None], found: str) -> None:
