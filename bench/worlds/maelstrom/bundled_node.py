@@ -156,7 +156,9 @@ class _Hosted:
         else:
             self._end(client, reply_of(request.body, request.asked, request.outputs, self._read))
 
-    def _answered(self, client: str, op: Invocation, outcome: Outcome, output: Value, words: str | None) -> None:
+    def _answered(
+        self, client: str, op: Invocation, outcome: Outcome, output: Value, words: str | None, _server: str
+    ) -> None:
         if outcome != "ok":
             self._end(client, failure(outcome, words))
             return
