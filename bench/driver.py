@@ -10,7 +10,7 @@ from ..histories.journal import Journal, MemoryJournal
 from ..nemesis.fault import Effect, Fault
 from .actions import Crashed
 from .crash import OUT_OF_FILES, out_of_files, sentence_of
-from .judging.watch import Watch
+from .judging.live_check import Watch
 from .runner import Runner, Summary
 from .test import Test
 from .worlds.world import World

@@ -14,8 +14,8 @@ from ..systems.system import Deployment, System
 from .command import again, command, facts
 from .driver import Played
 from .judging.grades import beyond, grade_broken, grade_history
+from .judging.live_check import Watch
 from .judging.stages import Judged
-from .judging.watch import Watch
 from .test import Test
 
 MOST_NAMED = 20

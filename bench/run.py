@@ -28,8 +28,8 @@ from .driver import Progress as Progress
 from .exits import of_grade
 from .interrupts import PRESSES
 from .judging.guarded import Guarded
+from .judging.live_check import Watch
 from .judging.stages import Judged, judging
-from .judging.watch import Watch
 from .preparation import Prepared, prepare, recorded_now
 from .registry import has_bundled_client
 from .result import record_of, unpromised, warnings_of

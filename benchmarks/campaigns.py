@@ -30,7 +30,7 @@ from splitbrain.bench.campaign.row import Row
 from splitbrain.bench.campaign.store import Store, read_rows
 from splitbrain.bench.campaign.tally import Tally
 from splitbrain.bench.test import Test
-from splitbrain.bench.worlds.processes.limits import tree
+from splitbrain.bench.worlds.processes.throttling import tree
 from splitbrain.bench.worlds.processes.workspace import cpu_of
 
 TURNS = 4

@@ -11,7 +11,7 @@ from itertools import accumulate
 from time import monotonic
 from typing import Final, cast
 
-from ..histories.collector import without_collector
+from ..histories.garbage_collection import without_collector
 from ..histories.history import History
 from ..histories.operation import Operation, Value
 from ..histories.selection import on_keys, sizes

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from ..histories.operation import Operation, Value
-from .meaning import installs, refused, shown
+from .implied_values import installs, refused, shown
 from .words import Clock
 
 MOST_OBSERVERS: Final = 30

@@ -19,7 +19,7 @@ from .clients import client_names, renamed
 from .cycles import cycle_svg
 from .faults import Span, active, in_words, spans
 from .headlines import headline
-from .meaning import READS, WRITERS
+from .implied_values import READS, WRITERS
 from .words import Clock, answer, name, plain, request, show
 
 MOST_ROWS: Final = 40

@@ -12,7 +12,7 @@ from ..checkers.models.values import same
 from ..histories.operation import Operation, Value
 from . import objects
 from .anomaly_context import MOST_OBSERVERS, Case
-from .meaning import can_be_composed, given, installs, left, refused, shown
+from .implied_values import can_be_composed, given, installs, left, refused, shown
 from .words import answer, either, name, noun, request, show
 
 LONGEST_TEXT: Final = 2_000

@@ -6,7 +6,7 @@ from typing import Final
 from msgspec import Struct
 
 from ..histories.operation import Operation, Value
-from .meaning import READS, WRITERS
+from .implied_values import READS, WRITERS
 
 SHOWN: Final = 4
 """How many elements of a list are shown of those that a transaction has read."""

@@ -7,7 +7,7 @@ import sys
 def main() -> None:
     """Run the command line and exit with its code."""
     try:
-        from .histories.collector import loading_modules
+        from .histories.garbage_collection import loading_modules
 
         with loading_modules():
             from .bench.cli.hashes import SIMULATING, fix_hashes

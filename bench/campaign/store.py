@@ -23,7 +23,7 @@ from ...errors import RunDirectoryError
 from ...histories import output_file
 from ..directories.names import CAMPAIGN
 from ..directories.provenance import Provenance
-from ..lines import as_json
+from ..event_files import as_json
 from .plan import Plan
 from .row import VERSION, Row
 

@@ -13,9 +13,9 @@ from collections.abc import Mapping
 import msgspec
 
 from ...errors import SplitbrainError
-from ...histories.collector import OBJECTS
+from ...histories.garbage_collection import OBJECTS
+from ..event_files import as_json
 from ..interrupts import unblocked
-from ..lines import as_json
 from ..worlds.processes.workspace import die_with
 from .job import Job, broken, carry_out, without_result
 from .row import INTERRUPTED, NOT_STARTED, Row

@@ -45,7 +45,7 @@ from .run_options import Requested, run_options
 from .terminal import Status, show, shown_path
 
 if TYPE_CHECKING:
-    from ..campaign.cluster import Cluster
+    from ..campaign.dask_pool import Cluster
 
 SEEDS: Final = 100
 """How many each test gets if nothing is said."""
@@ -130,7 +130,7 @@ def command(
         at_once = 1 if all(test.alone for test in plan.tests) else processes or cores()
         executor, where = Pool(at_once, limits), f"{at_once} at once" if at_once > 1 else "one at a time"
     else:
-        from ..campaign.cluster import Cluster as Dask  # which few have
+        from ..campaign.dask_pool import Cluster as Dask  # which few have
 
         executor, where = Dask(cluster, limits, plan.tests), f"on {cluster}"
     directory = earlier.pop() if resume else create(runs_dir, name, about)

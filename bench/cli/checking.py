@@ -11,7 +11,7 @@ from ...checkers.models import NAMES, Model
 from ...checkers.models.catalogue import named
 from ...checkers.models.operation_names import parse_names
 from ...errors import HistoryError, RunDirectoryError, SplitbrainError, UsageError
-from ...histories.collector import rare_collections
+from ...histories.garbage_collection import rare_collections
 from ...reports.words import printable, printable_json
 from ..exits import BAD_INPUT, NOT_A_PASS, of_grade, worst
 from ..interrupts import PRESSES

@@ -21,8 +21,8 @@ from ..campaign.tally import Tally
 from ..directories.directory import Results, read_results
 from ..directories.names import REPORT, SMALLEST
 from ..directories.writer import results_of
+from ..event_files import as_json
 from ..exits import of_grade
-from ..lines import as_json
 from ..test import Test
 from .terminal import shown_path
 

@@ -11,7 +11,7 @@ from types import FrameType
 from typing import Final
 
 from ...errors import ContractError, SplitbrainError
-from ...histories.collector import loading_modules
+from ...histories.garbage_collection import loading_modules
 from ..exits import BAD_INPUT, NOT_A_PASS, OWN_ERROR
 from ..interrupts import PRESSES
 from .output import echo

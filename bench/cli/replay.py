@@ -14,7 +14,7 @@ from ...reports.words import printable
 from ..directories.directory import find_run, place, read_plan, read_record, read_recorded, unknown_fields
 from ..directories.names import EVENTS, TEST
 from ..directories.provenance import differences
-from ..lines import opened
+from ..event_files import opened
 from ..preparation import recorded_now, resolve
 from ..run import Recording
 from .common_options import budget, runs_dir

@@ -35,7 +35,7 @@ from ...reports.record import RunRecord
 from ...reports.server_record import ServerRecord
 from ...reports.violation import Violation
 from ...reports.words import printable
-from ..lines import as_json, as_line
+from ..event_files import as_json, as_line
 from ..test import Test, as_data, run_id
 from .kept_runs import decoded
 from .names import FAULTS, SERVERS, TEST

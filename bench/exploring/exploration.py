@@ -9,7 +9,7 @@ from typing import Final, Literal
 from msgspec import structs
 
 from ...errors import UsageError
-from ...histories.collector import rare_collections
+from ...histories.garbage_collection import rare_collections
 from ...histories.units import MILLISECOND
 from ...systems.streams import stream
 from ..worlds.nodes.guard import Guard

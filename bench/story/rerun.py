@@ -9,7 +9,7 @@ from ...errors import ContractError
 from ...histories.event import Event
 from ...nemesis.fault import Fault
 from ..driver import Record, drive
-from ..judging.watch import Watch
+from ..judging.live_check import Watch
 from ..preparation import Prepared
 from ..runner import Runner, Summary
 from ..worlds.loops import own_loop

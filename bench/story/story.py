@@ -29,7 +29,7 @@ from ...reports.story.trace import Trace
 from ...reports.story.walk import back_from
 from ...reports.words import Clock, plain, show
 from ..driver import event_log_of
-from ..judging.watch import Watch
+from ..judging.live_check import Watch
 from ..preparation import Prepared
 from ..worlds.simulated.world import Simulation
 from .rerun import observed

@@ -14,8 +14,8 @@ except ImportError:
     from hashlib import blake2b
 
 from ...errors import HistoryError, UsageError
-from ...histories.collector import without_collector
 from ...histories.column_functions import distinct, rows_with
+from ...histories.garbage_collection import without_collector
 from ...histories.history import History
 from ...histories.operation import Operation, Value
 from ..checker import Budget, Checker, Stream

@@ -6,8 +6,8 @@ from contextlib import suppress
 from msgspec import Struct
 
 from ...errors import HistoryError
-from ...histories.collector import without_collector
 from ...histories.columns import Columns
+from ...histories.garbage_collection import without_collector
 from ...histories.history import History
 from ...histories.operation import Value
 from ..models.model import Model, one_object

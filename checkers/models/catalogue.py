@@ -60,7 +60,7 @@ def bank(text: str) -> Model:
     """A bank from the text after its name: first balances, `overdraft`, or both with a comma between them."""
     balance = None if text == "overdraft" else _first(text.removesuffix(",overdraft"), integer=True)
     balance = tuple(balance.items()) if isinstance(balance, dict) else balance
-    model: Model = loaded("bank_of.bank_of")(balance, overdraft=text.endswith("overdraft"))
+    model: Model = loaded("bank_inference.bank_of")(balance, overdraft=text.endswith("overdraft"))
     return model
 
 
@@ -125,7 +125,7 @@ MODELS: Final[Mapping[str, Kind]] = {
     "versioned-register": Kind("versioned_register.versioned_register", None, "versioned_register.suits"),
     "multi-register": Kind("multi_register.multi_register", None, "model_inference.transactions"),
     "transactions": Kind("transactions.transactions", None, "model_inference.anything"),
-    "bank": Kind("bank_of.bank_of", bank, "model_inference.anything"),
+    "bank": Kind("bank_inference.bank_of", bank, "model_inference.anything"),
     "rmw-register": Kind(
         "rmw_registers.rmw_register", holding("rmw_registers.rmw_register"), "model_inference.modified"
     ),

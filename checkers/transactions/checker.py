@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 
 from msgspec import structs
 
-from ...histories.collector import without_collector
+from ...histories.garbage_collection import without_collector
 from ...histories.history import History
 from ..checker import Budget, Checker
 from ..linearizability.remaining_budget import Clock

@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING, Any, Final, Literal, TypeAlias, cast
 import msgspec
 from msgspec.structs import replace
 
-from ...histories.collector import without_collector
 from ...histories.columns import NO_TIME
 from ...histories.formats.head import Head
+from ...histories.garbage_collection import without_collector
 from ...histories.operation import Value
 from ...histories.value import to_value
 from . import kernel

@@ -10,7 +10,7 @@ from typing import Final
 from ...checkers.verdict import Evidence
 from ...histories.event import Invocation
 from ...histories.operation import Operation, Value
-from ..meaning import shown
+from ..implied_values import shown
 from ..words import answer, show
 from .duplicates import moved_twice, repeated, took_effect, written_again
 from .event_sentences import (

@@ -8,7 +8,7 @@ import msgspec
 from ...histories.event import Invocation
 from ...histories.operation import Operation, Value
 from ...histories.units import MILLISECOND
-from ..meaning import READS, WRITERS, refused
+from ..implied_values import READS, WRITERS, refused
 from ..words import answer, clipped, duration, name, plain, request, show
 from .steps import ABSENT, Sent, Step
 

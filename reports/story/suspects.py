@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from ...checkers.verdict import Evidence, Validity, Verdict
 from ...histories.history import History
 from ...histories.operation import Operation, Value
-from ..meaning import READS
+from ..implied_values import READS
 from .event_sentences import written
 from .trace import occurrences
 

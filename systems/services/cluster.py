@@ -2,8 +2,8 @@
 
 from dataclasses import dataclass, field
 
+from .import_path import Place
 from .machine.directories import Directories
-from .place import Place
 
 
 @dataclass(frozen=True)

@@ -12,9 +12,9 @@ from ...errors import UsageError
 from ..external.declare import MINORITY
 from ..system import Deployment, FaultModel, System, Tolerance
 from .cluster import Cluster, Declaration
+from .import_path import place_of
 from .machine.modules import name_service
 from .nodes import ServerNode, SessionNode
-from .place import place_of
 from .platform import ServicePlatform
 from .processes import as_processes
 from .session import Ready, Session

@@ -12,10 +12,10 @@ from ...histories.event import Invocation
 from ..database import READS, Refused, Site, Unknown
 from ..node import ClientNode, Context, Node
 from .cluster import Cluster
+from .import_path import Place
 from .machine.addresses import Addresses
 from .machine.machine import Kernel, Machine, outside
 from .network.network import Network
-from .place import Place
 from .scheduler import Scheduler
 from .segments import Data, Datagram, Fin, Rst, Syn, SynAck, Unreachable, WindowUpdate
 from .session import Session, asked, ended, opened, unready

@@ -16,8 +16,8 @@ from typing import Any, Final
 import msgspec
 
 from ...histories.standard_output import keep_output
+from .import_path import Place
 from .machine.addresses import ANY
-from .place import Place
 
 LOOKUPS: Final = {name: vars(socket)[name] for name in ("getaddrinfo", "gethostbyname", "gethostbyname_ex")}
 

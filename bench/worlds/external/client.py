@@ -14,7 +14,7 @@ from ....systems.node import Node
 from ...actions import Completed
 from ...crash import out_of_files
 from ..faults import Wire
-from .inside import Inside, being
+from .namespace_sockets import Inside, being
 
 REST = 0.05
 """Seconds for which a client rests that has found nobody, so that it does not use up the operations of the others."""

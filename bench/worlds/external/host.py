@@ -21,7 +21,7 @@ from ... import registry
 from ..networks.network import Loopback, Network, Proxies
 from ..processes.launch import dying_with_us
 from ..shims.interceptor import Interceptor
-from .inside import Inside
+from .namespace_sockets import Inside
 from .programs import find, versions
 from .server import Server
 

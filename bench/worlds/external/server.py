@@ -21,8 +21,8 @@ from ..shims.disk import DiskShim
 from ..shims.interceptor import Interceptor
 from ..shims.preload import together
 from .commands import commands_of
-from .inside import Inside, being
 from .listening import listening, reaches
+from .namespace_sockets import Inside, being
 from .programs import misplaced
 
 LOOK: Final = 0.1

@@ -38,7 +38,7 @@ from .commands import commands_of
 from .controls import DatabaseControls
 from .facts import settings_and_limits
 from .faults import DatabaseFaults
-from .inside import Inside, being, dialling
+from .namespace_sockets import Inside, being, dialling
 from .programs import chosen_programs, find
 from .server import LOOK, Server
 

@@ -13,7 +13,7 @@ from ...crash import ending, tail_of
 from ..faults import Wire
 from ..networks.channel import Channel, ClosedError, GarbledError, LostError
 from ..processes.launch import PATIENCE
-from ..processes.limits import tree
+from ..processes.throttling import tree
 from ..processes.workspace import Process as Known
 from .boot import Boot
 from .frames import Became, Command, Failed, Port, Reached, Said, State

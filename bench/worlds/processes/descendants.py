@@ -13,7 +13,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from .limits import tree
+from .throttling import tree
 from .workspace import MARK, Process, marked, start_of, state
 
 FINEST: Final = 0.002

@@ -6,7 +6,7 @@ from typing import Protocol
 
 from ....histories.units import MILLISECOND
 from ....nemesis.fault import Effect, Fault
-from .limits import FileLimit, Slow
+from .throttling import FileLimit, Slow
 from .workspace import Process
 
 

@@ -12,7 +12,7 @@ from ....errors import ContractError
 from ....systems.database import Database, Site
 from ..external import host
 from ..external.host import Answer, LinkRequest, Setup
-from ..external.inside import Inside
+from ..external.namespace_sockets import Inside
 from ..external.server import LOOK, Server
 from ..processes.workspace import Process
 from .agent_line import LONGEST, RemoteAgent

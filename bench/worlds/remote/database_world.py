@@ -15,7 +15,7 @@ from ...hosts import parse_host
 from ...interrupts import PRESSES
 from ...test import Test
 from ..external.host import Answer, LinkRequest, Setup
-from ..external.inside import Inside
+from ..external.namespace_sockets import Inside
 from ..external.server import Server
 from ..external.world import ExternalWorld
 from ..networks.network import Network

@@ -31,7 +31,7 @@ from ...test import Test
 from ..base import BaseWorld
 from ..external.client import Client
 from ..external.facts import settings_and_limits
-from ..external.inside import Inside
+from ..external.namespace_sockets import Inside
 from ..external.recorder import Recorder
 from ..nodes.clock import MonotonicClock
 from .faults import CommandFaults, Surroundings

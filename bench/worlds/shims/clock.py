@@ -7,7 +7,7 @@ from typing import Final
 
 from ....errors import UsageError
 from .library import library, preloading
-from .page import WORD, Page
+from .shared_memory import WORD, Page
 
 PER_BILLION: Final = 1_000_000_000
 SLOWEST, FASTEST = 0.01, 100.0

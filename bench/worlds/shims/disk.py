@@ -9,7 +9,7 @@ from typing import Final, Literal
 
 from ....errors import UsageError
 from .library import library, preloading
-from .page import WORD, Page
+from .shared_memory import WORD, Page
 
 Syncs = Literal["well", "fail", "lie"]
 Writes = Literal["well", "fail", "full", "short"]

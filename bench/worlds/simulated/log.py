@@ -11,7 +11,7 @@ from ....errors import ContractError
 from ....reports.story.steps import MOST
 from ....systems.codec import tag
 from ....systems.node import Message
-from ...lines import compressed, rows_in
+from ...event_files import compressed, rows_in
 from .records import Record, readable
 
 CHUNK: Final = 1024

@@ -6,7 +6,7 @@ from functools import partial
 from math import inf
 from typing import Any, Self
 
-from ....histories.collector import rare_collections
+from ....histories.garbage_collection import rare_collections
 from ....histories.units import MILLISECOND
 from ....nemesis.fault import Unit
 from ....reports.story.steps import MOST, Step

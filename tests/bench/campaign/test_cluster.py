@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 from killable import CYCLES, DIRECTORY, begin, require_complete, wait_for_a_moment
 
-from splitbrain.bench.campaign import cluster
+from splitbrain.bench.campaign import dask_pool
 from splitbrain.bench.cli import main
 
 distributed = pytest.importorskip("distributed")
@@ -71,14 +71,14 @@ def test_files_come_back_whole_also_by_the_tarfile_of_python_3_11_2(
     data.mkdir(parents=True)
     (data / "log").write_text("all of it")
     (data / "latest").symlink_to(data / "log")
-    cluster.unpack(cluster.packed(made), tmp_path / "run")
+    dask_pool.unpack(dask_pool.packed(made), tmp_path / "run")
     assert (tmp_path / "run" / "data" / "log").read_text() == "all of it"
     assert (tmp_path / "run" / "data" / "latest").readlink() == data / "log"
     assert not made.exists()
 
 
 def test_an_address_where_nobody_is(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("splitbrain.bench.campaign.cluster.PATIENCE", 0.1)
+    monkeypatch.setattr("splitbrain.bench.campaign.dask_pool.PATIENCE", 0.1)
     assert main.run(["campaign", "ping_pong", "--cluster", "tcp://127.0.0.1:1"]) == 254
     assert "tcp://127.0.0.1:1: no Dask scheduler answers there" in capsys.readouterr().err
     assert main.run(["campaign", "ping_pong", "--cluster", "127.0.0.1"]) == 254

@@ -13,7 +13,7 @@ from splitbrain.bench.campaign.loop import work_off
 from splitbrain.bench.campaign.pool import Limits, Pool
 from splitbrain.bench.campaign.row import Row
 from splitbrain.bench.test import Test
-from splitbrain.bench.worlds.processes.limits import tree
+from splitbrain.bench.worlds.processes.throttling import tree
 
 
 @pytest.fixture(autouse=True)

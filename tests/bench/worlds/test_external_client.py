@@ -7,7 +7,7 @@ import pytest
 
 from splitbrain import Invocation, Value
 from splitbrain.bench.worlds.external.client import Client
-from splitbrain.bench.worlds.external.inside import Inside
+from splitbrain.bench.worlds.external.namespace_sockets import Inside
 
 
 class Connection:

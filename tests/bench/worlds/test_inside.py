@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from splitbrain.bench.worlds.external.inside import Inside, being, dialling
+from splitbrain.bench.worlds.external.namespace_sockets import Inside, being, dialling
 
 SERVER = "127.9.8.7"
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.bench.worlds.processes.limits import FileLimit, Slow, tree
+from splitbrain.bench.worlds.processes.throttling import FileLimit, Slow, tree
 from splitbrain.bench.worlds.processes.workspace import start_of
 
 pytestmark = pytest.mark.skipif(not Path("/proc/self/task").exists(), reason="Linux only")

@@ -23,7 +23,7 @@ from msgspec.structs import replace
 from ...errors import RunDirectoryError, UsageError
 from ...systems.temporary import root
 from ..directories.provenance import Provenance
-from ..lines import as_json
+from ..event_files import as_json
 from .code import changes, code_of
 from .job import Job, without_result
 from .loop import work_off
