@@ -37,16 +37,18 @@ def allowed_answers(model: Model, operations: Sequence[Operation], culprit: Oper
     required = sum(1 << place for place, each in enumerate(before) if each.return_ is not None and each.return_ <= end)
     found: set[str] = set()
     seen: set[object] = set()
+    following: dict[object, tuple[State, ...]] = {}  # Many orders reach one state.
     work: deque[tuple[int, State, str | None]] = deque([(0, model.initial, None)])
     for steps in range(WORK):
         if not work:
             return tuple(sorted(found, key=lambda text: (len(text), text)))
-        if len(found) > MOST or clock.spent():
+        if len(found) > MOST or steps + len(work) > WORK or clock.spent():
             break
         done, state, answer = work.popleft()
         if steps * len(before) > HOPELESS * WORK * (done.bit_count() + 1):
             break
-        if (configuration := (done, canonical(state), answer)) in seen:
+        form = canonical(state)
+        if (configuration := (done, form, answer)) in seen:
             continue
         seen.add(configuration)
         if not required & ~done:
@@ -58,7 +60,9 @@ def allowed_answers(model: Model, operations: Sequence[Operation], culprit: Oper
             if before[place].index == culprit.index:
                 work += [(done | 1 << place, after, said) for said, after in _answers(model, state, culprit)]
             else:
-                work += [(done | 1 << place, after, answer) for after in model.after(state, before[place])]
+                if (form, place) not in following:
+                    following[form, place] = model.after(state, before[place])
+                work += [(done | 1 << place, after, answer) for after in following[form, place]]
     return ()
 
 
