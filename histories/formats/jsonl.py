@@ -6,7 +6,8 @@
     {"type":"nemesis","what":"start","time":789,"unit":0,"fault":"partition","targets":["s1"],"detail":"..."}
 
 A field that is absent is null. `type` of a completion is `ok`, `fail` or `info`; it may have `output` and `error`.
-The header may have `warnings`, a list of sentences, and `initial`, what each object held at first.
+The header may have `warnings`, a list of sentences, and `initial`, the first value of each object.
+Version 2 adds first values that differ between keys. Only histories that have them are written as version 2.
 """
 
 from collections.abc import Sequence
@@ -19,13 +20,13 @@ import msgspec
 from ...errors import HistoryError
 from ..event import Completion, Event, Invocation, NemesisEvent
 from ..history import History
-from ..operation import Outcome, Value
+from ..operation import BY_KEY, Outcome, Value
 from ..value import ATOMS, to_value
 from .head import Head
 from .notations.lines import Int64, Lines, RawValue, Source, describe, history_of
 from .rows.plain import read_ours
 
-VERSION: Final = 1
+VERSIONS: Final = (1, 2)
 
 
 class Header(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):
@@ -98,8 +99,8 @@ def read(path: str, data: bytes) -> History:
         raise source.blame(describe(error, head.line)) from None
     if header.format != "splitbrain":
         raise source.blame(f"the format is {header.format!r}, not 'splitbrain'")
-    if header.version != VERSION:
-        raise source.blame(f"version {header.version} of the format, but only {VERSION} is known: upgrade")
+    if header.version not in VERSIONS:
+        raise source.blame(f"version {header.version} of the format, but the newest known is {VERSIONS[-1]}: upgrade")
     if plain := read_ours(data, head.end):
         with suppress(msgspec.DecodeError, UnicodeDecodeError, RecursionError):
             nemesis = [_to_nemesis_event(_decode_nemesis(line)) for line in plain.others]
@@ -117,7 +118,8 @@ def write(history: History) -> bytes:
 
 def to_header(warnings: Sequence[str] = (), initial: Value = None) -> bytes:
     """The first line of a file, with its newline."""
-    return _encode(Header(format="splitbrain", version=VERSION, warnings=tuple(warnings), initial=initial)) + b"\n"
+    version = 2 if isinstance(initial, tuple) and initial[:1] == (BY_KEY,) else 1
+    return _encode(Header(format="splitbrain", version=version, warnings=tuple(warnings), initial=initial)) + b"\n"
 
 
 def to_line(event: Event) -> bytes:

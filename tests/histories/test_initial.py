@@ -31,6 +31,7 @@ def test_the_first_value_counts(text: str, tmp_path: Path) -> None:
     history = splitbrain.load(file)
     splitbrain.save(history, saved)
     assert splitbrain.load(saved) == history
+    assert '"version":1' in saved.read_text()
     assert splitbrain.check(saved).details["model"] == "register:5"
     assert splitbrain.check(saved).validity == "valid"
     file.write_text(text.replace('"value": 5', '"value": 6').replace("x,5", "x,6"))
@@ -45,6 +46,7 @@ def test_a_first_value_for_each_key(write: str, tmp_path: Path) -> None:
         text = "\n".join(('{"initial_state": {"x": 5, "y": 6}}', *lines))
         file.write_text(text.replace("read", "get") if write == "put" else text)
         splitbrain.save(splitbrain.load(file), saved)
+        assert '"version":2' in saved.read_text()  # a reader of version 1 would take them for one value
         assert splitbrain.check(file).validity == splitbrain.check(saved).validity == validity
 
 

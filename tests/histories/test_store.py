@@ -103,8 +103,8 @@ def test_a_last_line_that_is_no_json_is_torn_too(tmp_path: Path, tail: bytes, wh
         ),
         (HEADER + INVOKE.replace(":3", ":" + "[" * 100_000) + OK, ":2: nested too deeply"),
         (
-            HEADER.replace("1", "2"),
-            ":1: version 2 of the format, but only 1 is known: upgrade",
+            HEADER.replace("1", "3"),
+            ":1: version 3 of the format, but the newest known is 2: upgrade",
         ),
         (HEADER.replace("splitbrain", "other"), ":1: the format is 'other', not 'splitbrain'"),
         ("", ": the file is empty: there is no history in it"),
