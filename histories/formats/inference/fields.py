@@ -38,6 +38,7 @@ def infer_fields(draft: Draft, table: Table) -> None:
     search.parts(is_last=True)
     search.swaps()
     search.require_no_conditions()
+    search.require_no_shared_locks()
     if not draft.having("key"):
         draft.give("key", *[each for each in search.named("key") if stem(each) in _THINGS][:1])
     for field in search.free():
@@ -286,6 +287,14 @@ class _Search(Sample):
         for field in fields:
             if field in self.table and any(self.inputs([field], {"write", "put"})):
                 why = f"`{field}` may be a condition of writes: record these as cas, or say --fields none={field}"
+                raise HistoryError(why, self.table.source.path)
+
+    def require_no_shared_locks(self) -> None:
+        """Raises `HistoryError` if a field marks locks as shared, because a mutex would call their holders a bug."""
+        for field in self.free() if "acquire" in self.kinds else ():
+            modes = {stem(field) if each is True else str(each).lower() for each in self.inputs([field], {"acquire"})}
+            if modes & {"shared", "read", "readonly"}:
+                why = f"`{field}` marks shared locks, which have no model: leave them out, or say --fields none={field}"
                 raise HistoryError(why, self.table.source.path)
 
     def missing_values(self) -> None:
