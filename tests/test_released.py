@@ -14,6 +14,8 @@ import pytest
 RELEASED = Path(os.environ.get("SPLITBRAIN_RELEASED", Path(__file__).resolve().parents[2] / "shared" / "released"))
 CORRECTED = {"06-lock_service-valid 26 9 unknown 26 13": "06-lock_service-valid 26 9 valid 26 13"}
 """Lines that were wrong: no model knew what an `increment` is."""
+NOW_READ = {'splitbrain check "$U/histories/worker.json"': 0}
+"""Files that a release refused, with the exit code that the release gave them once their fields were named."""
 RELEASES = sorted(path.parent for path in RELEASED.glob("*/commands.txt"))
 
 
@@ -23,7 +25,7 @@ def commands() -> Iterator[object]:
         for line in (release / "commands.txt").read_text().splitlines():
             code, _, command = line.partition(" ")
             if code != "#":
-                yield pytest.param(release, command, int(code), id=f"{release.name} {command}")
+                yield pytest.param(release, command, NOW_READ.get(command, int(code)), id=f"{release.name} {command}")
 
 
 def environment(release: Path, out: Path) -> dict[str, str]:
