@@ -80,6 +80,7 @@ def without_what_nobody_shows(operations: Sequence[Operation]) -> list[Operation
     return kept
 
 
+@pytest.mark.slow
 def test_all_that_is_said_of_small_histories_is_true() -> None:
     seen: Counter[tuple[bool, bool, bool]] = Counter()
     model = cas_register()

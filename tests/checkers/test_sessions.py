@@ -129,6 +129,7 @@ def test_linearizable_histories_keep_all_guarantees() -> None:
     assert reads > 20_000
 
 
+@pytest.mark.slow
 def test_exactly_what_no_order_keeps_is_broken() -> None:
     """Against all orders of the versions."""
     seen: dict[object, int] = {}

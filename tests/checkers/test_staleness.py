@@ -60,6 +60,7 @@ def oldest(operations: tuple[Operation, ...]) -> int | None:
     return rest(frozenset(), (None,))
 
 
+@pytest.mark.slow
 def test_bounds_hold_and_are_exact_up_to_one_write() -> None:
     seen: Counter[int | None] = Counter()
     loose = 0

@@ -293,6 +293,7 @@ def effect(fault: Fault, duration: int, source: random.Random) -> Effect | None:
     return done
 
 
+@pytest.mark.slow
 def test_hardly_any_run_is_inert() -> None:
     silent = 0
     for seed in range(2000):

@@ -34,6 +34,7 @@ def jobs(system: str, seeds: int, operations: int = 100) -> list[Job]:
         ("hangs", Limits(seconds=3), "timed out", "the test had not ended after 3 s"),
     ],
 )
+@pytest.mark.slow
 def test_each_test_has_one_row_whatever_it_does(system: str, limits: Limits, grade: str, sentence: str) -> None:
     rows: list[Row] = []
     with Pool(1, limits) as pool:

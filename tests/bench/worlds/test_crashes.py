@@ -53,6 +53,7 @@ def test_a_program_that_ends_by_itself_is_a_crash(tmp_path: Path) -> None:
     assert "out of luck" in result.record.sentence
 
 
+@pytest.mark.slow
 def test_where_a_fault_excuses_it_that_is_a_note_and_it_is_started_again(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -80,6 +80,7 @@ def test_a_proxy_is_no_more_consistent_than_its_service() -> None:
 
 
 @linux
+@pytest.mark.slow
 def test_a_broadcast_that_is_told_once_does_not_survive_a_partition() -> None:
     faults = {"faults": "partition", "operations": 120, "rate": 100, "options": (("settle", "3s"),)}
     assert ran("broadcast.py", "broadcast", **faults).record.grade == "valid"

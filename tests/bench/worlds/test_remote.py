@@ -58,6 +58,7 @@ def until(done: Callable[[], bool]) -> None:
         os.sched_yield()
 
 
+@pytest.mark.slow
 def test_raft_on_five_hosts_is_linearizable_under_partitions_kills_and_pauses(made: sshd.Hosts, tmp_path: Path) -> None:
     test = Test(
         system="raft",
@@ -80,6 +81,7 @@ def test_raft_on_five_hosts_is_linearizable_under_partitions_kills_and_pauses(ma
     assert {f"s{number}.log" for number in range(1, 6)} <= logs
 
 
+@pytest.mark.slow
 def test_of_servers_on_hosts_a_fault_model_learns_whom_it_can_spare(made: sshd.Hosts) -> None:
     test = Test(
         system="primary_backup",

@@ -126,6 +126,7 @@ def test_servers_hold_the_same(third: bytes, difference: bool) -> None:
         assert ZooKeeper().differences([site, *site.others]).startswith("n3 has") is difference
 
 
+@pytest.mark.slow
 def test_a_run_without_faults_loses_nothing() -> None:
     try:
         find(ZooKeeper.programs, {})
