@@ -18,7 +18,6 @@ from ...checkers.verdict import Validity, Verdict
 from ...errors import ContractError, HistoryError
 from ...histories.history import History
 from ...histories.reading import Options, Reading, parse, word
-from ...histories.store import load_with
 from ..directories.names import HISTORY
 from .grades import grade_broken, grade_history
 from .judges import Judges, judges, judges_of_run, judges_of_workload, run_of
@@ -140,7 +139,7 @@ def judge(given: str | History, asked: Asked, budget: Budget, name: str = "") ->
     if isinstance(given, str):
         name, inside = name or given, os.path.join(given, HISTORY)
         run = run_of(inside if os.path.isfile(inside) else given)
-        given = load_with(given, asked.format, asked.options) if asked.options else load(given, asked.format)
+        given = load(given, asked.format, asked.options)
     if isinstance(asked.chosen, Model):
         given = _read_for(asked.chosen, given)
     if given.reading is None or not given.reading.questions:

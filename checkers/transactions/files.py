@@ -15,7 +15,7 @@ from ...histories.event import NemesisEvent
 from ...histories.formats.head import Head
 from ...histories.history import History, InColumns
 from ...histories.operation import Operation, Outcome
-from ...histories.reading import Reading
+from ...histories.reading import NO_OPTIONS, Options, Reading
 from .columns import Transactions
 from .steps import history_with
 
@@ -26,37 +26,37 @@ BEGINNING = 1 << 16
 """How many bytes of a file show whether it may hold transactions."""
 
 
-def load(path: str | os.PathLike[str], format: str | None = None, fields: str = "") -> History:
+def load(path: str | os.PathLike[str], format: str | None = None, options: Options = NO_OPTIONS) -> History:
     """The history in a file, as `histories.store` loads it. One of transactions may be a `TransactionFile`."""
-    if format is not None or fields or not os.path.isfile(path):
-        return store.load(path, format, fields)
+    if format is not None or not os.path.isfile(path):
+        return store.load_with(path, format, options)
     begin = files.read(path, BEGINNING)
-    if re.match(rb"[-=\s]*[rw](\(\d+(, ?-?\d+){3}\)| \d+ \d+)\r?\n", begin):
+    if not options and re.match(rb"[-=\s]*[rw](\(\d+(, ?-?\d+){3}\)| \d+ \d+)\r?\n", begin):
         from .session_files import read_sessions
 
         return read_sessions(os.fspath(path), files.read(path).decode(errors="replace"))
     if b"append" not in begin and b"txn" not in begin and b'"ops"' not in begin and not _has_steps(begin):
-        return store.load(path)
+        return store.load_with(path, None, options)
     first = Head(begin).object
     if first.get("op", first.get("f")) in ("get", "put", "append") and b"[" not in begin:
-        return store.load(path)  # Its appends are operations of their own.
+        return store.load_with(path, None, options)  # Its appends are operations of their own.
     from .reader import read
     from .step_objects import with_steps
 
     data = files.read(path)
-    given = read(data)
+    given = None if options else read(data)
     if given is not None:
         return TransactionFile.of(os.fspath(path), data, given)
     plain = with_steps(data)
     if plain is not None:
-        return store.read(str(path), plain, None, {})
+        return store.read(str(path), plain, None, options)
     try:
-        return store.load(path)
+        return store.load_with(path, None, options)
     except HistoryError:
         from .session_files import read_completions
 
         with suppress(HistoryError):
-            if b"invoke" not in data and (history := read_completions(os.fspath(path), data)):
+            if not options and b"invoke" not in data and (history := read_completions(os.fspath(path), data)):
                 return history
         raise
 

@@ -184,3 +184,14 @@ def test_shared_locks_are_not_judged_as_a_mutex(field: str, word: str, tmp_path:
     path = table(tmp_path, f"client,op,key,{field} 1,lock,a,{word} 2,lock,a,{word}")
     assert run(["check", path]) == 254
     assert run(["check", path, "--fields", f"none={field}"]) == 1
+
+
+def test_the_reading_of_steps_as_objects_can_be_given_back(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    write = {"session": 1, "start": 1, "end": 2, "ops": [{"t": "w", "k": "a", "v": 1}]}
+    read = {"session": 2, "start": 3, "end": 4, "ops": [{"t": "r", "k": "a", "v": None}]}
+    (path := tmp_path / "h.json").write_text(json.dumps([write, read]))
+    assert run(["check", str(path)]) == 1
+    printed = capsys.readouterr().out
+    (options,) = re.findall("Read as (.*): 2 records", printed)
+    assert run(["check", str(path), *shlex.split(options)]) == 1
+    assert capsys.readouterr().out == printed
