@@ -85,7 +85,7 @@ def failures_at_the_deadline(columns: Columns) -> Iterator[str]:
         return
     from statistics import median  # which loads much that no other history needs
 
-    if longest >= LONG * median(took[OK] or [0]):
+    if longest and longest >= LONG * median(took[OK] or [0]):
         yield (
             f"{at_the_end} operations failed after {longest / 1000000000.0:.3g} s, like at a deadline; operations "
             "that time out may have taken effect, so record them as info"

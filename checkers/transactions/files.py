@@ -3,7 +3,7 @@
 import os
 import re
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import cached_property
 from typing import TYPE_CHECKING
@@ -28,35 +28,60 @@ BEGINNING = 1 << 16
 
 def load(path: str | os.PathLike[str], format: str | None = None, options: Options = NO_OPTIONS) -> History:
     """The history in a file, as `histories.store` loads it. One of transactions may be a `TransactionFile`."""
-    if format is not None or not os.path.isfile(path):
+    stream = isinstance(path, str | os.PathLike) and files.is_stream(path)
+    if format is not None or not (stream or os.path.isfile(path)):
         return store.load_with(path, format, options)
-    begin = files.read(path, BEGINNING)
-    if not options and re.match(rb"[-=\s]*[rw](\(\d+(, ?-?\d+){3}\)| \d+ \d+)\r?\n", begin):
+    name = os.fspath(path)
+    if not options and name.endswith(".bincode"):
+        from .dbcop_files import read_binary
+
+        return read_binary(name)
+    whole = files.read(path) if stream else None  # a stream can be read only once
+    if whole is not None and (not whole or whole.isspace()):
+        raise HistoryError("the file is empty: there is no history in it", name)
+    begin = files.read(path, BEGINNING) if whole is None else whole[:BEGINNING]
+    if not options and (reader := _reader_of_sessions(begin)):
+        return reader(name, whole or files.read(path))
+    if _may_have_transactions(begin):
+        return _read(name, whole or files.read(path), options)
+    return store.load_with(path, None, options) if whole is None else store.read(name, whole, None, options)
+
+
+def _reader_of_sessions(begin: bytes) -> Callable[[str, bytes], History] | None:
+    """The function that reads a text which lists transactions by session, if it begins like one."""
+    if re.match(rb"[-=\s]*[rw](\(\d+(, ?-?\d+){3}\)| \d+ \d+)\r?\n", begin):
         from .session_files import read_sessions
 
-        return read_sessions(os.fspath(path), files.read(path).decode(errors="replace"))
+        return read_sessions
+    is_json = b'"committed"' in begin and re.search(rb'"events"\s*:\s*\[\s*\{\s*"(Read|Write)"', begin)
+    if is_json or re.match(rb"(?:[-\s]|//[^\n]*\n)*\[\s*\w+[:=]=[\d?]", begin):
+        from .dbcop_files import read_json, read_text
+
+        return read_json if is_json else read_text
+    return None
+
+
+def _may_have_transactions(begin: bytes) -> bool:
     if b"append" not in begin and b"txn" not in begin and b'"ops"' not in begin and not _has_steps(begin):
-        return store.load_with(path, None, options)
+        return False
     first = Head(begin).object
-    if first.get("op", first.get("f")) in ("get", "put", "append") and b"[" not in begin:
-        return store.load_with(path, None, options)  # Its appends are operations of their own.
+    return first.get("op", first.get("f")) not in ("get", "put", "append") or b"[" in begin  # else appends stand alone
+
+
+def _read(name: str, data: bytes, options: Options) -> History:
     from .reader import read
     from .step_objects import with_steps
 
-    data = files.read(path)
     given = None if options else read(data)
     if given is not None:
-        return TransactionFile.of(os.fspath(path), data, given)
-    plain = with_steps(data)
-    if plain is not None:
-        return store.read(str(path), plain, None, options)
+        return TransactionFile.of(name, data, given)
     try:
-        return store.load_with(path, None, options)
+        return store.read(name, with_steps(data) or data, None, options)
     except HistoryError:
-        from .session_files import read_completions
+        from .session_files import read_events
 
         with suppress(HistoryError):
-            if not options and b"invoke" not in data and (history := read_completions(os.fspath(path), data)):
+            if not options and (history := read_events(name, data)):
                 return history
         raise
 

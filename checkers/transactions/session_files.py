@@ -6,62 +6,76 @@ r KEY VALUE                          AWDIT's tests; a line of `-` ends a transac
 """
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import count
-from typing import Any, Final
+from typing import Any, Final, TypeAlias
 
 import msgspec
 
 from ...errors import HistoryError
-from ...histories.columns import OUTCOMES
+from ...histories import store
 from ...histories.formats.jepsen.forms import value_of
 from ...histories.formats.notations import edn
 from ...histories.history import History
 from ...histories.operation import Operation, Outcome
 from ...histories.value import to_value
 from .columns import READS
-from .step_objects import json_records
+from .step_objects import EVENTS, json_records
 from .steps import STEPS, are_steps
 
 _PLUME: Final = re.compile(r"([rw])\((-?\d+), ?(-?\d+), ?(\d+), ?(-?\d+)\)")
 _AWDIT: Final = re.compile(r"([rw]) +(\d+) +(\d+)")
 _NO_TIMES: Final = "the file has no times of calls, so real time orders only the transactions within each session"
 
+Listed: TypeAlias = tuple[int, Outcome, Any]
+"""A transaction as these files list it: its session, its outcome and its steps."""
 
-def read_sessions(path: str, text: str) -> History:
-    """The history in the text. A read of 0 finds the initial value, unless a transaction wrote 0 to that key.
 
-    Raises HistoryError for a line that is not a step.
-    """
+def read_sessions(path: str, data: bytes) -> History:
+    """The history in the text of Plume or AWDIT. Raises HistoryError for a line that is not a step."""
     transactions: dict[tuple[int, int], list[tuple[str, int, int]]] = {}
-    for f, key, value, session, number in _steps(path, text):
+    for f, key, value, session, number in _steps(path, data.decode(errors="replace")):
         transactions.setdefault((session, number), []).append((f, key, value))
-    zeros = {key for steps in transactions.values() for f, key, value in steps if f == "w" and not value}
-    return _history(
-        (session, "ok" if number >= 0 else "fail", tuple((f, k, v if v or k in zeros else None) for f, k, v in steps))
-        for (session, number), steps in transactions.items()
-    )
+    listed: list[Listed] = [
+        (session, "ok" if t >= 0 else "fail", steps) for (session, t), steps in transactions.items()
+    ]
+    return history_of(without_zeros(listed))
 
 
-def read_completions(path: str, data: bytes) -> History | None:
-    """The history in EDN or JSON that has only completions of transactions; None if the text is something else."""
+def without_zeros(listed: Sequence[Listed]) -> Iterator[Listed]:
+    """The transactions, in which a read of 0 finds the initial value, unless a transaction wrote 0 to that key."""
+    zeros = {key for _, _, steps in listed for f, key, value in steps if f == "w" and not value}
+    for session, outcome, steps in listed:
+        yield session, outcome, tuple((f, key, value if value or key in zeros else None) for f, key, value in steps)
+
+
+def read_events(path: str, data: bytes) -> History | None:
+    """The transactions in EDN or JSON whose events lack calls, processes or `f`; None if the text is something else."""
     try:
         records: Any = list(json_records(data))
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         forms = list(edn.read(path, 1, data.decode(errors="replace")))
         records = forms[0] if forms and isinstance(forms[0], list | tuple) else forms
-    found: list[Any] = []
-    for number, record in enumerate(records):
+    events: list[dict[Any, Any]] = []
+    for record in records:
         fields = {value_of(name): value_of(value) for name, value in record.items()} if isinstance(record, dict) else {}
-        process, outcome, steps = fields.get("process", -1 - number), fields.get("type"), to_value(fields.get("value"))
-        if type(process) is not int or outcome not in OUTCOMES or not are_steps(steps):
+        event = {name: fields[name] for name in ("type", "process", "time") if name in fields}
+        event["value"] = to_value(fields.get("value"))
+        if type(event.get("process", 0)) is not int or event.get("type") not in EVENTS or not are_steps(event["value"]):
             return None
-        found.append((process, outcome, steps))
-    return _history(found)
+        events.append(event)
+    if not any(event["value"] for event in events):
+        return None
+    if all(event["type"] != "invoke" for event in events):
+        return history_of((each.get("process", -1 - n), each["type"], each["value"]) for n, each in enumerate(events))
+    if len({"process" in event for event in events}) > 1:
+        return None
+    lines = (msgspec.json.encode({"process": 0, "f": "txn", **event}) for event in events)
+    return store.read(path, b"\n".join(lines), "elle", {})
 
 
-def _history(transactions: Iterable[tuple[int, Outcome, Any]]) -> History:
-    """The transactions, each with its session, outcome and steps, all at the same time."""
+def history_of(transactions: Iterable[Listed]) -> History:
+    """The transactions as a history in which all of them run at the same time."""
     operations = []
     processes: dict[int, int] = {}
     listed = list(transactions)

@@ -74,6 +74,8 @@ def test_failures_that_took_as_long_as_each_other() -> None:
     assert any("like at a deadline" in text for text in lints(build([*ends, *answered])))
     quick: list[Step] = [(each[0], each[1], each[2], each[3], each[4], each[5], each[5] + 1) for each in ends]
     assert lints(build([*quick, *answered])) == ()
+    timed = build([*ends, *answered])
+    assert lints(History([replace(each, invoked=0, completed=0) for each in timed.operations])) == ()
 
 
 def test_refused_writes_that_were_found() -> None:

@@ -1,5 +1,8 @@
 """Files of transactions: what is read natively is what any other history would say of them."""
 
+import io
+import json
+import struct
 from pathlib import Path
 from random import Random
 
@@ -8,6 +11,7 @@ from every_order import history_of, tiny
 
 from splitbrain.checkers.transactions import judge, kernel, transactions_of
 from splitbrain.checkers.transactions.files import TransactionFile, load
+from splitbrain.errors import HistoryError
 from splitbrain.histories import store
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.history import History
@@ -29,6 +33,15 @@ JEPSEN = """
 {:type :invoke, :process 4, :f :txn, :value [[:r :x nil]], :time 10, :index 5}
 {:type :ok, :process 4, :f :txn, :value [[:r :x [1]]], :time 11, :index 6}
 """
+DBCOP = [
+    [
+        {
+            "events": [{"Read": {"variable": a, "version": None}}, {"Write": {"variable": b, "version": 1}}],
+            "committed": True,
+        }
+    ]
+    for a, b in ((0, 1), (1, 0))
+]
 
 
 def same(path: Path) -> None:
@@ -71,10 +84,49 @@ def test_faults_nodes_and_errors(native: bool, tmp_path: Path, monkeypatch: pyte
         "{:type :ok, :value [[:r 1 nil] [:w 2 1]]}\n{:type :ok, :value [[:r 2 nil] [:w 1 1]]}",
         '[{"type":"ok","process":0,"value":[["r",1,null],["w",2,1]]},\n'
         '{"type":"ok","process":1,"value":[[":r",2,null],[":w",1,1]]}]',
+        "// write skew\n[x==? y:=1] [y:=7]!\n---\n[y==? x:=1]\n",
+        json.dumps(DBCOP),
+        json.dumps({"params": {"id": 0}, "info": "generated", "data": DBCOP}, indent=2),
     ],
-    ids=["plume", "awdit", "completions in edn", "completions in json"],
+    ids=["plume", "awdit", "completions in edn", "completions in json", "dbcop", "dbcop's json", "dbcop's file"],
 )
 def test_files_without_calls_have_no_order_between_sessions(text: str, tmp_path: Path) -> None:
     (tmp_path / "history").write_text(text)
     found = judge(transactions_of(load(tmp_path / "history")))
     assert found.headline == "strong snapshot isolation holds; serializable is violated (write skew)"
+
+
+def test_binary_files_of_dbcop(tmp_path: Path) -> None:
+    def session(read: int, written: int) -> bytes:
+        steps = struct.pack("<Q?QQ??QQ??QQ?", 3, False, read, 0, True, True, written, 1, True, False, read, 9, False)
+        return struct.pack("<Q", 1) + steps + b"\1"
+
+    whole = bytes(40) + (struct.pack("<Q", 2) + b"db") * 3 + struct.pack("<Q", 2) + session(1, 2) + session(2, 1)
+    path = tmp_path / "history.bincode"
+    path.write_bytes(whole)
+    assert judge(transactions_of(load(path))).weakest_violated == "serializable"
+    path.write_bytes(whole[:-5])
+    with pytest.raises(HistoryError, match="cut off"):
+        load(path)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "[{:type :invoke, :f :write, :value [[:w 0 1]]} {:type :ok, :f :write, :value [[:w 0 1]]}\n"
+        " {:type :invoke, :f :read, :value [[:r 0 nil]]} {:type :ok, :f :read, :value [[:r 0 nil]]}]",
+        json.dumps(
+            [
+                {"process": 0, "type": kind, "value": steps}
+                for steps in ([], [[":w", 0, 1]], [[":r", 0, None]])
+                for kind in ("invoke", "ok")
+            ]
+        ),
+        "w(1,1,0,0)\nr(1,0,0,1)\n",
+    ],
+    ids=["without processes", "without f", "plume"],
+)
+def test_one_session_on_standard_input(text: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(text.encode())))
+    found = judge(transactions_of(load("-")))
+    assert found.headline == "serializable holds; strong session read atomic is violated (stale read)"

@@ -1,0 +1,106 @@
+"""Reads the histories of dbcop, which list the transactions of each session.
+
+[[{"events": [{"Write": {"variable": 0, "version": 1}}], "committed": true}]]     JSON, alone or as the field `data`
+[x:=1 y==?] [x==1]!                  text; `!` marks an aborted transaction, and a line of `-` ends a session
+history.bincode                      the binary files of its first version, which PolySI and VeriStrong publish
+"""
+
+import re
+import struct
+from collections.abc import Iterator
+from typing import Final, Literal
+
+import msgspec
+
+from ...errors import HistoryError
+from ...histories.history import History
+from .session_files import Listed, history_of, without_zeros
+
+_STEP: Final = r"([A-Za-z_]\w*)(:=(?=\d)|==)(\d+|\?)"
+_TRANSACTION: Final = re.compile(rf"\[(?P<steps>(?:\s*{_STEP})+)\s*\](?P<aborted>!?)\s*")
+_NUMBER: Final = struct.Struct("<Q")
+_EVENT: Final = struct.Struct("<?QQ?")
+"""Whether it is a write, its key, its value, and whether it succeeded."""
+_PARAMETERS: Final = 5
+_TEXTS: Final = 3
+"""A binary file begins with the parameters of its generator, then the name of the database and two times."""
+
+
+class _Access(msgspec.Struct):
+    variable: int | str
+    version: int | None
+
+
+class _Transaction(msgspec.Struct):
+    events: list[dict[Literal["Read", "Write"], _Access]]
+    committed: bool
+
+
+class _File(msgspec.Struct):
+    data: list[list[_Transaction]]
+
+
+def read_json(path: str, data: bytes) -> History:
+    """The history in a JSON text. Raises HistoryError if the text has another structure."""
+    try:
+        found = msgspec.json.decode(data, type=_File | list[list[_Transaction]])
+    except msgspec.DecodeError as error:
+        raise HistoryError(f"this is not a history of dbcop, although it begins like one: {error}", path) from None
+    return history_of(
+        (
+            number,
+            "ok" if each.committed else "fail",
+            tuple((f[0].lower(), on.variable, on.version) for event in each.events for f, on in event.items()),
+        )
+        for number, session in enumerate(found.data if isinstance(found, _File) else found)
+        for each in session
+    )
+
+
+def read_text(path: str, data: bytes) -> History:
+    """The history in dbcop's text notation. Raises HistoryError for a line that has something else."""
+    listed: list[Listed] = []
+    session = 0
+    for number, whole in enumerate(data.decode(errors="replace").splitlines(), 1):
+        line = whole.partition("//")[0].strip()
+        if set(line) == {"-"}:
+            session += 1
+        elif rest := _TRANSACTION.sub("", line):
+            raise HistoryError(f"{path}:{number}: expected a transaction such as [x:=1 y==2], not {rest[:40]!r}")
+        for found in _TRANSACTION.finditer(line):
+            steps = tuple(
+                ("w" if sign == ":=" else "r", key, None if value == "?" else int(value))
+                for key, sign, value in re.findall(_STEP, found["steps"])
+            )
+            listed.append((session, "fail" if found["aborted"] else "ok", steps))
+    return history_of(listed)
+
+
+def read_binary(path: str) -> History:
+    """The history in a file `.bincode`. Raises HistoryError if the file cannot be read, or is not complete."""
+    try:
+        with open(path, "rb") as file:
+            return history_of(without_zeros(list(_binary(file.read()))))
+    except OSError as error:
+        raise HistoryError(f"cannot be read: {error.strerror}", path) from None
+    except (struct.error, OverflowError):
+        raise HistoryError("the file is cut off, or is not a history of dbcop: copy it again", path) from None
+
+
+def _binary(data: bytes) -> Iterator[Listed]:
+    at = _PARAMETERS * _NUMBER.size
+
+    def take(layout: struct.Struct) -> tuple[int, ...]:
+        nonlocal at
+        at += layout.size
+        return layout.unpack_from(data, at - layout.size)
+
+    for _ in range(_TEXTS):
+        (length,) = take(_NUMBER)
+        at += length
+    for session in range(*take(_NUMBER)):
+        for _ in range(*take(_NUMBER)):
+            events = [take(_EVENT) for _ in range(*take(_NUMBER))]
+            steps = tuple(("w" if writes else "r", key, value) for writes, key, value, succeeded in events if succeeded)
+            (committed,) = take(struct.Struct("?"))
+            yield session, "ok" if committed else "fail", steps
