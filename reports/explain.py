@@ -136,16 +136,20 @@ def _told(evidence: Evidence, faults: Sequence[Span] | None, origin: int) -> Exp
     """The explanation of what the checker has put into words itself."""
     headline, *steps = evidence.sentences
     operations = evidence.operations
-    clock = Clock(
-        origin, _digits({time for each in operations for time in (each.invoked, each.completed) if time is not None})
-    )
+    times = {time for each in operations for time in (each.invoked, each.completed) if time is not None}
+    clock, parts = Clock(origin, _digits(times)), {each.index: each for each in evidence.relaxed}
+
+    def row(number: int, operation: Operation) -> OperationRow:
+        found = _row(parts.get(operation.index, operation), replace(evidence, relaxed=()), clock, WIDE)
+        remarks = (found.remark, "steps on other keys are left out" if operation.index in parts else "")
+        time = "" if times == {origin} else found.time  # the file has no times
+        return replace(found, name=f"T{number}", time=time, remark="; ".join(filter(None, remarks)))
+
     return Explanation(
         anomaly=evidence.anomaly,
         key=name(evidence.key),
         headline=headline,
-        rows=tuple(
-            replace(_row(each, evidence, clock, WIDE), name=f"T{number}") for number, each in enumerate(operations, 1)
-        ),
+        rows=tuple(row(number, each) for number, each in enumerate(operations, 1)),
         omitted=0,
         faults=_faults_in_words(operations, faults, Clock(origin)),
         about=about(evidence.anomaly),

@@ -1,13 +1,23 @@
 """Converts anomalies to the evidence that reports show: operations, sentences and a cycle."""
 
+from collections.abc import Hashable, Set
+from typing import Any, Final
+
+from msgspec.structs import replace
+
 from ...histories.history import History
+from ...histories.operation import Operation
 from ..models.values import canonical
 from ..verdict import Dependency, Evidence
-from .anomalies import RW, Anomaly
+from .anomalies import RW, Anomaly, flattened
 from .columns import Transactions
 from .levels import weaker
 from .sentences import Explanation, why
+from .steps import are_steps
 from .verdict import IsolationVerdict
+
+LONG: Final = 4
+"""Of a transaction with more steps, reports show only the steps on keys that the sentences name."""
 
 
 def evidence_of(found: IsolationVerdict, level: str, history: History) -> tuple[Evidence, ...]:
@@ -29,11 +39,24 @@ def _evidence(given: Transactions, anomaly: Anomaly, history: History) -> Eviden
     cycle = [Dependency(rows[each.before], rows[each.after], why(each)) for each in reasons]
     if explanation.left_out:
         cycle.insert(-1, Dependency(cycle[-2].after, cycle[-1].before, f"{explanation.left_out:,} more steps"))
+    operations = history.at(rows[t] for t in explanation.names)
+    named = {canonical(each.key) for each in (anomaly, *flattened(reasons))}
+    long = (each for each in operations if isinstance(each.input, tuple) and len(each.input) > LONG)
     return Evidence(
         key=anomaly.key if anomaly.problem is not None else next(iter(keys.values())) if len(keys) == 1 else None,
-        operations=history.at(rows[t] for t in explanation.names),
+        operations=operations,
+        relaxed=tuple(part for each in long if (part := _on_keys(each, named)) != each),
         anomaly=anomaly.title,
         culprit=rows[anomaly.reader if anomaly.problem is not None else missed],
         sentences=(explanation.summary, *explanation.steps()),
         cycle=tuple(cycle),
     )
+
+
+def _on_keys(operation: Operation, keys: Set[Hashable]) -> Operation:
+    """The transaction with only its steps on these keys, or whole if it has none."""
+
+    def kept(steps: Any) -> Any:
+        return tuple(step for step in steps if canonical(step[1]) in keys) or steps if are_steps(steps) else steps
+
+    return replace(operation, input=kept(operation.input), output=kept(operation.output))

@@ -35,9 +35,9 @@ COMMON_NAMES: Final = {Problem.ABORTED: "aborted read", Problem.INTERMEDIATE: "i
 
 OF_LEVEL: Final = {
     Problem.UNWRITTEN: "read-uncommitted",
-    Problem.INCOMPATIBLE: "read-uncommitted",
     Problem.DUPLICATE: "read-uncommitted",
     Problem.MISPLACED: "read-uncommitted",
+    Problem.INCOMPATIBLE: "read-committed",
     Problem.ABORTED: "read-committed",
     Problem.INTERMEDIATE: "read-committed",
     Problem.FUTURE: "read-committed",

@@ -15,6 +15,9 @@ SHOWN: Final = 6
 FEW: Final = 4
 """How many transactions are named where a cycle is summed up."""
 
+OF_SEVERAL_STEPS: Final = (Problem.INTERNAL, Problem.INCOMPATIBLE, Problem.MISPLACED)
+"""The problems that a reader can follow only with all steps on the key."""
+
 
 class Explanation:
     """What an anomaly is, in sentences that call its transactions T1, T2, …: `names` has them in this order.
@@ -47,15 +50,20 @@ class Explanation:
         return f"{first} comes before {', which comes before '.join((*others, first))}"
 
     def steps(self) -> Iterator[str]:
-        """Why that is so: a sentence for each step."""
+        """Why that is so: a sentence for each step of the cycle, then the proofs of what these sentences claim."""
         if self.anomaly.tangle:
             yield from map(self._done, self.names)
-        lines = [*dict.fromkeys(map(self._line, flattened(self.shown)))]
+        elif self.anomaly.problem in OF_SEVERAL_STEPS:
+            yield from (self._done(t, (self.anomaly.key,)) for t in self.names)
+        lines = [*map(self._line, self.shown)]
         if len(lines) > 1:
             lines[-1] = f"But {lines[-1]}"
         if self.left_out:
             lines.insert(-1, f"{self.left_out:,} more steps are not shown.")
         yield from lines
+        for claim, (first, *more) in self._proofs().items():
+            yield f"Why {claim}:" if more else f"Why {claim}: {first}"
+            yield from (f"  {line}" for line in (first, *more) if more)
         for t, reader in self.anomaly.seen:
             if t in self.names:
                 yield f"{self.names[t]} has no answer, but took effect because {self.names[reader]} read from it."
@@ -71,16 +79,35 @@ class Explanation:
     def _line(self, reason: Reason) -> str:
         return f"{self._because(reason)}, so {self.names[reason.before]} comes before {self.names[reason.after]}."
 
-    def _done(self, t: int) -> str:
-        """What a transaction did."""
+    def _proofs(self) -> dict[str, list[str]]:
+        """For each claim that no single step shows, the sentences that prove it."""
+        proofs: dict[str, list[str]] = {}
+        for reason in (queue := [*self.shown]):  # which grows
+            if reason.via and (claim := self._claim(reason)) not in proofs:
+                proofs[claim] = [*map(self._line, reason.via)]
+                queue += reason.via
+        return proofs
+
+    def _claim(self, reason: Reason) -> str:
+        """What the reasons `via` prove."""
+        if reason.kind == RW:
+            return f"{show(reason.value)} is older than {show(reason.later)} in {named(reason.key)}"
+        if reason.witness >= 0:
+            return f"{self.names[reason.witness]} comes after {self.names[reason.before]}"
+        return f"{self.names[reason.before]} began before {self.names[reason.after]} committed"
+
+    def _done(self, t: int, keys: Sequence[Value] = ()) -> str:
+        """What a transaction did, to these keys if there are any."""
         told = []
         for f, key, *rest in self.given.steps_of(t):
-            value = show(rest[0] if rest else None)
+            value = _value(rest[0] if rest else None)
+            if keys and not any(same(key, each) for each in keys):
+                continue
             if f not in READS:
                 told.append(f"{_wrote(f)} {value} to {named(key)}")
             elif self.given.outcome[t] == OK:
                 told.append(f"read {value} from {named(key)}")
-        return f"{self.names[t]} {', '.join(told)}."
+        return f"{self.names[t]} {', then '.join(told)}."
 
     def _because(self, reason: Reason) -> str:
         before, after = self.names[reason.before], self.names[reason.after]
@@ -97,18 +124,20 @@ class Explanation:
                 f"{each} (version {show(at)})" for each, at in zip((value, later), reason.versions, strict=True)
             )
         if reason.kind == RW:
-            old = "the initial value" if reason.value is None else f"the older value {value}"
+            old = f"the initial value of {key}" if reason.value is None else f"the older value {value}"
             if reason.via:
-                old += f" of {self.names[reason.via[0].before]}"
+                old += f", which {self.names[reason.via[0].before]} wrote"
             elif reason.value is not None and not reason.versions:
                 old = f"{value}, which {after} read and replaced"
             found = f"{key} without {later}" if verb == "appended" else old
             return f"{after} {verb} {later} to {key}. {before} read {found}"
         witness = self.names.get(reason.witness)
         if reason.via and witness:
-            return f"{before} wrote {value} to {key}. {witness} comes later and read {later}, which {after} wrote"
+            found = f"{witness} comes after {before} and still read {later}, which {after} wrote"
+            return f"{before} wrote {value} to {key}. {found}"
         if reason.via:
-            return f"{before} and {after} both {verb} to {key} and must not overlap"
+            rule = f"{before} and {after} both {verb} to {key}, and two writers of a key must not overlap"
+            return f"{rule}. {self._claim(reason)}"
         seen = f". {witness} read {value} with no {later} before it" if witness else ""
         return f"{before} {verb} {value} to {key}, and {after} {verb} {later}{seen}"
 
@@ -119,11 +148,12 @@ class Explanation:
         anomaly = self.anomaly
         reader, key, value = self.names[anomaly.reader], named(anomaly.key), show(anomaly.value)
         writer = self.names[anomaly.others[0]] if anomaly.others else ""
+        everybody = _listed([*self.names.values()])
         return {
             Problem.UNWRITTEN: f"{reader} read {value} in {key}, which nobody wrote there",
             Problem.ABORTED: f"{reader} read {value} in {key}, which {writer} wrote, but {writer} was aborted",
             Problem.INTERMEDIATE: f"{reader} read {value} in {key}, which was not the last write of {writer} to it",
-            Problem.INCOMPATIBLE: f"{reader} and {writer} read {key} in two orders: neither begins with the other",
+            Problem.INCOMPATIBLE: f"{everybody} read {key} as two lists, of which neither begins with the other",
             Problem.MISPLACED: f"{reader} appended to {key} in another order than {writer} read",
             Problem.DUPLICATE: f"{reader} read {value} twice in {key}, but it was appended once",
             Problem.FUTURE: f"{reader} read {value} in {key} before it wrote it itself",
@@ -144,6 +174,13 @@ def why(reason: Reason) -> str:
 def named(key: Value) -> str:
     """A key as a sentence has it: a name without quotes."""
     return key if isinstance(key, str) and key.isidentifier() else f"key {show(key)}"
+
+
+def _value(value: Value) -> str:
+    """A value as the steps of a file have it."""
+    if isinstance(value, tuple):
+        return f"[{', '.join(map(_value, value))}]"
+    return "null" if value is None else show(value)
 
 
 def _wrote(f: str) -> str:

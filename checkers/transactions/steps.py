@@ -11,7 +11,7 @@ from ...histories.history import History
 from ...histories.operation import Operation, Value
 from ..models.values import canonical, show
 from .assembly import Assembly
-from .columns import APPEND, FAIL, OK, READS, WRITES, Step, Transactions
+from .columns import APPEND, FAIL, LIST, OK, READS, WRITES, Step, Transactions
 
 STEPS: Final = {f"{colon}{f}": f for f in (*READS, *WRITES, APPEND) for colon in ("", ":")}
 """The names of steps. Keywords of EDN may keep their colon in JSON."""
@@ -65,22 +65,26 @@ def transactions_of(history: History) -> Transactions:
     return replace(assembly.transactions(read.steps.__getitem__, rows), omitted=read.omitted, coarse=history.coarse)
 
 
-def committed_only(given: Transactions) -> Transactions:
-    """The transactions as if reads of lists had missed all appends that are not known to be committed."""
-    dirty = {
-        canonical(step[1:3])
-        for t in range(len(given))
-        if given.outcome[t] != OK
-        for step in given.steps_of(t)
-        if step[0] == APPEND
-    }
+def orders_only(given: Transactions) -> Transactions:
+    """The transactions with only the longest read of each list, without appends that are not known to be committed."""
+    dirty: set[Hashable] = set()
+    longest: dict[Hashable, tuple[Value, ...]] = {}
+    lists = {canonical(given.key_named(k)) for k, kind in enumerate(given.ordered) if kind == LIST}
+    for t in range(len(given)):
+        for f, key, value, *_ in given.steps_of(t):
+            if f == APPEND and given.outcome[t] != OK:
+                dirty.add(canonical((key, value)))
+            elif f in READS and given.outcome[t] == OK and isinstance(value, tuple):
+                longest[canonical(key)] = max(longest.get(canonical(key), ()), value, key=len)
 
-    def cleaned(f: str, key: Value, value: Value, *rest: Value) -> Value:
-        if f in READS and isinstance(value, tuple):
-            value = tuple(each for each in value if canonical((key, each)) not in dirty)
-        return f, key, value, *rest
+    def cleaned(steps: Sequence[Step]) -> Iterator[Sequence[Value]]:
+        for f, key, value, *rest in steps:
+            if f not in READS or not isinstance(value, tuple) or canonical(key) not in lists:
+                yield f, key, value, *rest
+            elif value == longest.get(canonical(key)):
+                yield f, key, tuple(each for each in value if canonical((key, each)) not in dirty), *rest
 
-    history = history_with(given, lambda t: tuple(cleaned(*step) for step in given.steps_of(t)))
+    history = history_with(given, lambda t: cleaned(given.steps_of(t)))
     return replace(transactions_of(history), rows=given.rows, omitted=given.omitted)
 
 

@@ -7,10 +7,11 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 
 from ..verdict import Validity
-from .columns import OK, Transactions
+from .columns import Transactions
 from .judgement import Judgement, Violation
 from .levels import EVERY, LEVELS, UNCOMMITTED, in_words, keeps_sessions, level_named, strongest, weakest
-from .steps import committed_only
+from .problems import Problem
+from .steps import orders_only
 
 if TYPE_CHECKING:
     from .anomalies import Anomaly
@@ -97,10 +98,10 @@ def judge(
     """
     found = _judge(given, sorted({*map(level_named, levels)}, key=EVERY.index), needed, spent)
     dirty = found.levels.get(UNCOMMITTED)
-    if dirty is None or dirty.validity is Validity.VALID or given.outcome.count(OK) == len(given):
+    if dirty is None or (dirty.validity is Validity.VALID and Problem.INCOMPATIBLE not in given.odd[::3]):
         return found
-    # Read uncommitted allows a list to show an append that is rolled back later.
-    clean = _judge(committed_only(given), (UNCOMMITTED,), "", spent)
+    # Read uncommitted restricts only the order of writes, so lists may show appends that are rolled back later.
+    clean = _judge(orders_only(given), (UNCOMMITTED,), "", spent)
     further = clean.further if needed == UNCOMMITTED else found.further
     return IsolationVerdict(given, {**found.levels, **clean.levels}, further)
 

@@ -49,7 +49,7 @@ WRITES = ("append", "w")
                 txn(2, ("r", "x", (1,))),
                 txn(3, ("r", "x", (2,))),
             ],
-            "read-uncommitted: (incompatible order)",
+            "read-committed: (incompatible order)",
         ),
         ([txn(0, ("w", "x", 1), outcome="fail"), txn(1, ("r", "x", 1))], "read-committed: (aborted read)"),
         ([txn(0, ("w", "x", 1), ("w", "x", 2)), txn(1, ("r", "x", 1))], "read-committed: (intermediate read)"),

@@ -44,9 +44,24 @@ STALE = serial([("w", "x", 1)], [("w", "x", 2)], [("r", "x", 1)])
 def test_a_stale_read_is_a_cycle_with_the_reason_for_the_order_of_writes() -> None:
     assert judged(STALE).explain()[2:] == (
         "  T1 had returned when T2 was called, so T1 comes before T2.",
-        "  T3 had returned when T1 was called, so T3 comes before T1.",
-        "  But T1 wrote 2 to x. T2 read the older value 1 of T3, so T2 comes before T1.",
+        "  But T1 wrote 2 to x. T2 read the older value 1, which T3 wrote, so T2 comes before T1.",
+        "  Why 1 is older than 2 in x: T3 had returned when T1 was called, so T3 comes before T1.",
     )
+
+
+def test_a_transaction_that_contradicts_itself_is_shown_with_its_steps_on_the_key() -> None:
+    found = judged(serial([("w", "x", 1), ("r", "y", None), ("r", "x", None)]))
+    assert found.explain()[-1] == "  T1 wrote 1 to x, then read null from x."
+    appends = [("append", "x", 1)], [("append", "x", 2)]
+    lines = judged(serial(*appends, [("r", "x", (1, 2)), ("r", "x", (2, 1))])).explain()
+    assert lines[0] == "incompatible order: T1 read x as two lists, of which neither begins with the other."
+
+
+def test_long_transactions_are_shown_with_the_steps_that_matter() -> None:
+    others = [("r", f"other{number}", None) for number in range(30)]
+    text = check(serial([*others, ("w", "x", 1)], [("r", "x", None), *others])).explain()
+    assert "other0" not in text
+    assert text.count("steps on other keys are left out") == 2
 
 
 def test_a_cycle_is_confirmed_only_with_its_proofs_and_for_a_level_that_forbids_it() -> None:
@@ -182,7 +197,15 @@ def test_an_answer_may_have_only_the_reads(native: bool, tmp_path: Path, monkeyp
 
 @pytest.mark.parametrize(("outcome", "validity"), [("fail", "valid"), ("info", "valid"), ("ok", "invalid")])
 def test_read_uncommitted_allows_an_append_that_is_rolled_back(outcome: Any, validity: str) -> None:
-    first, *rest = concurrent([("append", "x", 1)], [("r", "x", (1,))], [("append", "x", 2)], [("r", "x", (2,))])
+    appends = ([("append", "x", element), ("append", "y", element)] for element in (1, 2))
+    first, *rest = concurrent(*appends, [("r", "x", (1, 2))], [("r", "y", (2, 1))])
     history = history_of([replace(first, outcome=outcome), *rest])
     assert isolation("read-uncommitted").check(history, Budget()).validity == validity
     assert isolation("read-committed").check(history, Budget()).validity == "invalid"
+
+
+@pytest.mark.parametrize(("longest", "validity"), [((1, 2), "valid"), ((2, 1), "invalid")])
+def test_read_uncommitted_takes_the_order_of_writes_from_the_longest_read(longest: Any, validity: str) -> None:
+    appends = ([("append", "x", element), ("append", "y", element)] for element in (1, 2))
+    reads = [("r", "x", longest[1:])], [("r", "x", longest), ("r", "y", (1, 2))]
+    assert isolation("read-uncommitted").check(history_of(concurrent(*appends, *reads)), Budget()).validity == validity
