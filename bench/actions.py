@@ -3,16 +3,16 @@
 The runner is a state machine without I/O. `next(now)` returns actions, and `handle(event, now)` receives their results.
 """
 
-from dataclasses import dataclass
 from typing import TypeAlias
+
+from msgspec import Struct
 
 from ..histories.event import Invocation
 from ..histories.operation import Outcome, Value
 from ..nemesis.fault import Fault, Unit
 
 
-@dataclass(frozen=True, slots=True)
-class Invoke:
+class Invoke(Struct, frozen=True):
     """Hand the operation to the client of this thread.
 
     Its invocation is already in the journal, whose order is the real-time order: nothing that it causes may come first.
@@ -22,44 +22,38 @@ class Invoke:
     op: Invocation
 
 
-@dataclass(frozen=True, slots=True)
-class Discard:
+class Discard(Struct, frozen=True):
     """Throw the thread's client away; a fresh one, of the next epoch, takes its place. Late answers are dropped."""
 
     thread: int
 
 
-@dataclass(frozen=True, slots=True)
-class Arm:
+class Arm(Struct, frozen=True):
     """Watch for the fault's trigger, and inject it there and then. Answered by `Injected` if it fires."""
 
     fault: Fault
 
 
-@dataclass(frozen=True, slots=True)
-class Inject:
+class Inject(Struct, frozen=True):
     """Resolve the fault's targets and begin it now. Answered by `Injected`."""
 
     fault: Fault
 
 
-@dataclass(frozen=True, slots=True)
-class Undo:
+class Undo(Struct, frozen=True):
     """End a unit: reconnect, restart or resume what it hit. Answered by `Undone`."""
 
     unit: int
 
 
-@dataclass(frozen=True, slots=True)
-class Heal:
+class Heal(Struct, frozen=True):
     """End every unit, disarm every trigger, restart and resume every node. Answered by `Healed`."""
 
 
 Action: TypeAlias = Invoke | Discard | Arm | Inject | Undo | Heal
 
 
-@dataclass(frozen=True, slots=True)
-class Completed:
+class Completed(Struct, frozen=True):
     """A client answered. Ignored by the runner if the operation is no longer open."""
 
     operation: int
@@ -68,42 +62,36 @@ class Completed:
     error: str | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class Injected:
+class Injected(Struct, frozen=True):
     """A fault has begun: now, or at the time `since`, if it took a while to recognise it."""
 
     unit: Unit
     since: int | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class Undone:
+class Undone(Struct, frozen=True):
     """A fault has ended: now, or at the time `since`."""
 
     unit: int
     since: int | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class FaultsOver:
+class FaultsOver(Struct, frozen=True):
     """The world will inject no more faults, so the fault phase ends before its time."""
 
 
-@dataclass(frozen=True, slots=True)
-class Healed:
+class Healed(Struct, frozen=True):
     pass
 
 
-@dataclass(frozen=True, slots=True)
-class Lost:
+class Lost(Struct, frozen=True):
     """The machine of a server cannot be reached any more: the server is down for good, and by no fault of the plan."""
 
     server: str
     reason: str
 
 
-@dataclass(frozen=True, slots=True)
-class Crashed:
+class Crashed(Struct, frozen=True):
     """A server has ended by itself, or code of the system has raised. See `reports.record.Crash`."""
 
     node: str
@@ -111,8 +99,7 @@ class Crashed:
     excuse: str = ""
 
 
-@dataclass(frozen=True, slots=True)
-class InvariantBroken:
+class InvariantBroken(Struct, frozen=True):
     monitor: str
     sentence: str
     node: str

@@ -3,6 +3,8 @@
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
+from msgspec import Struct
+
 from ..errors import ContractError, WorldError
 from ..histories.event import Event
 from ..histories.history import History
@@ -16,8 +18,7 @@ from .test import Test
 from .worlds.world import World
 
 
-@dataclass(frozen=True)
-class Progress:
+class Progress(Struct, frozen=True):
     """How far a run is: its phase, the world's time (nanoseconds), and how many operations were invoked.
 
     Phases are `starting`, those of the runner (bench/runner.py), and after them what is done with the history. `waits`

@@ -195,8 +195,8 @@ class TimeLimit:
         if context.now >= self._end:
             return DONE
         step = self._generator.next(context)
-        if isinstance(step, Wait):
-            return Wait(self._end if step.until is None else min(step.until, self._end))
+        if isinstance(step, Wait) and (step.until is None or step.until > self._end):
+            return Wait(self._end)
         return step
 
     def update(self, update: Update) -> None:

@@ -1,7 +1,6 @@
 """Systems and workloads by name, or as `module:attribute`."""
 
 import importlib
-import importlib.metadata
 import sys
 from collections.abc import Mapping
 from difflib import get_close_matches
@@ -165,7 +164,9 @@ def option(tested: System, name: str, value: str) -> None:
 
 def system_names() -> Mapping[str, str]:
     """All systems that have a name, with where they are: the bundled ones, then installed ones."""
-    installed = importlib.metadata.entry_points(group=ENTRY_POINTS)
+    from importlib.metadata import entry_points  # It is slow to load, and bundled systems do without it.
+
+    installed = entry_points(group=ENTRY_POINTS)
     return {**{point.name: point.value for point in installed}, **OWN}
 
 

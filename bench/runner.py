@@ -20,6 +20,8 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TypeVar
 
+from msgspec import Struct
+
 from ..errors import ContractError, HistoryError, SplitbrainError
 from ..histories.event import Completion, Invocation, NemesisEvent
 from ..histories.journal import Journal
@@ -73,8 +75,7 @@ T = TypeVar("T")
 R = TypeVar("R")
 
 
-@dataclass(frozen=True, slots=True)
-class Phase:
+class Phase(Struct, frozen=True):
     """A generator, and until when an operation has time that a thread invokes now."""
 
     name: str
@@ -82,8 +83,7 @@ class Phase:
     deadline: Callable[[int, int], int]
 
 
-@dataclass(frozen=True, slots=True)
-class Open:
+class Open(Struct, frozen=True):
     """An operation without completion yet. `asker` is the generator that is told of its end."""
 
     thread: int
@@ -122,6 +122,7 @@ class Runner:
         self._promised = promised is not None
         self._bound = test.timeout if promised is None else promised
         self._clients = test.clients
+        self._threads = tuple(range(test.clients))
         self._workload = test.workload
         self._journal = journal
         self.script = workload.script
@@ -271,7 +272,7 @@ class Runner:
                 family = self._units[unit].fault.family
                 self._journal.write(NemesisEvent(what="stop", time=since or now, unit=unit, fault=family))
             case FaultsOver() if self.phase == "faults":
-                self._phases[0] = replace(self._phases[0], generator=Each(()))
+                self._phases[0] = Phase("faults", Each(()), self._phases[0].deadline)
             case Healed():
                 self._healing = False
                 self._healed_at = now
@@ -367,7 +368,7 @@ class Runner:
         self._wait = None
         while self._phases and self._free:
             phase = self._phases[0]
-            step = self._ask(phase.generator.next, Context(now, tuple(self._free), tuple(range(self._clients))))
+            step = self._ask(phase.generator.next, Context(now, tuple(self._free), self._threads))
             if isinstance(step, Request):
                 self._begin(step, phase, now)
             elif isinstance(step, Wait):

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from ..systems.system import FaultModel, Tolerance
+from ..systems.system import FaultModel
 from .cluster import Cluster
 from .family import KILLS, Family
 from .selection import limit
@@ -67,7 +67,7 @@ def _too_many(family: Family, name: str, cluster: Cluster, model: FaultModel) ->
     """Which limit of its group the node would exceed, "" if none."""
     group = cluster.groups[name]
     members = {member for member, its in cluster.groups.items() if its == group}
-    tolerance = model.groups.get(group, Tolerance())
+    tolerance = model.tolerance(group)
     kill, pause, crash, lose = (limit(each, tolerance) for each in COUNTED)
     starting = cluster.starting - {name}  # which takes programs of others longer than it takes until the next fault
     down, stopped = members - cluster.up | members & starting, members & cluster.paused

@@ -11,12 +11,11 @@ from .topology import Grudge, sides
 
 def begin(unit: Unit, now: int) -> Effect:
     """The effect of a unit that starts now: its nodes are counted, messages and what is done to processes not yet."""
-    ends = {node for link in unit.grudge for node in link}
     return Effect(
         unit=unit.fault.unit,
         family=unit.fault.family,
         started=now,
-        targets=unit.nodes or tuple(sorted(ends)),
+        targets=unit.nodes or tuple(sorted(set().union(*unit.grudge))),
         count=0 if unit.fault.family in PROCESSES else len(unit.nodes),
         downgraded=unit.downgraded,
         detail=detail(unit),

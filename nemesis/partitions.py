@@ -9,11 +9,12 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from random import Random
 
+from msgspec import Struct
+
 from .topology import Grudge, one_way, split
 
 
-@dataclass(frozen=True)
-class Nodes:
+class Nodes(Struct, frozen=True):
     """The nodes that a partition is drawn among. `chosen` are those that the fault aims at, servers or clients."""
 
     servers: tuple[str, ...]

@@ -1,11 +1,12 @@
 """Chooses the targets of a fault at the moment when it fires, from selectors, shapes and the fault model."""
 
 from collections.abc import Callable, Mapping, Sequence
+from itertools import permutations
 from random import Random
 
 from msgspec.structs import replace
 
-from ..systems.system import FaultModel, Tolerance
+from ..systems.system import FaultModel
 from .admission import admit
 from .cluster import PRIMARY_ROLES, Cluster
 from .family import CLOCKS, FAMILIES, LOSSY, PROCESSES, STOPS, Family
@@ -77,7 +78,7 @@ def _disturb_clocks(fault: Fault, cluster: Cluster, model: FaultModel | None, ra
         asked = fault.rate * PER_BILLION if drift else fault.delay
         if model is None:
             return asked
-        tolerance = model.groups.get(cluster.groups[name], Tolerance())
+        tolerance = model.tolerance(cluster.groups[name])
         return min(asked, tolerance.drift * PER_BILLION if drift else tolerance.jump)
 
     right = [name for name in sorted(cluster.groups) if name not in wrong and bound(name) > 0]
@@ -98,7 +99,7 @@ def _hamper(fault: Fault, cluster: Cluster, model: FaultModel | None, random: Ra
     already = cluster.hampered.get(fault.family, frozenset())
 
     def bears(name: str) -> bool:
-        return model is None or tolerates(model.groups.get(cluster.groups[name], Tolerance()), fault.family, model)
+        return model is None or tolerates(model.tolerance(cluster.groups[name]), fault.family, model)
 
     free = [name for name in sorted(cluster.up) if name not in already and bears(name)]
     nodes = tuple(sorted(name for name in _select(fault.on, free, cluster, random) if name in free)) if free else ()
@@ -131,13 +132,9 @@ def _disturb(fault: Fault, cluster: Cluster, model: FaultModel | None, random: R
         grudge = SHAPES[fault.shape].draw(nodes, random)
     else:
         grudge = _links_of(nodes, fault.shape)
-    kept = {
-        name
-        for name, group in cluster.groups.items()
-        if model is not None and not model.groups.get(group, Tolerance()).cut
-    }
-    allowed = tuple((src, dst) for src, dst in grudge if src not in kept and dst not in kept)
-    spared = sorted({name for pair in set(grudge) - set(allowed) for name in pair if name in kept})
+    kept = {name for name, group in cluster.groups.items() if model is not None and not model.tolerance(group).cut}
+    spared = [name for name in sorted(kept) if any(name in link for link in grudge)]
+    allowed = tuple(filter(kept.isdisjoint, grudge))
     downgraded = f"not the links of {' '.join(spared)}, which the system relies on" if spared else ""
     return Unit(fault=fault, grudge=allowed, chosen=nodes.chosen, downgraded=downgraded)
 
@@ -154,15 +151,9 @@ MESSAGES: Mapping[str, Callable[[bool, bool], bool]] = {
 def _links_of(nodes: Nodes, which: str) -> tuple[tuple[str, str], ...]:
     """Every link (src, dst) that ends at a chosen node and carries such messages."""
     everyone = sorted((*nodes.servers, *nodes.clients))
-    wanted = MESSAGES[which]
-    return tuple(
-        (src, dst)
-        for src in everyone
-        for dst in everyone
-        if src != dst
-        and (src in nodes.chosen or dst in nodes.chosen)
-        and wanted(src in nodes.clients, dst in nodes.clients)
-    )
+    wanted, chosen, clients = MESSAGES[which], set(nodes.chosen), set(nodes.clients)
+    links = (link for link in permutations(everyone, 2) if not chosen.isdisjoint(link))
+    return tuple(link for link in links if wanted(link[0] in clients, link[1] in clients))
 
 
 def _stoppable(family: Family, cluster: Cluster, model: FaultModel | None) -> list[str]:
@@ -170,8 +161,7 @@ def _stoppable(family: Family, cluster: Cluster, model: FaultModel | None) -> li
     running = sorted(cluster.up - cluster.paused if family == "pause" else cluster.up)
     if model is None:
         return running
-    groups = model.groups
-    return [name for name in running if limit(family, groups.get(cluster.groups[name], Tolerance()))] or running
+    return [name for name in running if limit(family, model.tolerance(cluster.groups[name]))] or running
 
 
 def _select(on: str, candidates: Sequence[str], cluster: Cluster, random: Random) -> list[str]:

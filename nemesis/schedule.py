@@ -18,7 +18,7 @@ from msgspec.structs import replace
 
 from ..errors import UsageError
 from ..histories.units import MILLISECOND
-from ..systems.system import FaultModel, Tolerance
+from ..systems.system import FaultModel
 from .draws import log_uniform, weighted
 from .family import CLASSIC, CLOCKS, FAMILIES, KILLS, PACKETS, STOPS, Family
 from .fault import Fault, Moment, Trigger
@@ -219,7 +219,7 @@ def _most(family: Family, run: Run) -> int | None:
     after as many crashes as the system bears would only be kills, and leave it no time to serve."""
     if family != "crash" or run.beyond_tolerance:
         return None
-    return sum(limit(family, run.model.groups.get(group, Tolerance())) for group in {*run.groups.values()})
+    return sum(limit(family, run.model.tolerance(group)) for group in {*run.groups.values()})
 
 
 def _stretched(fault: Fault, tempo: float) -> Fault:
@@ -323,7 +323,7 @@ def _turns(families: Sequence[Family], run: Run) -> tuple[Family, ...]:
     if run.beyond_tolerance or not run.model.foreign:
         return ()
     sizes = Counter(run.groups.values())
-    tolerances = {group: run.model.groups.get(group, Tolerance()) for group in sizes}
+    tolerances = {group: run.model.tolerance(group) for group in sizes}
     away = sum(min(size, max(limit(each, tolerances[group]) for each in STOPPING)) for group, size in sizes.items())
     return tuple(family for family in families if family in STOPS) if away == 1 else ()
 
@@ -388,7 +388,7 @@ def _aims(family: Family, run: Run) -> Mapping[str, int]:
         return MESSAGE_AIMS
     sizes = Counter(run.groups.values())
     survives = run.beyond_tolerance or any(
-        limit(family, run.model.groups.get(group, Tolerance())) >= size for group, size in sizes.items()
+        limit(family, run.model.tolerance(group)) >= size for group, size in sizes.items()
     )
     if family == "partition" or not survives:
         return AIMS

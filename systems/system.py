@@ -156,12 +156,17 @@ class FaultModel:
         if self.liveness is not None and (type(self.liveness) is not int or self.liveness < _SHORTEST):
             raise UsageError(f"liveness is {self.liveness!r}: give nanoseconds, as in 5 * 10**9, or None")
 
+    def tolerance(self, group: str) -> Tolerance:
+        """The tolerance of a group. The servers of a group that is not named may only be cut off."""
+        return self.groups.get(group, _ONLY_CUTS)
+
     def among(self, groups: Mapping[str, str]) -> "FaultModel":
         """This fault model for given servers, with their groups by name: every tolerance then holds plain numbers."""
         sizes = Counter(groups.values())
         return replace(self, groups={group: its.among(sizes[group]) for group, its in self.groups.items()})
 
 
+_ONLY_CUTS: Final = Tolerance()
 _SHORTEST: Final = 1_000_000
 """Nanoseconds: whoever promises an answer in less means another unit."""
 

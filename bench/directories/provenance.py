@@ -5,7 +5,6 @@ import subprocess
 import sys
 from collections.abc import Mapping
 from functools import cache
-from importlib import metadata
 from pathlib import Path
 
 import msgspec
@@ -13,7 +12,7 @@ import msgspec
 from ... import __version__
 
 PACKAGE = __package__.partition(".")[0]
-DEPENDENCIES = ("msgspec",)
+DEPENDENCIES = (msgspec,)
 """The libraries that take part in a run. The others only show it, or took part in earlier versions."""
 KERNEL = 1
 """The version of the simulated kernel. Raise it when a correction changes the run that a seed gives for a service."""
@@ -45,7 +44,7 @@ def provenance(system_module: str, programs: Mapping[str, str], kernel: int = 0)
         splitbrain=__version__,
         python=platform.python_version(),
         commits={name: commit for name, commit in commits.items() if commit},
-        dependencies={name: metadata.version(name) for name in DEPENDENCIES},
+        dependencies={each.__name__: each.__version__ for each in DEPENDENCIES},
         programs=dict(programs),
         kernel=kernel,
     )

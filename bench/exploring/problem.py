@@ -10,7 +10,6 @@ from ...errors import UsageError
 from ...histories.value import to_key, to_value
 from ...systems.node import Node
 from ...systems.streams import stream
-from ...systems.system import Tolerance
 from ..generators import Context, Request
 from ..preparation import deploy, resolve
 from ..test import Test
@@ -75,9 +74,7 @@ class Problem:
         self.stops = self.monitors == self.system.monitors and (streams or bool(self.monitors))
         """Whether a run can stop at the first violation without missing a goal."""
         self.faults = self.system.fault_model.among(self.deployment.groups)
-        tolerances = {
-            name: self.faults.groups.get(group, Tolerance()) for name, group in self.deployment.groups.items()
-        }
+        tolerances = {name: self.faults.tolerance(group) for name, group in self.deployment.groups.items()}
         self.mortal = tuple(name for name in self.servers if tolerances[name].kill)
         careful = self.faults.fifo or self.faults.reliable
         self.duplicates = not careful and all(each.cut for each in tolerances.values())

@@ -3,6 +3,7 @@
 The world decides how a node is killed or a link is cut (`Controls`, `Wire`).
 """
 
+from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from random import Random
@@ -17,7 +18,7 @@ from ...nemesis.fault import Effect, Fault, Moment, Trigger, Unit
 from ...nemesis.resolve import resolve
 from ...nemesis.selection import tolerates
 from ...systems.streams import stream
-from ...systems.system import FaultModel, Tolerance
+from ...systems.system import FaultModel
 from ..actions import Injected, Report, Undone
 
 ADMIN = "admin"
@@ -179,7 +180,8 @@ class Faults(Generic[T]):
         self.effects[number].stopped = self._controls.now
         for src, dst in unit.grudge:
             link = self._hosts[src].links[dst]
-            self._controls.forward(link, number, link.mend(number))
+            if parcels := link.mend(number):
+                self._controls.forward(link, number, parcels)
         self._set_clocks(unit, back=True)
         if unit.operation:
             self._give_up(number)
@@ -202,7 +204,7 @@ class Faults(Generic[T]):
 
         That is one that has hit it and of which the fault model promises nothing; beyond the model, any.
         """
-        tolerance = self._model.groups.get(self._groups.get(name, ""), Tolerance())
+        tolerance = self._model.tolerance(self._groups.get(name, ""))
         for effect in self.effects.values():
             hit = name in effect.targets and not tolerates(tolerance, effect.family, self._model)
             if hit or self._beyond:
@@ -380,11 +382,9 @@ class Faults(Generic[T]):
         roles = self.roles()
         for name in self._groups:
             self._see(name, roles.get(name, ""))
-        units = self._active.values()
-
-        def wrong(family: str) -> frozenset[str]:
-            return frozenset(name for unit in units if unit.fault.family == family for name in unit.nodes)
-
+        wrong: defaultdict[str, frozenset[str]] = defaultdict(frozenset)
+        for unit in self._active.values():
+            wrong[unit.fault.family] |= {*unit.nodes}
         return Cluster(
             groups=self._groups,
             clients=self._clients,
@@ -395,11 +395,11 @@ class Faults(Generic[T]):
             trigger=trigger,
             spare=self._question(self._model.spare, up),
             spare_disk=self._question(self._model.spare_disk, up),
-            crashed=wrong("crash"),
+            crashed=wrong["crash"],
             lost=self._lost,
-            drifting=wrong("clock.drift"),
-            jumped=wrong("clock.jump"),
-            hampered={family: wrong(family) for family in PROCESSES},
+            drifting=wrong["clock.drift"],
+            jumped=wrong["clock.jump"],
+            hampered={family: wrong[family] for family in PROCESSES},
             hit=self._hit,
             administer=self._drawing(up),
         )
