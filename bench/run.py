@@ -21,6 +21,8 @@ from ..nemesis.fault import Fault
 from ..reports.record import RunRecord
 from ..reports.server_record import ServerRecord
 from ..reports.story.outline import outline
+from ..reports.story.steps import Step
+from ..reports.story.story import Story
 from .directories.directory import CAPTURE, DATA
 from .directories.writer import Keeper
 from .driver import Played, Record, drive, event_log_of
@@ -34,13 +36,10 @@ from .preparation import Prepared, prepare, recorded_now
 from .registry import has_bundled_client
 from .result import record_of, unpromised, warnings_of
 from .runner import Runner, Summary
-from .story.messages import story_of
 from .story.servers import servers_of
-from .story.story import Inquiry
 from .test import Test
 from .workloads.workload import Workload
 from .worlds.loops import own_loop
-from .worlds.maelstrom.requests import keys_in_messages
 from .worlds.names import RUNNING
 from .worlds.world import world_of
 
@@ -271,11 +270,13 @@ class _Judging:
                 return servers
             PRESSES.hear()
             if prepared.test.world == "simulated":
-                inquiry = Inquiry(prepared, record, played.history, verdicts, seconds)
-                story = inquiry.story(tried=tried, minimal=self._recording is not None and self._recording.minimal)
+                story, steps = self._inquire(seconds, tried) if self.result.found_by else (None, ())
                 events = () if world.compressed_trace else world.trace
-                servers = servers_of(tuple(prepared.deployment.servers), events, inquiry.steps)
+                servers = servers_of(tuple(prepared.deployment.servers), events, steps)
             elif prepared.system.program:
+                from .story.messages import story_of
+                from .worlds.maelstrom.requests import keys_in_messages
+
                 story = story_of(played, self._driven.events, verdicts, keys_in_messages(prepared.test))
             story = story or outline(played.history, verdicts, servers)
         except KeyboardInterrupt:
@@ -284,6 +285,15 @@ class _Judging:
             with PRESSES.held():
                 self._keep(msgspec.structs.replace(record, story=story), self.judged)
         return servers
+
+    def _inquire(self, seconds: float | None, tried: bool) -> tuple[Story | None, Sequence[Step]]:
+        """The story of a simulated run that failed, and the steps that were observed for it."""
+        from .story.story import Inquiry  # A valid run does without its many modules.
+
+        history, verdicts = self._driven.played.history, self.judged.verdicts
+        inquiry = Inquiry(self._prepared, self.result.record, history, verdicts, seconds)
+        story = inquiry.story(tried=tried, minimal=self._recording is not None and self._recording.minimal)
+        return story, inquiry.steps
 
     def _keep(self, record: RunRecord, judged: Judged) -> None:
         """Write what is known by now."""

@@ -1,12 +1,17 @@
 """Renders the templates of pages. A page is one file with its style sheet and script inside, and loads nothing else."""
 
 import hashlib
+import os
+import sys
 from base64 import b64encode
+from contextlib import suppress
 from functools import cache
 from pathlib import Path
 from typing import Final
 
-from jinja2 import Environment, FileSystemLoader, StrictUndefined
+import jinja2
+from jinja2 import Environment, FileSystemBytecodeCache, FileSystemLoader, StrictUndefined
+from jinja2.bccache import Bucket
 from markupsafe import Markup
 
 from .summary import TONES
@@ -26,10 +31,28 @@ def render_template(template: str, *, served: bool = False, **values: object) ->
     return _environment().get_template(template).render(css=Markup(css), script=Markup(script), policy=policy, **values)
 
 
+class _CompiledTemplates(FileSystemBytecodeCache):
+    """Keeps compiled templates beside the compiled modules, because compiling takes longer than a short run."""
+
+    def get_source_checksum(self, source: str) -> str:
+        """The compiled code also depends on the version of Jinja, and on the options in this file."""
+        return super().get_source_checksum(f"{jinja2.__version__} {os.path.getmtime(__file__)} {source}")
+
+    def load_bytecode(self, bucket: Bucket) -> None:
+        with suppress(OSError):
+            super().load_bytecode(bucket)
+
+    def dump_bytecode(self, bucket: Bucket) -> None:
+        with suppress(OSError):
+            if not sys.dont_write_bytecode:
+                super().dump_bytecode(bucket)
+
+
 @cache
 def _environment() -> Environment:
     made = Environment(
         loader=FileSystemLoader(HERE / "templates"),
+        bytecode_cache=_CompiledTemplates(str(HERE / "__pycache__"), f"%s.{sys.implementation.cache_tag}.jinja"),
         autoescape=True,
         undefined=StrictUndefined,
         trim_blocks=True,

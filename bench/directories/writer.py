@@ -7,7 +7,6 @@ from typing import Final
 
 from msgspec.structs import asdict
 
-from ...checkers.grading import as_data
 from ...checkers.verdict import Verdict
 from ...errors import RunDirectoryError
 from ...histories.event import Event
@@ -107,7 +106,11 @@ class Keeper:
                 self.unwritten += (str(error),)
             for event in events:
                 self.write(event)
-        data = {"verdicts": judged.verdicts, "beyond": judged.graded and as_data(judged.graded)}
+        data: dict[str, object] = {"verdicts": judged.verdicts, "beyond": None}
+        if judged.graded:
+            from ...checkers.grading import as_data  # Only an invalid history is graded.
+
+            data["beyond"] = as_data(judged.graded)
         self._write(
             lambda place: place.write_json(RESULTS, asdict(results_of(record, history, judged.verdicts)) | data)
         )

@@ -1,6 +1,5 @@
 """Finds the programs of a database on this machine, and their versions."""
 
-import importlib.metadata
 import importlib.util
 import os
 import re
@@ -112,7 +111,9 @@ def _installed(name: str) -> str | None:
     """The path of a program that a package has put beside another Python, whose packages this one uses too: the user's
     (`pip install --user`), or the system's."""
     listed = re.compile(rf"^([^,\n]*/bin/{re.escape(name)}),", re.MULTILINE)
-    for package in importlib.metadata.distributions():
+    from importlib.metadata import distributions  # It is slow to load.
+
+    for package in distributions():
         found = listed.search(package.read_text("RECORD") or "")
         path = Path(str(package.locate_file(found[1]))) if found else None
         if path and path.is_file():

@@ -137,16 +137,16 @@ def _harmless(caller: types.FrameType) -> bool:
 def check_code(node: type[Node]) -> None:
     """Raise ContractError if a method of the node, or a function of its module that it calls, refers to something that
     handlers may not call."""
-    for function in _functions(node):
-        for value in _references(function, function.__code__):
+    for function, references in _functions(node):
+        for value in references:
             thread = isinstance(value, type) and issubclass(value, threading.Thread)
             found = _NAMED.get(threading.Thread if thread else value) if isinstance(value, _CALLABLE) else None
             if found:
                 raise ContractError(f"{function.__qualname__} calls {found[0]}, which cannot be repeated: {found[1]}")
 
 
-def _functions(node: type[Node]) -> Iterator[types.FunctionType]:
-    """The methods of a class, and the functions of the same modules that they refer to, directly or not."""
+def _functions(node: type[Node]) -> Iterator[tuple[types.FunctionType, list[object]]]:
+    """The methods of a class, and the functions of the same modules that they refer to, each with its references."""
     methods = [value for base in node.__mro__ if issubclass(base, Node) for value in vars(base).values()]
     waiting = [value for value in methods if isinstance(value, types.FunctionType)]
     seen: set[types.FunctionType] = set()
@@ -155,10 +155,11 @@ def _functions(node: type[Node]) -> Iterator[types.FunctionType]:
         if function in seen:
             continue
         seen.add(function)
-        yield function
+        references = list(_references(function, function.__code__))
+        yield function, references
         waiting += [
             value
-            for value in _references(function, function.__code__)
+            for value in references
             if isinstance(value, types.FunctionType) and value.__module__ == function.__module__
         ]
 
