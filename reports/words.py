@@ -159,7 +159,7 @@ def answer(operation: Operation, limit: int = 60) -> str:
         return plain(", ".join(found) or "done", limit)
     if operation.f == "cas" and isinstance(operation.output, bool):
         return "done" if operation.output else "found another value"
-    if operation.output is None and operation.f not in READS:
+    if operation.output is None and operation.f not in (*READS, "dequeue", "pop"):
         return "done"
     return show(operation.output, limit)
 

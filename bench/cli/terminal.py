@@ -13,7 +13,7 @@ from ...checkers.checker import Budget
 from ...errors import SplitbrainError
 from ...histories.units import SECOND
 from ...reports.summary import STYLES, Line, details, headline, paint
-from ...reports.words import printable
+from ...reports.words import counted, printable
 from .output import echo
 
 if TYPE_CHECKING:
@@ -125,10 +125,10 @@ class Reporter:
     def _words(self, progress: "Progress") -> str:
         if progress.phase in RUNNING:
             return (
-                f"{progress.operations:,} operations, {progress.phase} phase, "
+                f"{counted(progress.operations, 'operation')}, {progress.phase} phase, "
                 f"{progress.now / SECOND:.1f} s of the system's time"
             )
-        of = f", {progress.operations:,} operations" if progress.operations else ""
+        of = f", {counted(progress.operations, 'operation')}" if progress.operations else ""
         waits = f" ({progress.waits})" if progress.waits else ""
         return f"{progress.phase}{of}, for {time.monotonic() - self._since:.0f} s{waits}"
 

@@ -82,7 +82,7 @@ def test_operations_in_words() -> None:
     assert answer(operation("cas", (3, 4), 5)) == "5"
     assert label(operation("read", None, 4)) == "read → 4"
     assert label(operation("read", None, outcome="info")) == "read"
-    assert answer(operation("read", None)) == "null"
+    assert {answer(operation(f, None)) for f in ("read", "dequeue", "pop")} == {"null"}
     assert answer(operation("write", 7)) == "done"
     assert answer(operation("write", 7, outcome="fail")) == "refused"
     assert answer(operation("write", 7, outcome="info")) == "no answer"
