@@ -3,10 +3,35 @@
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass
+from typing import Final
 
 from ..histories.event import NemesisEvent
 from ..nemesis.fault import NO_TARGET
 from .words import Clock, plain
+
+_DONE: Final = {
+    "kill": "killed",
+    "pause": "paused",
+    "crash": "stopped for good",
+    "disk.loss": "killed with the loss of all data on disk",
+    "disk.reorder": "killed, and any of the unsynced writes may survive",
+    "disk.torn": "killed, and an unsynced write may be torn",
+    "power": "cut off from power",
+}
+"""What happens to the servers that a fault hits."""
+
+_BEGINS: Final = {
+    "partition": "The network splits",
+    "messages.loss": "The network begins to lose messages",
+    "messages.duplicate": "The network begins to duplicate messages",
+    "messages.hold": "The network begins to hold messages back",
+    "messages.delay": "The network begins to delay messages",
+    "links.hold": "Links begin to hold their data back",
+    "clock.drift": "Clocks begin to drift",
+    "clock.jump": "Clocks jump",
+    "clients.timeout": "Clients begin to give up early",
+    "admin": "An administrative operation begins",
+}
 
 
 @dataclass(frozen=True)
@@ -55,19 +80,12 @@ def in_words(fault: Span, clock: Clock) -> str:
 
 def fault_sentence(family: str, targets: str) -> str:
     """The start of a fault as a sentence, such as `The network splits: s1 | s2 s3`."""
-    done = {"kill": "killed", "pause": "paused", "crash": "stopped for good"}.get(family)
-    if done and re.fullmatch(r"\w[\w ./-]*", targets):
+    if family in _DONE and re.fullmatch(r"\w[\w ./-]*", targets):
         *most, last = targets.split()
-        return f"{', '.join(most)} and {last} are {done}" if most else f"{last} is {done}"
-    begins = {
-        "partition": "The network splits",
-        "messages.loss": "The network begins to lose messages",
-        "messages.duplicate": "The network begins to duplicate messages",
-        "messages.hold": "The network begins to hold messages back",
-        "clock.drift": "Clocks begin to drift",
-        "clock.jump": "Clocks jump",
-        "messages.delay": "The network begins to delay messages",
-    }.get(family, f"The fault {plain(family)} begins")
+        return f"{', '.join(most)} and {last} are {_DONE[family]}" if most else f"{last} is {_DONE[family]}"
+    if family == "admin":
+        targets = re.sub(r": (ok|fail|info)$", "", targets)  # The outcome comes later.
+    begins = _BEGINS.get(family, f"The fault {plain(family)} begins")
     return f"{begins}: {plain(targets)}" if targets.strip() else begins
 
 

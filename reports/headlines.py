@@ -161,7 +161,7 @@ def _appended_twice(case: Case) -> Iterator[str]:
 
 def _generic(case: Case) -> str:
     many = f"these {case.constraints} operations" if case.constraints > 1 else "this operation"
-    if case.culprit is not None and case.answers and case.constraints > 1:
+    if case.culprit is not None and case.answers:
         return f"{_did(case, case.culprit)}; given the other answers, it had to be {either(case.answers)}"
     if case.culprit is not None and shown(case.culprit):
         return f"{_did(case, case.culprit)}, and no order of {many} that respects real time allows it"

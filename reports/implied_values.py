@@ -33,12 +33,20 @@ def installs(operation: Operation, value: Value) -> bool:
     if operation.f in READS:
         return False
     if operation.f in WRITERS:
-        return operation.input == value
+        return value in (operation.input, _next_version(operation))
     if operation.f == "cas" and isinstance(operation.input, tuple) and len(operation.input) == 2:
         return operation.input[1] == value
     if operation.f == "append" and isinstance(operation.input, str) and isinstance(value, str):
         return value.endswith(operation.input)
     return True
+
+
+def _next_version(operation: Operation) -> Value:
+    """The value that a put leaves if its input is a value and the version to replace; else its input."""
+    match operation.input:
+        case (value, int(version)) if operation.f == "put":
+            return (value, version + 1)
+    return operation.input
 
 
 def given(operation: Operation) -> Shown | None:
@@ -70,7 +78,7 @@ def left(operation: Operation) -> Shown | None:
     if operation.outcome != "ok" or refused(operation):
         return None
     if operation.f in WRITERS:
-        return Shown(operation.input)
+        return None if operation.output is False else Shown(operation.input)  # A versioned put may miss.
     if operation.f == "cas" and isinstance(operation.input, tuple) and len(operation.input) == 2:
         return Shown(operation.input[1])
     if operation.f == "append" and isinstance(operation.output, str):

@@ -15,7 +15,7 @@ from ..nemesis.fault import Effect
 from .anomalies import usual_causes
 from .charts import charts
 from .clients import client_names
-from .explain import explanations
+from .explain import Explanation, explanations
 from .fault_phase import under_faults
 from .faults import spans
 from .judged_run import JudgedRun, reduction
@@ -26,6 +26,7 @@ from .server_record import LogLine, ServerRecord
 from .story.outline import outline
 from .templating import render_template
 from .timeline import Axis, timeline
+from .violation import Violation
 from .words import Clock
 
 MOST_OPERATIONS, MOST_EVIDENCE, MOST_LOG_LINES = 500, 50, 400
@@ -156,9 +157,21 @@ def _top(run: JudgedRun) -> dict[str, object]:
     return {
         **values,
         "story_clock": Clock(origin),
-        "reason": run.record.sentence,
-        "usual_causes": usual_causes(shown.anomaly) if shown else "",
+        "remark": "" if violation is None else _remark(run, violation, shown),
     }
+
+
+def _remark(run: JudgedRun, violation: Violation, shown: Explanation | None) -> str:
+    """The sentences below the title: the right answer and the usual causes, or who found the violation."""
+    if shown is not None:
+        first = f"{run.record.sentence[:1].upper()}{run.record.sentence[1:]}." if shown.steps else violation.expected
+        return f"{first} {usual_causes(shown.anomaly)}"
+    if violation.kind == "checker":
+        return "This checker judges the answers that clients got."
+    wrong = [verdict.checker for verdict in run.verdicts if verdict.validity is Validity.INVALID]
+    if wrong:
+        return f"Clients also got wrong answers, by the checker {wrong[0]}."
+    return "No checker found a wrong answer in the run shown here."
 
 
 def _around(run: JudgedRun, evidence: Evidence) -> Stretch:

@@ -84,7 +84,8 @@ def picture_of(story: Story | None, violation: Violation | None, faults: Sequenc
     sentences = _fitted(dict(enumerate(story.sentences, 1)), violation)
     placed = _in_order(sentences)
     marks = [mark for _, mark in placed]
-    names = sorted({name for mark in marks for name in (mark.node, mark.sender) if name}, key=_lane_order)
+    events = [mark for mark in marks if mark.kind != "fault"]
+    names = sorted({name for mark in events for name in (mark.node, mark.sender) if name}, key=_lane_order)
     rows = list(_rows(marks, names, violation, faults))
     blocks = (
         Block(number, sentence, tuple(row for (at, _), row in zip(placed, rows, strict=True) if at == number))
@@ -120,7 +121,9 @@ def _in_order(sentences: dict[int, Sentence]) -> list[tuple[int, Mark]]:
     """
     placed: list[tuple[int, Mark]] = []
     owned = [(number, mark) for number, sentence in sentences.items() for mark in sentence.marks]
-    for own, mark in sorted(owned, key=lambda pair: pair[1].time):
+    owned.sort(key=lambda pair: (pair[1].time, pair[1].position, not pair[1].sender))
+    for at, (_, mark) in enumerate(owned):
+        own = min(number for number, later in owned[at:] if later.time == mark.time)
         earliest = max((number for number, each in sentences.items() if each.time < mark.time), default=0)
         latest = min((number for number, each in sentences.items() if each.time > mark.time), default=own)
         placed.append((max(min(own, latest), earliest, placed[-1][0] if placed else 0), mark))
@@ -154,6 +157,8 @@ def _rows(marks: Sequence[Mark], names: Sequence[str], violation: Violation, fau
         zones, end = _zones(faults, mark.time), centres.get(mark.node, 50.0)
         cells = tuple(f"{zones.get(name, '')} {bars.get(name, '')}".strip() for name in names)
         claim = clipped(claims.get(place, ""), 44)
+        if mark.kind == "fault" and mark.node not in centres:
+            mark = replace(mark, node="")
         yield Row(mark, centres.get(mark.sender, end), end, cells, place == wrong, ties.get(place, ""), claim)
 
 

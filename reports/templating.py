@@ -2,6 +2,7 @@
 
 import hashlib
 import os
+import re
 import sys
 from base64 import b64encode
 from contextlib import suppress
@@ -61,7 +62,18 @@ def _environment() -> Environment:
     )
     made.filters.update(answer=answer, clipped=clipped, counted=counted, duration=duration, request=keyed_request)
     made.filters.update(tone=lambda grade: TONES.get(grade, "unsure"), number="{:,}".format, sentence=_sentence)
+    made.filters.update(with_answer=_with_answer)
     return made
+
+
+def _with_answer(text: str, answered: str | None) -> Markup:
+    """The sentence with the wrong answer in red, if the sentence gives it."""
+    text = plain(text, 2_000)
+    before = r"\b(?:answers|was answered|(?:read|got)(?: \S+ =)?)"
+    found = re.search(rf"{before} ({re.escape(answered)})(?!\w|\.\d)", text) if answered else None
+    if found is None:
+        return Markup.escape(text)
+    return Markup('{}<b class="bad">{}</b>{}').format(text[: found.start(1)], found[1], text[found.end(1) :])
 
 
 def _sentence(text: str) -> str:

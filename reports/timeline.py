@@ -7,6 +7,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from html import escape
+from itertools import count
 from typing import Final
 
 from markupsafe import Markup
@@ -44,13 +45,18 @@ class Axis:
         within = self.last if time is None else min(max(time, self.first), self.last)
         return LEFT + (within - self.first) * (WIDTH - LEFT - RIGHT) // max(1, self.last - self.first)
 
+    def ticks(self) -> range:
+        """Up to eight round times."""
+        steps = (digit * 10**power for power in count() for digit in (1, 2, 5))
+        step = next(step for step in steps if self.last - self.first < 8 * step)
+        return range(self.first + (self.origin - self.first) % step, self.last + 1, step)
+
     def svg(self, parts: Iterable[str], height: int, label: str) -> Markup:
         """A picture of these parts, with the ticks of the axis below them."""
-        times = dict.fromkeys(self.first + (self.last - self.first) * tick // 5 for tick in range(6))
         ticks = "".join(
             f'<path class="tick" d="M{self.x(time)} 0v{height}"/>'
             f'<text x="{self.x(time)}" y="{height + 14}" text-anchor="middle">{self.clock.at(time)}</text>'
-            for time in times
+            for time in self.ticks()
         )
         head = f'<svg class="chart" viewBox="0 0 {WIDTH} {height + 20}" role="img" aria-label="{escape(label)}">'
         return Markup(f"{head}{ticks}{''.join(parts)}</svg>")

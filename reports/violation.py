@@ -34,7 +34,9 @@ class Violation(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def title(self) -> str:
-        """The sentence without the times of operations."""
+        """The sentence for a reader who has seen nothing else: without times, and a cycle is called one."""
+        if re.match(r"T\d+ comes before", self.sentence):
+            return f"the transactions form a cycle: {self.sentence}"
         return _TIMES.sub(lambda found: found[1] or "", self.sentence)
 
     @property
@@ -78,7 +80,8 @@ def _violations(record: RunRecord, history: History, verdicts: Sequence[Verdict]
         if verdict.validity is Validity.INVALID:
             yield Violation(kind="checker", found_by=verdict.checker, sentence=verdict.reason)
     if record.liveness.promised and not record.liveness.met:
-        sentence = f"the system did not recover after the faults had ended: {plain(record.liveness.sentence)}"
+        failed = "recover after the faults had ended" if record.faults_begun else "serve its clients, without any fault"
+        sentence = f"the system did not {failed}: {plain(record.liveness.sentence)}"
         yield Violation(kind="liveness", found_by="liveness", sentence=sentence)
 
 

@@ -131,8 +131,8 @@ def _steps(given: Value) -> Sequence[tuple[str, str, str]]:
     if not isinstance(given, tuple) or len(steps) < len(given) or not all(2 <= len(each) <= 4 for each in steps):
         return ()
     verbs = {"w": "write", "r": "read"}
-    named = ((str(f).removeprefix(":"), *rest) for f, *rest in steps)  # keywords of EDN may keep their colon in JSON
-    return [(verbs.get(f, f), name(key), _elements(rest[0] if rest else None)) for f, key, *rest in named]
+    named = ((str(f).removeprefix(":"), rest) for f, *rest in steps)  # keywords of EDN may keep their colon in JSON
+    return [(verbs.get(f, f), name(key), _elements(rest[0] if rest else None)) for f, (key, *rest) in named]
 
 
 def _elements(value: Value) -> str:

@@ -45,7 +45,7 @@ def keep_smallest(
         result, plan, cause, over=lambda: process_time() > end, hurry=lambda: process_time() > soon, tell=tell
     )
     finished = process_time() <= soon and not shrunk.interrupted
-    if shrunk.result is None:
+    if shrunk.result is None or (not finished and _size(shrunk.result) == _size(result)):
         return None, finished
     test, where = shrunk.result.test, directory / SMALLEST
     command = shlex.join(["splitbrain", "replay", str(where)])
@@ -62,3 +62,7 @@ def keep_smallest(
         page = render(result.record, result.history, result.verdicts, read_servers(directory), shown)
         output_file.write(directory / REPORT, [page.encode("utf-8", "backslashreplace")])
     return replace(small, directory=where), finished
+
+
+def _size(result: RunResult) -> tuple[int, int]:
+    return len(result.history), result.record.faults_begun

@@ -11,15 +11,17 @@ each proposal whether it fails too:
 from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
 from dataclasses import replace as changed
 from functools import partial
-from itertools import count, pairwise
+from itertools import count, islice, pairwise, permutations
 from typing import Final, TypeAlias, TypeVar
 
 from msgspec.structs import replace
 
+from ...errors import SplitbrainError
 from ...histories.operation import Value
 from ...histories.units import MILLISECOND
 from ...nemesis.fault import Effect, Fault, Trigger
 from ..generators import Request
+from ..preparation import deploy, resolve
 from ..test import Test
 
 T = TypeVar("T")
@@ -100,10 +102,21 @@ def fewer_clients(test: Test) -> Proposals:
 
 
 def fewer_servers(test: Test) -> Proposals:
-    """As few servers as will do."""
+    """As few servers as will do. A request that names a removed server, such as a final read, names a free one."""
+    system = resolve(test)[0]
+    named = [name for name in deploy(system, test).servers if any(each.input == name for each in test.requests)]
     for servers in range(1, test.servers):
-        if (yield replace(test, servers=servers)):
-            return
+        fewer = replace(test, servers=servers)
+        try:
+            left = list(deploy(system, fewer).servers) if named else []
+        except SplitbrainError:
+            continue  # The system cannot have this number of servers.
+        gone, free = [name for name in named if name not in left], [name for name in left if name not in named]
+        for chosen in islice(permutations(free, len(gone)), RENAMINGS):
+            names: dict[Value, Value] = dict(zip(gone, chosen, strict=True))
+            requests = tuple(changed(each, input=names.get(each.input, each.input)) for each in test.requests)
+            if (yield replace(fewer, requests=requests)):
+                return
 
 
 def fewer_keys(test: Test) -> Proposals:
@@ -191,6 +204,8 @@ SHORT: Final = 50 * MILLISECOND
 """Nobody minds so long a wait."""
 LITTLE: Final = 16
 """So many faults and requests can be tried one by one."""
+RENAMINGS: Final = 4
+"""How many choices of other servers are tried for the requests that name removed ones."""
 PARTS: Final = 8
 """How many parts are as small as the larger steps get."""
 LARGE: Final[Sequence[Step]] = (much_fewer_faults, much_fewer_requests)

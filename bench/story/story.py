@@ -21,7 +21,7 @@ from ...reports.story.event_sentences import listed
 from ...reports.story.events import Narrator
 from ...reports.story.interleaved import in_vain
 from ...reports.story.missed_messages import Fates
-from ...reports.story.repeats import repeats
+from ...reports.story.repeats import lost_answer, repeats
 from ...reports.story.steps import Step
 from ...reports.story.story import Sentence, Story, shortened
 from ...reports.story.suspects import named_operations, proven
@@ -133,8 +133,11 @@ class Inquiry:
         repeat = None if last is None else next(repeats(trace, concerned, last), None)
         if repeat is None:
             return story
-        others = [each for each in earlier if each.repeats != repeat.repeats and each.position != repeat.position]
-        return replace(story, sentences=(*shortened([*others, repeat], 1), final))
+        others = [each for each in earlier if each.repeats != repeat.repeats]
+        others = [each for each in others if each.position != repeat.position or each.operation is not None]
+        operation = next(each for each in concerned if each.index == repeat.repeats)
+        lost = lost_answer(trace, operation, repeat.position or 0)
+        return replace(story, sentences=(*shortened([*others, *lost, repeat], 1), final))
 
     def _told(self, narrator: Narrator, fates: Fates) -> Story:
         trace = narrator.trace
@@ -179,7 +182,8 @@ class Inquiry:
         step = narrator.trace.before(first.node, narrator.trace.at(first.time))
         done = "" if step is None else f"{narrator.brief(step)}. "
         text = f"{done}The invariant {first.monitor} breaks: {plain(first.sentence)}"
-        return (*shortened([*told[:-1], Sentence(time=first.time, node=first.node, text=text)], 1), told[-1])
+        broken = Sentence(time=first.time, node=first.node, text=text, position=None if step is None else step.position)
+        return (*shortened([*told[:-1], broken], 1), told[-1])
 
     def _seen(self) -> Iterator[tuple[str, int, str]]:
         """Where and when something else went wrong, and what."""

@@ -7,6 +7,8 @@ known here.
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from msgspec.structs import replace
+
 from ...checkers.verdict import Evidence
 from ...histories.event import Invocation
 from ...histories.operation import Operation, Value
@@ -24,6 +26,7 @@ from .event_sentences import (
     kind,
     listed,
     value,
+    with_name,
     written,
 )
 from .interleaved import halfway, rounds
@@ -31,8 +34,8 @@ from .leaders import leaders
 from .lost import went_back
 from .missed_messages import Fates
 from .replies import in_words, messages_about, replied
-from .steps import Step
-from .story import Sentence, shortened
+from .steps import ABSENT, Step
+from .story import Sentence, shortened, told_at
 from .trace import Trace, Turn, mentions
 
 MISSING: Final = 3
@@ -70,13 +73,15 @@ class Account:
         in_it = [each for each in done if seen is not None and self._is_in(each, seen.value)]
         found = list(self._twice(evidence.operations, culprit, route[-1]))
         # What was done twice explains itself.
-        missing = [] if found else [each for each in done if each not in in_it and each.outcome == "ok"][-MISSING:]
+        missing = [] if found else [each for each in done if each not in in_it and each.outcome == "ok"]
+        missing = sorted(missing, key=lambda each: each.completed or 0)[-MISSING:]
         found += [self._known(each) for each in in_it[-1:]]
         found += [self._operation(each) for each in others if each in missing or denied(each)]
         found += self._causes(others, missing, culprit, route[-1])
         answered = self._answer(culprit, missing, route)
         kept = shortened([each for each in found if each is not None], 1)
-        return tuple(sorted((*kept, answered), key=lambda sentence: sentence.time))
+        named = (replace(each, text=with_name(each.text, each.operation, evidence)) for each in (*kept, answered))
+        return tuple(sorted(named, key=lambda sentence: sentence.order))
 
     def _twice(self, operations: Sequence[Operation], culprit: Operation, last: Step) -> Iterator[Sentence | None]:
         """What was done more than once, or although it was refused."""
@@ -115,12 +120,12 @@ class Account:
             return None
         if not route:
             text = f"{begun.node} {asks(operation)}, {self._unanswered(operation)}"
-            return Sentence(time=begun.time, node=begun.node, text=text, aside=True, operation=operation.index)
+            return replace(told_at(begun, text), aside=True, operation=operation.index)
         last = route[-1]
         sends, when = self._spread(operation, begun, last)
         text = f"{self._asked_at(operation, begun, route)} {sends}{acknowledges(operation)}{when}"
         came = last if denied(operation) else self._trace.request(operation) or last
-        return Sentence(time=came.time, node=last.node, text=text, operation=operation.index)
+        return replace(told_at(came, text), node=last.node, operation=operation.index)
 
     def _unanswered(self, operation: Operation) -> str:
         """How an operation ended that no message of a server completed."""
@@ -144,7 +149,7 @@ class Account:
             return self._operation(operation)
         text = f"{self._asked_at(operation, begun, route)} {acknowledges(operation)}"
         came = self._trace.request(operation) or route[-1]
-        return Sentence(time=came.time, node=came.node, text=text, aside=True, operation=operation.index)
+        return replace(told_at(came, text), aside=True, operation=operation.index)
 
     def _spread(self, operation: Operation, begun: Step, last: Step) -> tuple[str, str]:
         """Whom servers told of what was written before they answered, and who had heard of it by then."""
@@ -201,20 +206,16 @@ class Account:
             if operation.f not in MOVES | ASKS:
                 yield from self._fates.of_request(operation, last)
             return
-        turns = self._trace.turns(last.node, operation.key, it)
-        if turns and turns[0].step.position <= last.position:
-            if back := went_back(self._trace, self._fates, operation, it, culprit, last):
-                yield back
-        elif not self._was_asked(last.node, operation, it):
-            yield self._fates.of(operation, it, last)
-
-    def _was_asked(self, node: str, operation: Operation, it: Value) -> bool:
-        """Whether the client itself had told the server of it."""
-        begun = self._trace.invoked(operation)
-        if begun is None:
-            return False
-        steps = self._trace.of(node, begun.position, len(self._trace.steps))
-        return any(step.src == begun.node and self._trace.tells(step.subject, operation.key, it) for step in steps)
+        trace = self._trace
+        turns = trace.turns(last.node, operation.key, it)
+        has_known = bool(turns) and turns[0].step.position <= last.position
+        if has_known and (back := went_back(trace, self._fates, operation, it, culprit, last)):
+            yield back
+        elif all(step.node != last.node for step in trace.route(operation)):
+            senders = trace.senders(last.node, operation.key, it, last.position)
+            # A server may also have a value from a message in a format that cannot be read here.
+            if not has_known or (senders and senders.isdisjoint(trace.servers)):
+                yield from self._fates.of(operation, it, last)
 
     # The operation to look at first
 
@@ -223,24 +224,32 @@ class Account:
         first = min((step.position for each in others for step in self._trace.route(each)[-1:]), default=last.position)
         killed = self._trace.killed(last.node, first, last.position)
         if killed is not None:
-            text = f"{killed.node} is killed"
-            yield Sentence(time=killed.time, node=killed.node, text=text, faults=self._fates.kills(killed), aside=True)
+            yield replace(told_at(killed, f"{killed.node} is killed"), faults=self._fates.kills(killed), aside=True)
 
     def _answer(self, culprit: Operation, missing: Sequence[Operation], route: Sequence[Step]) -> Sentence:
         begun, last = self._trace.invoked(culprit), route[-1]
         assert begun is not None
-        heard = [each for each in missing if each.f != "txn" and self._knows(last.node, each, last.position)]
+        lacking = [each for each in missing if not mentions(culprit.output, written(each))]
+        heard = [each for each in missing[-1:] if each in lacking and self._has_received(each, last)]
         though = self._although(heard[-1], last) if heard else ""
         sends, when, seen = "", "", shown(culprit)
         if self._trace.is_overheard:
             though += replied(self._trace, culprit.key, self._written(heard[-1]), last) if heard else ""
             if seen is not None and culprit.key is not None:
                 sends, when = self._consulted(culprit, seen.value, begun, last)
-        lacks = [show(each.input, 20) for each in missing if each.f in GIVES]
+        lacks = [show(each.input, 20) for each in lacking if each.f in GIVES]
         without = f", without {listed(lacks)}" if lacks and isinstance(culprit.output, tuple) else ""
         who, found = self._asked_at(culprit, begun, route), self._found(culprit, last)
         text = f"{who} {sends}{found}{acknowledges(culprit)}{when}{without}{though}"
-        return Sentence(time=last.time, node=last.node, text=text, operation=culprit.index, position=last.position)
+        return replace(told_at(last, text), operation=culprit.index)
+
+    def _has_received(self, operation: Operation, last: Step) -> bool:
+        """Whether the server of a step has the value of the operation, and has served it or got it from a server."""
+        if not self._knows(last.node, operation, last.position):
+            return False
+        senders = self._trace.senders(last.node, operation.key, self._written(operation), last.position)
+        has_served = any(step.node == last.node for step in self._trace.route(operation))
+        return bool(senders) and (has_served or not senders.isdisjoint(self._trace.servers))
 
     def _although(self, missed: Operation, last: Step) -> str:
         """That the answering server had received a newer value, and whether it had applied it to the key."""
@@ -262,17 +271,17 @@ class Account:
         begun = self._trace.invoked(culprit)
         given = self._trace.assignments(last.node, culprit.key, begun.position if begun else 0, last.position)
         had = next((change.before for _, change in reversed(given) if not change.stored), None)
-        return "" if had is None else f"has {value(culprit, had)} then and "
+        if had is None:
+            return ""
+        return "has no value then and " if had is ABSENT else f"has {value(culprit, had)} then and "
 
     def _mistaken(self, culprit: Operation) -> Iterator[Sentence]:
         """A client took the answer to something else for the answer to this operation."""
         begun, origin = self._trace.invoked(culprit), self._trace.former(culprit)
         if begun is None or origin is None or not isinstance(origin.subject, Invocation):
             return
-        yield Sentence(
-            time=origin.time, node=origin.node, text=f"{origin.node} {asks(invoked_operation(origin.subject))}"
-        )
-        yield Sentence(time=begun.time, node=begun.node, text=f"Later {begun.node} {asks(culprit)}")
+        yield told_at(origin, f"{origin.node} {asks(invoked_operation(origin.subject))}")
+        yield told_at(begun, f"Later {begun.node} {asks(culprit)}")
         text = f"{begun.node} gets the answer to its earlier request, and uses it for the later one: {answer(culprit)}"
         yield Sentence(time=culprit.completed or begun.time, node=begun.node, text=text, operation=culprit.index)
 

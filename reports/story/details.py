@@ -1,6 +1,7 @@
 """Completes the outline of a story with state changes, faults, the relevant events and the marks of its picture."""
 
 from collections.abc import Iterator, Sequence
+from itertools import pairwise
 from typing import Final
 
 from msgspec.structs import replace
@@ -10,6 +11,7 @@ from ...histories.operation import Operation
 from ...nemesis.family import KILLS
 from ...nemesis.fault import Effect
 from ..faults import fault_sentence
+from .event_sentences import with_request
 from .events import Narrator, is_nested
 from .marks import anchor, with_marks
 from .relevance import ranked
@@ -48,7 +50,7 @@ def detailed(
     faults = sorted(_faults(narrator, story.sentences, needed), key=lambda each: each.time)[-ADDED:]
     changes = list(_state_changes(narrator, [*faults, *story.sentences], best))
     sentences = [*faults, *story.sentences[:-1], *changes]
-    complete = sorted((*shortened(sentences, 1), final), key=lambda each: each.time)
+    complete = sorted((*shortened(sentences, 1), final), key=lambda each: each.time)  # `final` is last at its time
     anchors = [step for each in complete if (step := anchor(narrator, each)) and step.kind not in ("send", "pass")]
     answers = [step for each in concerned for step in trace.chain(each)[-1:]]
     chosen = list(dict.fromkeys(step.position for step in (*anchors, *answers, *best)))[:MOST_EVENTS]
@@ -56,7 +58,7 @@ def detailed(
     suspects = [last, *unusual, *(step for step in best if step.node in trace.servers and narrator.changes(step))]
     return replace(
         story,
-        sentences=with_marks(narrator, complete, by_index),
+        sentences=with_marks(narrator, list(_without_echoes(narrator, complete)), by_index),
         events=tuple(narrator.event(trace.steps[position]) for position in sorted(chosen)),
         look_at=tuple(dict.fromkeys(step.position for step in suspects if step.position in chosen))[:3],
         needs=tuple(effect.unit for effect in needed),
@@ -66,8 +68,20 @@ def detailed(
 def of_fault(time: int, family: str, targets: str, units: tuple[int, ...]) -> Sentence:
     """The sentence on the start of a fault."""
     text = fault_sentence(family, targets)
-    mark = Mark(time=time, kind="fault", node="", label=f"{family} {targets.partition(' (')[0]}".strip(), text=text)
+    label = f"{family} {targets.partition(' (')[0]}".strip()
+    mark = Mark(time=time, kind="fault", node=targets if targets.isidentifier() else "", label=label, text=text)
     return Sentence(time=time, node="", text=text, faults=units, marks=(mark,))
+
+
+def _without_echoes(narrator: Narrator, sentences: Sequence[Sentence]) -> Iterator[Sentence]:
+    """The sentences. One that follows the sentence on an operation does not name the same request again."""
+    yield sentences[0]
+    for before, each in pairwise(sentences):
+        if before.operation is not None and each.position is not None and each.position == before.position:
+            request = with_request(narrator.trace.steps[each.position], narrator.trace)
+            yield replace(each, text=each.text.replace(f"{request} from ", " from ", 1))
+        else:
+            yield each
 
 
 def _faults(narrator: Narrator, told: Sequence[Sentence], needed: Sequence[Effect]) -> Iterator[Sentence]:
@@ -76,7 +90,13 @@ def _faults(narrator: Narrator, told: Sequence[Sentence], needed: Sequence[Effec
     for effect in needed:
         began = effect.started
         if began is not None and began <= told[-1].time and not (effect.family in KILLS and began in kills):
-            yield of_fault(began, effect.family, effect.detail or " ".join(effect.targets), (effect.unit,))
+            sentence = of_fault(began, effect.family, effect.detail or " ".join(effect.targets), (effect.unit,))
+            # An event may have triggered the kill, and then has the same time.
+            kill = next((step for step in narrator.trace.kills if step.time == began and effect.family in KILLS), None)
+            if kill is not None:
+                marks = tuple(replace(mark, position=kill.position) for mark in sentence.marks)
+                sentence = replace(sentence, position=kill.position, marks=marks)
+            yield sentence
 
 
 def _state_changes(narrator: Narrator, told: Sequence[Sentence], best: Sequence[Step]) -> Iterator[Sentence]:

@@ -2,13 +2,15 @@
 
 from collections.abc import Iterator, Sequence
 
+from msgspec.structs import replace
+
 from ...histories.operation import Operation, Value
 from ..words import request
 from .event_sentences import MOVES, begins, denied, does, kind, value
 from .interleaved import carries_out
 from .missed_messages import Fates
 from .steps import ABSENT, Step
-from .story import Sentence
+from .story import Sentence, told_at
 from .trace import Trace, mentions, occurrences
 
 
@@ -22,8 +24,7 @@ def repeated(trace: Trace, fates: Fates, operation: Operation, it: Value, last: 
     if done:
         yield from _again(trace, fates, operation, it, begun, done[1])
         times = "once more" if len(done) == 2 else f"{len(done) - 1} times more"
-        text = f"{trace.server(done[1])} {does(operation)} {times}"
-        yield Sentence(time=done[1].time, node=done[1].node, text=text, repeats=operation.index)
+        yield replace(told_at(done[1], f"{trace.server(done[1])} {does(operation)} {times}"), repeats=operation.index)
 
 
 def written_again(trace: Trace, fates: Fates, operation: Operation, it: Value, last: Step) -> Iterator[Sentence]:
@@ -42,7 +43,7 @@ def written_again(trace: Trace, fates: Fates, operation: Operation, it: Value, l
             if has and replaced:
                 if again := [*_again(trace, fates, operation, it, begun, step)]:
                     text = f"{trace.server(step)} has {value(operation, it)} again"
-                    yield from (*again, Sentence(time=step.time, node=node, text=text))
+                    yield from (*again, told_at(step, text))
                     return
                 break
             had, replaced = had or has, replaced or (had and not has)
@@ -63,7 +64,7 @@ def took_effect(trace: Trace, fates: Fates, operation: Operation, it: Value, las
     first = next(given, None)
     if first is not None:
         text = f"{trace.server(first)} {begins(first, trace)}, and has {value(operation, it)}"
-        yield Sentence(time=first.time, node=first.node, text=text)
+        yield told_at(first, text)
         yield from _again(trace, fates, operation, it, begun, until)
 
 
@@ -83,7 +84,7 @@ def moved_twice(trace: Trace, fates: Fates, operation: Operation, last: Step) ->
             refusal = trace.route(operation)[-1:] if denied(operation) else ()
             yield from _again(trace, fates, operation, None, begun, *(refusal or (last,)))
             text = f"{node} carries out {begun.node}'s {request(operation, 40)}{more}"
-            yield Sentence(time=done[-1].time, node=node, text=text, repeats=operation.index if more else None)
+            yield replace(told_at(done[-1], text), repeats=operation.index if more else None)
             return
 
 
@@ -147,12 +148,11 @@ def _again(trace: Trace, fates: Fates, operation: Operation, it: Value, begun: S
         return
     first, *_, again = sorted(came, key=lambda step: step.position)
     if killed := trace.killed(again.node, first.position, again.position):
-        text = f"{killed.node} is killed"
-        yield Sentence(time=killed.time, node=killed.node, text=text, faults=fates.kills(killed), aside=True)
+        yield replace(told_at(killed, f"{killed.node} is killed"), faults=fates.kills(killed), aside=True)
     same = first.caused_by == again.caused_by and first.node == again.node
     why = "the network delivers it twice" if same else f"{begun.node} has sent it again, since no answer came"
     text = f"{trace.server(again)} gets the same {kind(again.subject)} from {begun.node} once more: {why}"
-    yield Sentence(time=again.time, node=again.node, text=text, position=again.position, aside=True)
+    yield replace(told_at(again, text), aside=True)
 
 
 def _count(things: tuple[object, ...], it: Value) -> int:

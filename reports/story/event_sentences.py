@@ -5,11 +5,12 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from ...checkers.verdict import Evidence
 from ...histories.event import Invocation
 from ...histories.operation import Operation, Value
 from ...histories.units import MILLISECOND
 from ..implied_values import READS, WRITERS, refused
-from ..words import answer, clipped, duration, name, plain, request, show
+from ..words import answer, clipped, duration, keyed_request, name, plain, request, show
 from .steps import ABSENT, Sent, Step
 
 if TYPE_CHECKING:
@@ -86,6 +87,12 @@ def asks(operation: Operation) -> str:
     return f"asks for {what}{where}"
 
 
+def with_name(text: str, operation: int | None, evidence: Evidence) -> str:
+    """The sentence on an operation, with the name that the evidence gives to a transaction: `c1 runs T2 (…)`."""
+    names = {each.index: f"T{n}" for n, each in enumerate(evidence.operations, 1) if evidence.sentences}
+    return text.replace("runs a transaction", f"runs {names[operation]}", 1) if operation in names else text
+
+
 def called(key: Value) -> str:
     """A key in a sentence: `x`, or `key 3`."""
     return f"key {key}" if type(key) is int else name(key)
@@ -136,7 +143,7 @@ def _is_plain(it: object) -> bool:
 
 def fields(parts: Mapping[str, object]) -> str:
     """The parts that are plain, four at most: `count 8, token 3`."""
-    plainly = [f"{name} {it!r}" for name, it in parts.items() if isinstance(it, bool | int | float | str)]
+    plainly = [f"{name} {show(it, SHOWN)}" for name, it in parts.items() if isinstance(it, bool | int | float | str)]
     return plain(", ".join(plainly[:4]), 2 * SHOWN)
 
 
@@ -166,7 +173,7 @@ def invoked_operation(invocation: Invocation) -> Operation:
 
 def written(operation: Operation) -> Value:
     """What the operation is to write or add, by which it is known in messages and states; None if there is nothing."""
-    if operation.f in ASKS or operation.f in MOVES:
+    if operation.f in ASKS or operation.f in MOVES or operation.f == "txn":
         return None
     return operation.input[-1] if operation.f == "cas" and isinstance(operation.input, tuple) else operation.input
 
@@ -185,11 +192,14 @@ def listed(names: Collection[str]) -> str:
 def begins(step: Step, trace: "Trace | None" = None, *, full: bool = False) -> str:
     """What made a node act, after its name: `gets Copy from s1`, with what is odd about it if there is a trace.
 
-    `full` tells what is in a message, too.
+    A client's request is shown with its operation. `full` shows the fields of other messages.
     """
     match step.kind:
         case "deliver":
-            what = f"{kind(step.subject)}{payload(step.subject) or (with_fields(step.subject) if full else '')}"
+            content = ("" if trace is None else with_request(step, trace)) or (
+                with_fields(step.subject) if full else ""
+            )
+            what = f"{kind(step.subject)}{payload(step.subject) or content}"
             return f"gets {what} from {step.src}{'' if trace is None else oddity(step, trace)}"
         case "timer":
             return f"runs its timer {plain(str(step.subject))}"
@@ -197,6 +207,12 @@ def begins(step: Step, trace: "Trace | None" = None, *, full: bool = False) -> s
             return "starts" if not step.subject else "restarts"
         case _:
             return step.kind
+
+
+def with_request(step: Step, trace: "Trace") -> str:
+    """The operation that the message of a step asks for: ` (write x = 8)`; "" if it is no request of a client."""
+    asked = trace.asked_in(step)
+    return "" if asked is None else f" ({clipped(keyed_request(invoked_operation(asked)), SHOWN)})"
 
 
 def payload(message: object) -> str:

@@ -6,12 +6,14 @@ from dataclasses import dataclass
 from typing import Final
 
 import msgspec
+from msgspec.structs import replace
 
 from ...histories.operation import Operation
-from ..words import answer, duration, request
-from .event_sentences import LATE, MOVES, asks, fields, kind, listed, written
+from ..words import answer, clipped, duration, request
+from .event_sentences import LATE, MOVES, SHOWN, asks, fields, kind, listed, written
+from .state_changes import describe, fields_of
 from .steps import Step
-from .story import Sentence, shortened
+from .story import Sentence, shortened, told_at
 from .trace import Trace, is_place_of
 
 VISITS: Final = 4
@@ -37,7 +39,7 @@ def halfway(trace: Trace, operation: Operation, culprit: Operation) -> Iterator[
             f"{listed([node for node, _ in done])} {has} carried out {what} when the {culprit.f} of {later.node} comes"
         )
         text = f"{first}, {listed([node for node, _ in yet])} {have} not yet"
-        yield Sentence(time=yet[0][1].time, node=yet[0][0], text=text)
+        yield told_at(yet[0][1], text)
 
 
 def carries_out(step: Step, operation: Operation) -> bool:
@@ -98,8 +100,7 @@ def rounds(trace: Trace, culprit: Operation) -> tuple[Sentence, ...]:
     ]
     told = [visit for visit in own if visit.server.node == place or visit.server.changes]
     sentences = [
-        Sentence(time=one.server.time, node=one.server.node, text=one.text, aside=one.server.node != place)
-        for one in (*told, *between[-VISITS:])
+        replace(told_at(one.server, one.text), aside=one.server.node != place) for one in (*told, *between[-VISITS:])
     ]
     text = f"{begun.node}'s {culprit.f} ends with the result {answer(culprit)}"
     return (*sentences, Sentence(time=end, node=begun.node, text=text, operation=culprit.index))
@@ -111,21 +112,23 @@ def in_vain(trace: Trace, operation: Operation) -> tuple[Sentence, ...]:
     if begun is None:
         return ()
     said: Counter[tuple[str, str, str]] = Counter()
-    since: dict[tuple[str, str, str], int] = {}
+    since: dict[tuple[str, str, str], Step] = {}
+    latest: dict[tuple[str, str, str], object] = {}
     for step in trace.steps[begun.position :]:
         if step.kind == "deliver" and step.src == begun.node and step.node in trace.servers:
-            answered = next((kind(message) for dst, message in step.sends if dst == step.src), "")
-            what = (step.node, kind(step.subject), answered)
+            reply = next((message for dst, message in step.sends if dst == step.src), None)
+            what = (step.node, kind(step.subject), "" if reply is None else kind(reply))
             said[what] += 1
-            since.setdefault(what, step.time)
-    first = Sentence(time=begun.time, node=begun.node, text=f"{begun.node} {asks(operation)}, and does not succeed")
-    told = [first]
+            since.setdefault(what, step)
+            latest[what] = reply
+    told = [told_at(begun, f"{begun.node} {asks(operation)}, and does not succeed")]
     for what, times in said.most_common(VISITS):
         node, asked, answered = what
         reaction = f"answers {answered}" if answered else "does not answer at once"
         often = f"{times} times" if times > 1 else "once"
-        text = f"{node} gets {asked} from {begun.node} {often}, and {reaction}"
-        told.append(Sentence(time=since[what], node=node, text=text))
+        if fields_of(latest[what]):
+            reaction += f"{', the last time with' * (times > 1)} {clipped(describe(latest[what]), 2 * SHOWN)}"
+        told.append(told_at(since[what], f"{node} gets {asked} from {begun.node} {often}, and {reaction}"))
     return shortened(told)
 
 

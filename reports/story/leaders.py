@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 
 from ...nemesis.cluster import PRIMARY_ROLES
 from .steps import Step
-from .story import Sentence
+from .story import Sentence, told_at
 from .trace import Trace
 
 
@@ -23,7 +23,7 @@ def leaders(trace: Trace, served: Sequence[Step], last: Step) -> Iterator[Senten
             still = trace.role(old.node, began) == old.role
             text = f"{new.node} becomes {new.role}"
             text += f", while {old.node} still acts as {old.role}" if still else ""
-            yield Sentence(time=trace.steps[began].time, node=new.node, text=text)
+            yield told_at(trace.steps[began], text)
 
 
 def _began(trace: Trace, step: Step) -> int:

@@ -1,11 +1,13 @@
 """Finds the step in which a server lost a value: it was killed, or an older value replaced the newer one."""
 
+from msgspec.structs import replace
+
 from ...histories.operation import Operation, Value
 from ..words import name
 from .event_sentences import begins, value, written
 from .missed_messages import Fates
 from .steps import ABSENT, Change, Step
-from .story import Sentence
+from .story import Sentence, told_at
 from .trace import Trace, mentions
 
 
@@ -33,18 +35,18 @@ def went_back(
     again = " again" if repr(change.after) in older else ""
     left = _nothing(operation) if change.after == ABSENT else f"has {value(operation, change.after)}{again}"
     text = f"{trace.server(step)} {begins(step, trace)}, and {left}"
-    return Sentence(time=step.time, node=step.node, text=text)
+    return told_at(step, text)
 
 
 def _forgot(trace: Trace, fates: Fates, operation: Operation, it: Value, last: Step) -> Sentence | None:
     """How a server lost what it had heard of before it gave it to the key; None if it still has it."""
     turns = [turn for turn in trace.turns(last.node, operation.key, it) if turn.step.position <= last.position]
-    if not turns or turns[-1].knows:
+    if not turns or turns[-1].knows or not trace.senders(last.node, operation.key, it, last.position):
         return None
     step = turns[-1].step
     done = "is killed" if step.kind == "kill" else begins(step, trace)
     text = f"{step.node} {done}, and loses {value(operation, it)}"
-    return Sentence(time=step.time, node=step.node, text=text, faults=fates.kills(step))
+    return replace(told_at(step, text), faults=fates.kills(step))
 
 
 def _killed(fates: Fates, operation: Operation, step: Step, it: Value, now: object) -> Sentence:
@@ -55,7 +57,7 @@ def _killed(fates: Fates, operation: Operation, step: Step, it: Value, now: obje
         lost = "its memory and some disk writes" if any(change.stored for change in step.changes) else "its memory"
         left = _nothing(operation) if now == ABSENT else f"has {value(operation, now)} again"
         text = f"{step.node} is killed, loses {lost}, and {left}"
-    return Sentence(time=step.time, node=step.node, text=text, faults=fates.kills(step))
+    return replace(told_at(step, text), faults=fates.kills(step))
 
 
 def _is_older(operation: Operation, change: Change, older: set[str]) -> bool:

@@ -1,6 +1,7 @@
 """Chooses the arrows and notes that the picture of a story has for each sentence."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import Final
 
 from msgspec.structs import replace
@@ -23,19 +24,23 @@ def with_marks(
     narrator: Narrator, sentences: Sequence[Sentence], operations: Mapping[int, Operation]
 ) -> tuple[Sentence, ...]:
     """The sentences with their marks. A message is drawn once, even if several sentences speak of it."""
-    drawn: set[Mark] = set()
-    marked = {}
-    for sentence in sorted(sentences, key=lambda each: each.operation is None):
+    found: list[tuple[int, Mark]] = []
+    for number, sentence in enumerate(sentences):
+        marks: Iterable[Mark] = sentence.marks
         if sentence.operation is not None and sentence.operation in operations:
-            marks = list(_of_operation(narrator, operations[sentence.operation]))
-        else:
-            step = anchor(narrator, sentence)
-            marks = list(sentence.marks if step is None else _of_step(narrator, step))
-        plain = [Mark(time=each.time, kind=each.kind, node=each.node, sender=each.sender, label="") for each in marks]
-        new = tuple(mark for mark, same in zip(marks, plain, strict=True) if same not in drawn or mark.kind == "fault")
-        drawn.update(plain)
-        marked[sentence] = replace(sentence, marks=new)
-    return tuple(marked[sentence] for sentence in sentences)
+            marks = _of_operation(narrator, operations[sentence.operation])
+        elif not marks and (step := anchor(narrator, sentence)) is not None:
+            marks = _of_step(narrator, step, sentence.text)
+        found += ((number, mark) for mark in marks)
+    # A request or an answer belongs to its operation. Other messages belong to the sentence that names them.
+    owners: dict[object, tuple[int, Mark]] = {}
+    for number, mark in sorted(found, key=lambda pair: (pair[1].operation is None, pair[1].minor)):
+        owners.setdefault(mark if mark.kind == "fault" else (mark.position, mark.kind), (number, mark))
+    drawn = [pair for pair in dict.fromkeys(found) if pair in owners.values()]
+    return tuple(
+        replace(sentence, marks=tuple(mark for owner, mark in drawn if owner == number))
+        for number, sentence in enumerate(sentences)
+    )
 
 
 def anchor(narrator: Narrator, sentence: Sentence) -> Step | None:
@@ -56,7 +61,7 @@ def _of_operation(narrator: Narrator, operation: Operation) -> Iterator[Mark]:
     messages = [step for step in trace.chain(operation) if step.kind in ("deliver", "drop")]
     request = trace.request(operation) or next((step for step in messages if step.src == begun.node), None)
     if request is None:
-        yield Mark(time=begun.time, kind="note", node=begun.node, label=asked, operation=operation.index)
+        yield replace(_note(narrator, begun, asked), operation=operation.index)
     else:
         yield replace(_arrow(narrator, request, asked), operation=operation.index, invoked=begun.time)
     if messages and messages[-1].node == begun.node:
@@ -65,10 +70,9 @@ def _of_operation(narrator: Narrator, operation: Operation) -> Iterator[Mark]:
         yield replace(_arrow(narrator, messages[-1], clipped(answer(operation, 200), 40)), operation=operation.index)
 
 
-def _of_step(narrator: Narrator, step: Step) -> Iterator[Mark]:
-    def note(label: str) -> Mark:
-        return Mark(time=step.time, kind="note", node=step.node, label=label, text=narrator.full(step))
-
+def _of_step(narrator: Narrator, step: Step, sentence: str) -> Iterator[Mark]:
+    """The event of the step, and the first of its state changes that the sentence names."""
+    note = partial(_note, narrator, step)
     if step.kind in ("deliver", "drop"):
         yield _arrow(narrator, step)
     if isinstance(step.subject, Invocation):
@@ -77,12 +81,17 @@ def _of_step(narrator: Narrator, step: Step) -> Iterator[Mark]:
         yield note("killed" if step.kind == "kill" else "restarts" if step.subject else "starts")
     elif step.role in PRIMARY_ROLES and step.role != narrator.trace.role(step.node, step.position - 1):
         yield note(step.role)
-    elif changes := narrator.changes(step):
+    elif changes := [each for each in narrator.changes(step) if place(each) in sentence]:
         where, now = place(changes[0]).rpartition("/")[2], clipped(describe(changes[0].after), 20)
         label = f"drops {where}" if changes[0].after == ABSENT else f"{where} {'+=' if changes[0].added else '='} {now}"
         yield replace(note(label), kind="state", minor=step.kind == "deliver")
     elif step.kind == "timer":
         yield note(f"timer {step.subject}")
+
+
+def _note(narrator: Narrator, step: Step, label: str) -> Mark:
+    text = narrator.full(step)
+    return Mark(time=step.time, kind="note", node=step.node, label=label, text=text, position=step.position)
 
 
 def _arrow(narrator: Narrator, step: Step, label: str = "") -> Mark:
@@ -95,4 +104,5 @@ def _arrow(narrator: Narrator, step: Step, label: str = "") -> Mark:
         sender=step.src,
         label=(label or payload(step.subject).strip() or kind(step.subject)) + late,
         text=narrator.full(step),
+        position=step.position,
     )

@@ -10,7 +10,7 @@ from ...nemesis.fault import Effect, Unit
 from ..words import Clock
 from .event_sentences import LATE, begins, kind, value
 from .steps import Step
-from .story import Sentence
+from .story import Sentence, told_at
 from .trace import Trace
 
 
@@ -25,20 +25,22 @@ class Fates:
         self.messages: set[int] = set()
         """The positions of the messages that were told of."""
 
-    def of(self, operation: Operation, it: Value, last: Step) -> Sentence:
-        """Why the server of the step `last` knew nothing of a value that the operation wrote."""
+    def of(self, operation: Operation, it: Value, last: Step) -> Iterator[Sentence]:
+        """Why the server of the step `last` knew nothing of a value that the operation wrote, if that can be told."""
         server, what = last.node, value(operation, it)
         told = list(self._told(operation, it, last))
         fates = [fate for step, message in told for fate in self._trace.fates(step, server, message)]
         self.messages |= {fate.position for fate in fates}
         if not told:
-            text = f"No server sends {what} to {server}"
-            return self._nearer(operation, it, last) or Sentence(time=last.time, node=server, text=text)
+            if self._trace.is_readable:
+                yield self._nearer(operation, it, last) or told_at(last, f"No server sends {what} to {server}")
+            return
         came = next((fate for fate in fates if fate.kind == "deliver" and fate.position < last.position), None)
         if came is not None:
             text = f"{server} {begins(came, self._trace)} with {what}, and does not store it"
-            return Sentence(time=came.time, node=server, text=text)
-        return self._fate(*told[0], server, self._lost(told[1:], server), what, last)
+            yield told_at(came, text)
+        else:
+            yield self._fate(*told[0], server, self._lost(told[1:], server), what, last)
 
     def of_request(self, operation: Operation, last: Step) -> Iterator[Sentence]:
         """Why the server of the step `last` had not heard of a request that writes no value, such as a delete."""
@@ -79,7 +81,7 @@ class Fates:
             is_late = fate is not None and fate.time - fate.sent >= LATE
             slowed = self._in_force(step.time, step.node, server) if is_late else ()
             text = f"{carried} is still on its way{late}" if late else f"{carried} has not arrived"
-            return Sentence(time=last.time, node=server, text=text, faults=tuple(one.fault.unit for one in slowed))
+            return replace(told_at(last, text), faults=tuple(one.fault.unit for one in slowed))
         again = "" if not later else ", and so is a later one" if later == 1 else f", and so are {later} later ones"
         before = self._trace.before(server, fate.position)
         if before is not None and before.kind == "kill":
@@ -90,7 +92,7 @@ class Fates:
             faults = tuple(cuts or (unit.fault.unit for unit in units if unit.fault.family == "messages.loss"))
             why = f": the link from {fate.src} to {server} is cut" if cuts else " (messages.loss)" if faults else ""
         text = f"{carried} is lost{again}{why}"
-        return Sentence(time=fate.time, node=server, text=text, faults=faults, position=fate.position)
+        return replace(told_at(fate, text), faults=faults)
 
     def kills(self, step: Step) -> tuple[int, ...]:
         """The faults that have the node of the step down."""

@@ -13,9 +13,9 @@ from ...nemesis.cluster import PRIMARY_ROLES
 from ..clients import client_names
 from ..faults import active, spans
 from ..server_record import ServerRecord
-from ..words import answer, clipped, keyed_request, plain
+from ..words import answer, clipped, counted, keyed_request, plain
 from .details import of_fault
-from .event_sentences import acknowledges, asks
+from .event_sentences import acknowledges, asks, with_name
 from .story import Mark, Sentence, Story
 from .suspects import named_operations
 
@@ -37,16 +37,19 @@ def outline(history: History, verdicts: Sequence[Verdict], servers: ServerRecord
     shown = sorted(recorded, key=lambda each: (each.index == evidence.culprit, each.outcome == "ok"))[-OPERATIONS:]
     names = client_names(history.operations)
     first, last = min(each.invoked for each in shown), max(each.completed or each.invoked for each in shown)
+    during = active(spans(history.nemesis), first, last)
     faults = [
         replace(of_fault(each.start, each.family, each.detail or " ".join(each.targets), ()), aside=True)
-        for each in active(spans(history.nemesis), first, last)[-FAULTS:]
+        for each in during[-FAULTS:]
     ]
     leaders = [] if servers is None else list(_leaders(servers, first, last))[-LEADERS:]
     told = [*faults, *leaders, *(_operation(each, names[each.process], servers) for each in shown)]
+    told = [replace(each, text=with_name(each.text, each.operation, evidence)) for each in told]
     told[-1] = replace(told[-1], time=shown[-1].completed or shown[-1].invoked)  # the wrong answer comes last
     notes = (
         f"The evidence has {len(recorded):,} operations; {len(shown)} are shown." * (len(recorded) > len(shown)),
         "The faults shown were active at that time; it is not known whether the failure needs them." * bool(faults),
+        f"{counted(len(during), 'fault')} were active in all; the latest are shown." * (len(during) > len(faults)),
     )
     return Story(sentences=tuple(sorted(told, key=lambda each: each.time)), note=" ".join(filter(None, notes)))
 

@@ -7,13 +7,15 @@ counts only if the server made it while handling that request, or if no other op
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from msgspec.structs import replace
+
 from ...histories.operation import Operation, Value
 from ..words import keyed_request
-from .event_sentences import ASKS, written
+from .event_sentences import ASKS, kind, written
 from .state_changes import briefly, changes_of
 from .steps import ABSENT, Change, Step
-from .story import Sentence
-from .trace import Trace, is_place_of, occurrences
+from .story import Sentence, told_at
+from .trace import Trace, is_place_of, mentions, occurrences
 
 MOST: Final = 200
 """Number of operations before the violation that are examined."""
@@ -23,19 +25,46 @@ def repeats(trace: Trace, operations: Sequence[Operation], last: Step) -> Iterat
     """A sentence for each operation that was carried out again up to the step `last`, the latest operation first."""
     writes = [each for each in operations if each.f not in ASKS and each.invoked <= last.time]
     for operation in reversed(writes[-MOST:]):
-        copies = _copies(trace, operation, last)
-        found = next(_second_times(trace, operation, writes, last), None) if len(copies) > 1 else None
+        if operation.f == "txn":
+            copies, found = _transaction_again(trace, operation, last)
+        else:
+            copies = _copies(trace, operation, last)
+            found = next(_second_times(trace, operation, writes, last), None) if len(copies) > 1 else None
         if found is None or found[0].position < copies[1].position:
             continue
         step, change = found
         client = copies[0].src
         sendings = {each.caused_by for each in copies if each.position <= step.position}
         why = f"{client} had no answer and sent it again" if len(sendings) > 1 else "the request arrived twice"
-        text = (
-            f"{client}'s {keyed_request(operation, 40)} is carried out again, since {why}: "
-            f"{trace.server(step)} {briefly(change)}"
-        )
-        yield Sentence(time=step.time, node=step.node, text=text, position=step.position, repeats=operation.index)
+        what = keyed_request(operation, 40)
+        what = f"transaction ({what})" if operation.f == "txn" else what
+        text = f"{client}'s {what} is carried out again, since {why}: {trace.server(step)} {briefly(change)}"
+        yield replace(told_at(step, text), repeats=operation.index)
+
+
+def lost_answer(trace: Trace, operation: Operation, until: int) -> Iterator[Sentence]:
+    """The first reply to a request of the operation that was lost before a position."""
+    for request in trace.requests(operation):
+        for step in trace.of(request.node, request.position, until):
+            sent = [message for dst, message in step.sends if dst == request.src and step.changes]
+            for fate in (fate for message in sent for fate in trace.fates(step, request.src, message)):
+                if fate.kind == "drop" and fate.position < until:
+                    yield told_at(fate, f"{kind(fate.subject)} from {fate.src} to {fate.node} is lost")
+                    return
+
+
+def _transaction_again(trace: Trace, operation: Operation, last: Step) -> tuple[list[Step], tuple[Step, Change] | None]:
+    """Two equal requests of a transaction that both made a server store one of its values, and the second change."""
+    steps = [each for each in operation.input if isinstance(each, tuple)] if isinstance(operation.input, tuple) else []
+    writes = [(each[1], each[2]) for each in steps if len(each) == 3 and each[0] in ("append", "w", "write")]
+    first: dict[object, Step] = {}
+    for step in (each for each in trace.requests(operation) if each.position <= last.position):
+        for change in changes_of(step):
+            if any(change.path[-1:] == (key,) and mentions(change.after, value) for key, value in writes):
+                earlier = first.setdefault((step.node, repr(step.subject), change.path), step)
+                if earlier is not step and not trace.killed(step.node, earlier.position, step.position):
+                    return [earlier, step], (step, change)
+    return [], None
 
 
 def _copies(trace: Trace, operation: Operation, last: Step) -> list[Step]:

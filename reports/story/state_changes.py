@@ -1,7 +1,7 @@
 """Puts the state changes of a step into words: `sets token from 0 to 2`, `drops 3, 6 from values`."""
 
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from enum import Enum
 from itertools import islice
@@ -46,9 +46,16 @@ def in_words(change: Change, limit: int) -> str:
 
 
 def briefly(change: Change) -> str:
-    """The change as a short verb phrase, without its values if they are long."""
+    """The change as a short verb phrase. Long values are left out, and a long record has only its first fields."""
     words, values, without = _phrase(change)
-    return (words if sum(map(len, values)) <= BRIEF else without).format(place(change), *values)
+    if sum(map(len, values)) <= BRIEF:
+        return words.format(place(change), *values)
+    parts = _differing(change)
+    names = {part.path[-1] for part in parts}
+    outlines = [_outline(each, names) for each in (change.before, change.after) if each is not ABSENT]
+    if all(outlines):
+        return words.format(place(change), *outlines)
+    return briefly(parts[0]) if parts else without.format(place(change))
 
 
 def place(change: Change) -> str:
@@ -104,19 +111,32 @@ def _phrase(change: Change) -> tuple[str, tuple[str, ...], str]:
     return "sets {0} from {1} to {2}", (describe(before), describe(after)), "changes {0}"
 
 
+def _outline(record: object, names: Collection[object]) -> str:
+    """The first short fields of a record, among the `names` if there are any; "" if it has none."""
+    fields = [(name, it) for name, it in fields_of(record).items() if not names or name in names]
+    short = [(name, it) for name, it in fields if len(describe(it)) <= BRIEF // 4][:2]
+    return f"({_named(dict(short))}, …)" if short else ""
+
+
 def _has_record(thing: object) -> bool:
     return any(map(_has_record, thing)) if isinstance(thing, tuple) else isinstance(thing, msgspec.Struct)
 
 
 def _by_field(change: Change) -> Iterator[Change]:
     """A record in which one or two fields differ gives a change for each of these fields."""
-    before, after = fields_of(change.before), fields_of(change.after)
-    differing = [name for name in before if before[name] != after[name]] if before.keys() == after.keys() else []
-    if 0 < len(differing) <= 2 and len(differing) < len(before):
-        for name in differing:
-            yield from _by_field(Change((*change.path, name), before[name], after[name]))
+    parts = _differing(change)
+    if 0 < len(parts) <= 2 and len(parts) < len(fields_of(change.before)):
+        for part in parts:
+            yield from _by_field(part)
     else:
         yield change
+
+
+def _differing(change: Change) -> list[Change]:
+    """A change for each field that differs, if a record is replaced by one with the same fields."""
+    before, after = fields_of(change.before), fields_of(change.after)
+    names = [name for name in before if before[name] != after[name]] if before.keys() == after.keys() else []
+    return [Change((*change.path, name), before[name], after[name]) for name in names]
 
 
 def _without(these: Iterable[object], those: Iterable[object]) -> list[object]:

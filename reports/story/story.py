@@ -1,9 +1,11 @@
 """The story of a violation as data: its sentences, the marks of its picture, and its events."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Final, Literal
 
 import msgspec
+
+from .steps import Step
 
 MOST: Final = 10
 """How many sentences there are at most."""
@@ -16,7 +18,8 @@ class Mark(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """One row of the picture: a message from `sender` to `node`, a note or a new state at `node`, or a fault.
 
     `text` has the details. `operation` is set for the request and the answer of an operation, and the request has
-    the time at which it was `invoked`. A `minor` mark is left out when the picture has no room for it.
+    the time at which it was `invoked`. A `minor` mark is left out when the picture has no room for it. Marks with the
+    same time are ordered by the `position` of their event. A fault has a `node` if it hits only one.
     """
 
     time: int
@@ -28,6 +31,7 @@ class Mark(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     operation: int | None = None
     invoked: int | None = None
     minor: bool = False
+    position: int = 0
 
 
 class Sentence(msgspec.Struct, frozen=True, kw_only=True):
@@ -47,6 +51,11 @@ class Sentence(msgspec.Struct, frozen=True, kw_only=True):
     position: int | None = None
     repeats: int | None = None
     marks: tuple[Mark, ...] = ()
+
+    @property
+    def order(self) -> tuple[int, int]:
+        """Sorts sentences as their events happened. Several events can have the same time."""
+        return self.time, self.position or 0
 
 
 class StateChange(msgspec.Struct, frozen=True):
@@ -117,9 +126,22 @@ class Story(msgspec.Struct, frozen=True, kw_only=True):
         return (*numbered, *filter(None, (self.turn, self.note)))
 
 
+def told_at(step: Step, text: str) -> Sentence:
+    """A sentence on the event of a step."""
+    return Sentence(time=step.time, node=step.node, text=text, position=step.position)
+
+
 def shortened(sentences: Sequence[Sentence], others: int = 0) -> tuple[Sentence, ...]:
     """As many as can be read beside `others`, in the order of time, none twice; asides go first, then what is old."""
-    ordered = sorted({each.text: each for each in sentences}.values(), key=lambda sentence: sentence.time)
+    distinct = {each.text: each for each in sentences}.values()
+    ordered = sorted((each for each in distinct if not _is_in(each, distinct)), key=lambda sentence: sentence.order)
     while len(ordered) > MOST - others:
         ordered.remove(next((each for each in ordered if each.aside), ordered[0]))
     return tuple(ordered)
+
+
+def _is_in(sentence: Sentence, others: Iterable[Sentence]) -> bool:
+    """Whether a longer sentence on the same event says the same, such as `s1 becomes leader, while …`."""
+    said = sentence.text.removeprefix(sentence.node)
+    same = (each for each in others if (each.time, each.node) == (sentence.time, sentence.node))
+    return sentence.operation is None and any(said in each.text and each.text != sentence.text for each in same)

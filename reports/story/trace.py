@@ -102,6 +102,17 @@ class Trace:
                 found.setdefault(during[step.caused_by], []).append(step)
         return found
 
+    def asked_in(self, step: Step) -> Invocation | None:
+        """The operation that the message of a step asks a server for, if the message names its kind and its key."""
+        if not isinstance(step.subject, msgspec.Struct) or (index := self._operations.get(step.position)) is None:
+            return None
+        asked, parts = cast(Invocation, self._invoked[index].subject), msgspec.structs.astuple(step.subject)
+        return asked if asked.f in parts and (asked.key is None or asked.key in parts) else None
+
+    @cached_property
+    def _operations(self) -> dict[int, int]:
+        return {step.position: operation for operation, steps in self._requests.items() for step in steps}
+
     def is_retry(self, step: Step) -> bool:
         """Whether the server has received an equal request of the same operation before."""
         return step.position in self._retries
@@ -165,6 +176,13 @@ class Trace:
         """Whether only the messages are known (message_steps.py): then nobody knows what servers have."""
         return any(step.kind == "send" for step in self.steps)
 
+    @cached_property
+    def is_readable(self) -> bool:
+        """Whether values can be seen in the messages between servers. In a binary format they cannot."""
+        sent = (message for step in self.steps if step.node in self.servers for _, message in step.sends)
+        payloads = (data for message in sent if isinstance(data := getattr(message, "data", None), bytes))
+        return not any(re.search(rb"[\x00-\x08\x0e-\x1f\x80]", data) for data in payloads)
+
     def reply(self, fate: Step) -> Step | None:
         """Where the answer to a message came, or was lost, that was delivered in the step; None if there was none."""
         return self._replies.get(fate.position)
@@ -225,6 +243,11 @@ class Trace:
         """The steps of a node between two positions, both included."""
         return (step for step in self._of[node] if first <= step.position <= last)
 
+    @cached_property
+    def kills(self) -> Sequence[Step]:
+        """The steps in which a server was killed."""
+        return [step for step in self.steps if step.kind == "kill" and step.node in self.servers]
+
     def killed(self, node: str, first: int, last: int) -> Step | None:
         """The last time that the node was killed between two positions."""
         return next((step for step in reversed(list(self.of(node, first, last))) if step.kind == "kill"), None)
@@ -264,6 +287,11 @@ class Trace:
         """Whether the server knew of the value after the step at that position."""
         turns = [turn for turn in self.turns(server, key, value) if turn.step.position <= position]
         return bool(turns) and turns[-1].knows
+
+    def senders(self, server: str, key: Value, value: Value, position: int) -> set[str]:
+        """The nodes from which the server has received a message with the value of the key, up to a position."""
+        steps = (step for step in self.of(server, 0, position) if step.kind == "deliver")
+        return {step.src for step in steps if self.tells(step.subject, key, value)}
 
     def assignments(self, server: str, key: Value, first: int, last: int) -> list[tuple[Step, Change]]:
         """The steps between two positions in which the server gave the key itself another value, with that change."""

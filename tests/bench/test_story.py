@@ -51,7 +51,7 @@ def test_a_broken_invariant_is_walked_back_from(tmp_path: Path) -> None:
     test = Test(system="causal_broadcast", bug="standing-clock", seed=0)
     texts = [sentence.text for sentence in told(run(test, tmp_path / "run")).sentences]
     assert "c3 adds 4" in texts
-    assert texts[-1].startswith("s4 gets Ask from c3")
+    assert texts[-1].startswith("s4 gets Ask (add 4) from c3")
 
 
 def test_nothing_is_looked_for_where_nothing_is_wrong(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

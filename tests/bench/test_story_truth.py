@@ -10,6 +10,7 @@ from failing_runs import EVERY_SYSTEM, failing_run
 from splitbrain import Test, run
 from splitbrain.bench.preparation import prepare
 from splitbrain.bench.run import RunResult
+from splitbrain.bench.shrinking.smallest import keep_smallest
 from splitbrain.bench.story.rerun import observed
 from splitbrain.reports.story.repeats import repeats
 from splitbrain.reports.story.trace import Trace
@@ -37,10 +38,22 @@ def assert_true(result: RunResult) -> None:
         if at and (reached := re.search(r"after it has reached (.*)", sentence.text)):
             during = (each for each in received if operation.invoked <= each[3] <= (operation.completed or 0))
             assert set(re.split(", | and ", reached[1])) <= {dst for dst, _, src, _ in during if src == at[2]}
+        if lacks := re.search(r"answers (\[.*\]), without (\d+)", sentence.text):
+            assert lacks[2] not in re.findall(r"\d+", lacks[1]), sentence.text
+        if has := re.search(r'it has received (?:.*? = )?(\d+|".*?")', sentence.text):
+            fields = (each["fields"] for each in lines if each["kind"] == "deliver" and each["dst"] == sentence.node)
+            contents = (json.dumps([it for name, it in each.items() if name != "number"]) for each in fields)
+            assert any(re.search(rf"(?<!\d){has[1].strip(chr(34))}(?!\d)", each) for each in contents), sentence.text
+        if lost := re.fullmatch(r"(\w+) from (\w+) to (\w+) is lost", sentence.text):
+            assert ("drop", lost[2], lost[3], sentence.time) in messages, sentence.text
+        if "No server sends" in sentence.text:
+            assert len(servers["names"]) > 1, sentence.text
         for mark in sentence.marks:
             if mark.sender:
                 assert ("drop" if mark.kind == "lost" else "deliver", mark.sender, mark.node, mark.time) in messages
     assert story.events
+    orders = [each.order for each in story.sentences[:-1] if each.position is not None]
+    assert orders == sorted(orders)
     for event in story.events:
         line = lines[event.position]
         assert (line["kind"], line["dst"], line["time"]) == (event.kind, event.node, event.time)
@@ -58,6 +71,32 @@ def test_a_redirected_request_is_told_at_the_server_that_answered(tmp_path: Path
     text = "\n".join(result.record.story.lines())
     assert "c0 replaces y = 17 with 19 at s1 (leader)" in text
     assert "answers 19: it has received y = 21, but has not applied it" in text
+
+
+@pytest.mark.parametrize(
+    ("name", "bug", "workload", "seed", "told"),
+    [
+        ("kafka", "sends-twice", "kafka", 1000, "answers [[1, 3], [2, 3]]."),
+        ("kafka", "own-offsets", "kafka", 0, "at s2, which answers 0."),
+        ("mvcc", "forgets-commits", "append", 0, "c0's transaction (append 4 to 1, append 5 to 2) is carried out"),
+        ("mvcc", "guards-writes-only", "append", 0, "c0 runs T2 (read 2, append 3 to 0)"),
+        ("exactly_once", "small-table", "kv", 0, '2. s1 gets Request (append "13 " on x) from c2'),
+        ("exactly_once", "volatile-table", "kv", 1006, "Reply from s1 to c0 is lost."),
+        ("broadcast", "no-resend", "broadcast", 0, "reads at s1"),
+        ("sharded", "skips-configurations", "sharded", 0, "to (number 2, …) and sends Ask"),
+    ],
+)
+@pytest.mark.slow
+def test_the_story_of_the_smallest_run_is_true(
+    name: str, bug: str, workload: str, seed: int, told: str, tmp_path: Path
+) -> None:
+    result = run(Test(system=name, bug=bug, workload=workload, seed=seed), tmp_path / "run", trials=False)
+    smallest, _ = keep_smallest(result, tmp_path / "run", 100, lambda _: None)
+    assert smallest is not None
+    assert smallest.record.story is not None
+    assert_true(smallest)
+    assert told in "\n".join(smallest.record.story.lines())
+    assert {*re.findall(r'"(s\d)"', smallest.record.sentence)} <= {f"s{n + 1}" for n in range(smallest.test.servers)}
 
 
 def repeated(test: Test) -> list[str]:

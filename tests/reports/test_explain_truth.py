@@ -231,3 +231,16 @@ def test_no_evidence_however_wrong_makes_it_say_what_is_not_so() -> None:
         assert len(matching) == 1, (text, matching)
         said.update(matching)
     assert all(said[check.__name__] >= 5 for check in CHECKS), said
+
+
+def test_a_versioned_put_counts_as_the_writer_of_the_next_version() -> None:
+    steps: list[Step] = [
+        (0, "put", ("a", 0), True, "ok", 0, 1),
+        (1, "put", ("b", 1), True, "ok", 2, 3),
+        (1, "put", ("c", 7), False, "ok", 4, 5),
+        (2, "get", None, ("a", 1), "ok", 6, 7),
+    ]
+    history = build(steps)
+    sentence = explain(judge(history, "stale read", range(4)), history)[0]
+    assert 'the put of ["b", 1]' in sentence
+    assert sentence.endswith('nothing wrote ["a", 1] after it')

@@ -73,9 +73,9 @@ def test_who_had_refused_what_was_acknowledged_is_named() -> None:
     wire.done(1)
     assert wire.story([0, 1], ["n0", "n1", "n2", "n3"], {"0": "x"}) == [
         "c0 writes x = 7 through n1, and n0 sends copy to n1 and n2, and without success to n3, "
-        "and acknowledges it after copy_ok (done True) from n1 and copy_ok (done False) from n2",
+        "and acknowledges it after copy_ok (done true) from n1 and copy_ok (done false) from n2",
         "c1 reads x at n2, which answers null, although it has received x = 7 and answered that with "
-        "copy_ok (done False)",
+        "copy_ok (done false)",
     ]
 
 

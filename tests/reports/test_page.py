@@ -1,5 +1,6 @@
 """The page is one file, equal to the byte for equal runs, and nothing in it can be more than text."""
 
+import re
 from html.parser import HTMLParser
 
 import pytest
@@ -144,6 +145,21 @@ def test_long_values_are_shortened() -> None:
     text = page([(0, "write", "v" * 100_000, None, "ok", 0, 10), *STEPS[1:]])
     assert "(100,002 characters)" in text
     assert "v" * 300 not in text
+
+
+def test_the_wrong_answer_is_red_in_the_title_and_in_its_step() -> None:
+    text = page()
+    assert '>Process 2 read x = <b class="bad">4</b>, although' in text
+    assert 'the system answers <b class="bad">4</b>.' in text
+
+
+def test_a_fault_stands_on_the_lane_of_its_server_or_across_all_lanes() -> None:
+    pause = NemesisEvent(what="start", time=35 * MS, unit=1, fault="pause", targets=("n1",))
+    history = build(STEPS, nemesis=[NEMESIS[0], pause])
+    servers = ServerRecord(names=("n1", "n2"), asked={0: "n1", 1: "n1", 2: "n2"}, roles=(), logs=())
+    text = render(record(), history, [judge(history, "stale read", [0, 1, 2])], servers)
+    rows = re.findall(r'class="row fault( across)?".*?--x:([\d.]+)', text, re.DOTALL)
+    assert rows == [(" across", "50.0"), ("", "70.0")]  # n1 is the fourth of five lanes.
 
 
 def test_a_valid_run_has_no_evidence() -> None:

@@ -3,7 +3,11 @@
 import pytest
 
 from splitbrain.reports.story.state_changes import briefly, describe, lost_in_restart
-from splitbrain.reports.story.steps import ABSENT, Change, Step
+from splitbrain.reports.story.steps import ABSENT, Change, FieldTuple, Step
+
+
+def entry(version: int, text: str) -> FieldTuple:
+    return FieldTuple((text, version), ("text", "version"))
 
 
 @pytest.mark.parametrize(
@@ -16,6 +20,8 @@ from splitbrain.reports.story.steps import ABSENT, Change, Step
         (Change(("vector",), (1, 0), (1, 1)), "sets vector from [1, 0] to [1, 1]"),
         (Change(("log",), (), (4, 5), added=True), "adds 4, 5 to log"),
         (Change(("blob",), "a" * 99, "b"), "changes blob"),
+        (Change(("x",), ABSENT, entry(1, "a" * 99)), "sets x to (version 1, …)"),
+        (Change(("x",), entry(1, "a" * 99), entry(2, "b" * 99)), "sets x from (version 1, …) to (version 2, …)"),
     ],
 )
 def test_a_change_in_words(change: Change, words: str) -> None:

@@ -18,6 +18,11 @@ def test_operations_leaders_and_faults_stand_at_their_times() -> None:
         assert f'class="{kind}" d="{path}"' in svg
 
 
+def test_ticks_are_at_round_times() -> None:
+    assert list(Axis(1130 * MS, 2480 * MS, 100 * MS).ticks()) == [n * MS for n in range(1300, 2400, 200)]
+    assert list(Axis(5, 5, 0).ticks()) == [5]
+
+
 def test_its_size_does_not_grow_with_the_run() -> None:
     operations = build([(n % 3, "write", n, None, "ok", 2 * n, 2 * n + 1) for n in range(3000)]).operations
     assert len(timeline(Axis(0, 6000 * MS, 0), operations, client_names(operations), (), None, None)) < 2000
