@@ -3,8 +3,10 @@
 import os
 import re
 import shlex
-from collections.abc import Iterator, Mapping
+from collections import ChainMap
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
+from itertools import pairwise
 from pathlib import Path
 from typing import Any, Final
 
@@ -39,7 +41,7 @@ LOGINS: Final[Mapping[str, Mapping[str, str]]] = {
         "password": "POSTGRES_PASSWORD POSTGRESQL_PASSWORD PATRONI_SUPERUSER_PASSWORD PGPASSWORD_SUPERUSER",
         "database": "POSTGRES_DB POSTGRESQL_DATABASE",
     },
-    "nats": {"user": "--user", "password": "--pass --auth"},
+    "nats": {"user": "--user NATS_USERNAME", "password": "--pass --auth NATS_PASSWORD NATS_TOKEN"},
     "rabbitmq": {
         "user": "RABBITMQ_DEFAULT_USER RABBITMQ_USERNAME",
         "password": "RABBITMQ_DEFAULT_PASS RABBITMQ_PASSWORD",
@@ -47,22 +49,43 @@ LOGINS: Final[Mapping[str, Mapping[str, str]]] = {
     },
     "mariadb": {
         "user": "MARIADB_USER MYSQL_USER",
-        "password": "MARIADB_PASSWORD MYSQL_PASSWORD MARIADB_ROOT_PASSWORD MYSQL_ROOT_PASSWORD",
+        "password": "MARIADB_PASSWORD MYSQL_PASSWORD",
         "database": "MARIADB_DATABASE MYSQL_DATABASE",
     },
 }
 """For each setting, the flags and variables by which the official and Bitnami's images take it."""
+PORTS: Final = {
+    "etcd": "--listen-client-urls ETCD_LISTEN_CLIENT_URLS",
+    "redis": "--port REDIS_SENTINEL_PORT_NUMBER VALKEY_SENTINEL_PORT_NUMBER REDIS_PORT_NUMBER VALKEY_PORT_NUMBER",
+    "postgres": "--port --p PGPORT POSTGRESQL_PORT_NUMBER",
+    "zookeeper": "ZOOKEEPER_CLIENT_PORT ZOO_PORT_NUMBER",
+    "nats": "--port --p NATS_CLIENT_PORT_NUMBER",
+    "rabbitmq": "RABBITMQ_NODE_PORT RABBITMQ_NODE_PORT_NUMBER",
+    "mariadb": "--port MYSQL_TCP_PORT MARIADB_PORT_NUMBER",
+}
+"""The flags and variables that end in the port for clients, if a server does not use the usual one."""
 SENTINEL_PORT: Final = 26379
 LOCAL: Final = {"": "127.0.0.1", "0.0.0.0": "127.0.0.1", "[::]": "[::1]"}
 
 
 class _Service(msgspec.Struct):
     image: str = ""
+    entrypoint: str | list[str] | None = None
     command: str | list[str] | None = None
     ports: list[str | dict[str, Any]] | None = None
     environment: dict[str, str | None] | list[str] | None = None
     env_file: str | list[str | dict[str, Any]] = []
     network_mode: str = ""
+    profiles: list[str] = []
+
+
+class _Base(msgspec.Struct):
+    service: str
+    file: str = ""
+
+
+class _Include(msgspec.Struct):
+    path: str | list[str]
 
 
 class _Compose(msgspec.Struct):
@@ -101,22 +124,70 @@ def read_compose(path: Path, choice: str) -> tuple[dict[str, Any], tuple[str, ..
     variables = {**_dotenv(path.parent / ".env"), **os.environ}
     data = None
     for file in files:
-        data = _merged(data, _load(file))
+        data = _merged(data, _with_others(file, variables))
     if not isinstance(data, dict) or "services" not in data:
         raise UsageError("it has no `services`, so it is not a compose file: describe the cluster in a TOML file")
     compose = msgspec.convert(interpolated(data, variables), _Compose)
     client = _client(compose, choice or str(compose.extension.get("client", "")))
-    services = {name: service for name, service in compose.services.items() if _kind(service) == client}
     recipe = shlex.join(["docker", "compose", *(word for file in files for word in ("-f", file.name))])
     found: dict[str, Any] = {"recipe": recipe, **compose.extension, "client": client}
     notes: tuple[str, ...] = ()
+
+    def values_of(name: str) -> dict[str, str]:
+        return _values(compose.services[name], compose, path.parent, variables) if name in compose.services else {}
+
     if not found.get("nodes"):
-        found["nodes"], notes = _nodes(services or compose.services, client, by_image=bool(services))
-    values: dict[str, str] = {}
-    for name in found["nodes"]:
-        if name in compose.services:
-            values = _values(compose.services[name], compose, path.parent, variables) | values
-    return _login(client, values) | found, notes
+        found["nodes"], notes = _nodes(_candidates(compose, client, variables), client, values_of)
+    return _login(client, dict(ChainMap(*map(values_of, found["nodes"])))) | found, notes
+
+
+def _with_others(path: Path, variables: Mapping[str, str], around: tuple[Path, ...] = ()) -> Any:
+    """The content of a file, with the files that it includes and the services that its services extend."""
+    if path.resolve() in around:
+        raise UsageError(f"{path.name} includes or extends itself: remove the cycle")
+    data, around = _load(path), (*around, path.resolve())
+    if not isinstance(data, dict) or not isinstance(services := data.get("services", {}), dict):
+        return data
+    if len(around) > 1:
+        _anchor(data, str(path.parent).replace("$", "$$"))
+
+    def extended(name: str, chain: tuple[str, ...] = ()) -> Any:
+        service = services.get(name)
+        if not isinstance(service, dict) or "extends" not in service or name in chain:
+            return service
+        base = msgspec.convert(interpolated(service["extends"], variables), str | _Base)
+        base = _Base(base) if isinstance(base, str) else base
+        if not base.file or (path.parent / base.file).resolve() == around[-1]:
+            return _merged(extended(base.service, (*chain, name)), service)
+        return _merged(_services(_with_others(path.parent / base.file, variables, around)).get(base.service), service)
+
+    if services:
+        data["services"] = {name: extended(name) for name in services}
+    included = None
+    for entry in msgspec.convert(interpolated(data.get("include") or [], variables), list[str | _Include]):
+        names = entry if isinstance(entry, str) else entry.path
+        for name in [names] if isinstance(names, str) else names:
+            included = _merged(included, _with_others(path.parent / name, variables, around))
+    return data if included is None else _merged(included, data)
+
+
+def _anchor(data: dict[str, Any], directory: str) -> None:
+    """Make the paths of `env_file` and of secrets begin at the directory of the file that has them."""
+    for service in _services(data).values():
+        if isinstance(service, dict) and (given := service.get("env_file")):
+            service["env_file"] = [os.path.join(directory, name) for name in _paths(given)]
+    for secret in data["secrets"].values() if isinstance(data.get("secrets"), dict) else ():
+        if isinstance(secret, dict) and "file" in secret:
+            secret["file"] = os.path.join(directory, str(secret["file"]))
+
+
+def _paths(env_file: Any) -> list[str]:
+    entries = env_file if isinstance(env_file, list) else [env_file]
+    return [str(each.get("path") if isinstance(each, dict) else each) for each in entries]
+
+
+def _services(data: Any) -> dict[str, Any]:
+    return data["services"] if isinstance(data, dict) and isinstance(data.get("services"), dict) else {}
 
 
 def _load(path: Path) -> Any:
@@ -160,23 +231,41 @@ def _client(compose: _Compose, choice: str) -> str:
     return kinds[0]
 
 
-def _nodes(services: Mapping[str, _Service], client: str, by_image: bool) -> tuple[dict[str, str], tuple[str, ...]]:
+def _candidates(compose: _Compose, client: str, variables: Mapping[str, str]) -> dict[str, _Service]:
+    """The services that may be servers. A service with a profile runs only on request, so the others are preferred."""
+    chosen = {*variables.get("COMPOSE_PROFILES", "").split(",")}
+    possible = {name: service for name, service in compose.services.items() if _kind(service) in (client, "")}
+    running = {name: each for name, each in possible.items() if not each.profiles or chosen & {"*", *each.profiles}}
+    services = running if client in map(_kind, running.values()) else possible
+    if client not in map(_kind, services.values()):
+        return services
+    # Beside known images, other services are proxies or exporters. But sentinels are often built from a Dockerfile.
+    return {name: each for name, each in services.items() if _kind(each) or (client == "redis" and not each.image)}
+
+
+def _nodes(
+    services: Mapping[str, _Service], client: str, values_of: Callable[[str], Mapping[str, str]]
+) -> tuple[dict[str, str], tuple[str, ...]]:
     if ":" in client:
         raise UsageError(f"the ports of {client} are not known: add `nodes` to {EXTENSION}")
     usual = client_named(client).port
     nodes = {}
     for name, service in services.items():
-        flags, published = _flags(service), dict(_published(service))
-        ports = [flags.get("--port", "") if by_image else "", str(usual), str(SENTINEL_PORT) * (client == "redis")]
-        if by_image and service.network_mode == "host":
-            published = {port: f"127.0.0.1:{port}" for port in ports if port}
-        if by_image and len(published) == 1:
-            ports += published
+        published, ports = dict(_published(service)), [str(usual), *[str(SENTINEL_PORT)] * (client == "redis")]
+        if "sentinel" in f"{service.image} {service.entrypoint} {service.command}":
+            ports.reverse()
+        if _kind(service):
+            values = values_of(name)
+            given = ",".join(values.get(each, "") for each in PORTS[client].split())
+            ports = [*re.findall(r"(?:^|[:,])(\d+)/?(?=,|$)", given), *ports]
+            if service.network_mode == "host":
+                published = {port: f"127.0.0.1:{port}" for port in ports}
+            ports += published if len(published) == 1 else ()
         if address := next((published[port] for port in ports if port in published), None):
             nodes[name] = address
     if not nodes:
         raise UsageError(f'no service of {client} publishes a fixed port: add ports: ["{usual}:{usual}"] or the like')
-    hidden = ", ".join(name for name in services if name not in nodes and by_image)
+    hidden = ", ".join(name for name, service in services.items() if name not in nodes and _kind(service))
     return nodes, (f"{hidden}: no fixed port is published, so no client and no fault goes there",) if hidden else ()
 
 
@@ -192,23 +281,27 @@ def _published(service: _Service) -> Iterator[tuple[str, str]]:
                 yield str(port), f"{LOCAL.get(host, host)}:{int(outer) + step}"
 
 
-def _flags(service: _Service) -> dict[str, str]:
-    """The long options of the service's command, also inside `sh -c`."""
+def _flags(*commands: str | list[str] | None) -> dict[str, str]:
+    """The options in the commands, also inside `sh -c`. All get two dashes, and PostgreSQL's `-c a=b` is `--a=b`."""
     try:
-        words = shlex.split(service.command) if isinstance(service.command, str) else service.command or []
-        if len(words) == 3 and words[0].endswith("sh"):
-            words = shlex.split(words[2])
+        words = [word for each in commands for word in (shlex.split(each) if isinstance(each, str) else each or ())]
+        if len(words) > 2 and words[0].endswith("sh") and words[-2].endswith("c"):
+            words = shlex.split(words[-1].replace("\\\n", " "), comments=True)
     except ValueError:
         return {}
-    pairs = zip(words, [*words[1:], ""], strict=False)
-    return dict(word.partition("=")[::2] if "=" in word else (word, after) for word, after in pairs if word[:2] == "--")
+    flags = {}
+    for word, after in pairwise([*words, ""]):
+        if word.startswith("-"):
+            name, sign, value = (after if word == "-c" else word).partition("=")
+            flags[f"--{name.lstrip('-')}"] = value if sign else after
+    return flags
 
 
 def _values(service: _Service, compose: _Compose, directory: Path, variables: Mapping[str, str]) -> dict[str, str]:
     """The service's variables and flags. `NAME_FILE` with the path of a secret counts as `NAME`."""
     values: dict[str, str] = {}
-    for file in [service.env_file] if isinstance(service.env_file, str) else service.env_file:
-        values |= _dotenv(directory / (file if isinstance(file, str) else str(file.get("path"))))
+    for file in _paths(service.env_file):
+        values |= _dotenv(directory / file)
     for name, value in _mapping(service.environment).items():
         values[name] = variables.get(name, "") if value is None else value
     for name, value in list(values.items()):
@@ -217,7 +310,7 @@ def _values(service: _Service, compose: _Compose, directory: Path, variables: Ma
             file, variable = secret.get("file", ""), secret.get("environment", "")
             text = read_text(directory / str(file)).rstrip("\r\n") if file else variables.get(variable, "")
             values[name.removesuffix("_FILE")] = text
-    for flag, value in _flags(service).items():
+    for flag, value in (_flags(service.entrypoint, service.command) | _flags(values.get("REDIS_ARGS"))).items():
         values[flag] = values.get(value.strip("${}"), value) if value.startswith("$") else value
     return values
 
@@ -229,6 +322,9 @@ def _login(client: str, values: Mapping[str, str]) -> dict[str, str]:
         for name in reversed(names.split())
         if values.get(name)
     }
+    root = values.get("MARIADB_ROOT_PASSWORD") or values.get("MYSQL_ROOT_PASSWORD")
+    if client == "mariadb" and root and not login.keys() >= {"user", "password", "database"}:
+        return {**login, "user": "root", "password": root}  # any other user has rights only in the database
     return {"user": "root", **login} if client == "etcd" and login else login
 
 

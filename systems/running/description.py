@@ -26,6 +26,8 @@ DEFAULTS: Final = {"time": 60 * SECOND, "rate": 100}
 WORKLOADS: Final = ("register", "readers", "set", "bank", "queue", *TRANSACTIONAL)
 """The workloads that touch nothing outside the run's own data. Compaction, for example, would."""
 ENCRYPTED: Final = ("rediss", "valkeys", "amqps", "etcds")
+OF_DRIVERS: Final = ("application_name", "connect_timeout", "target_session_attrs", "heartbeat", "charset")
+"""Parameters that applications have in their URLs, and that a test does not need."""
 PORTS: Final = {"amqps": 5671, "sentinel": 26379}
 
 
@@ -123,7 +125,7 @@ def _url(url: str) -> dict[str, Any]:
     if "master" in found.settings and not path.isdecimal():
         given["master"], _, given["database"] = path.partition("/")
     given |= dict(pair.partition("=")[::2] for pair in query.split("&") if pair)
-    given = {name: unquote(value) for name, value in given.items()} | secrets_of(url)
+    given = {name: unquote(value) for name, value in given.items() if name not in OF_DRIVERS} | secrets_of(url)
     if given.keys() & {"recipe", "target", "commands"}:
         raise UsageError("commands belong in a cluster file")
     options = {name: given.pop(name) for name in options_of(found) if name in given}

@@ -26,6 +26,8 @@ WINDOW: Final = 20
 """Failures and latency are judged over this many consecutive operations at a server."""
 SLOWER, LATER = 5, 100 * MILLISECOND
 """A server is slow if its median latency has grown both by this factor and by this time since the first window."""
+LASTING: Final = 2 * SECOND
+"""Slowness is a symptom when it has lasted this long, because a busy machine stalls for moments without any fault."""
 WRITES: Final = ("write", "add", "transfer")
 SILENT: Final = "did not answer"
 
@@ -58,6 +60,7 @@ class _Server:
     failures: int = 0
     latencies: deque[int] = field(default_factory=lambda: deque(maxlen=WINDOW))
     usual_latency: float | None = None
+    slow_since: int | None = None
 
 
 class Observers:
@@ -125,8 +128,10 @@ class Observers:
                 server.failures = server.failures + 1 if outcome == "fail" else 0
                 if server.failures >= WINDOW:
                     self._note(name, "refused operations", op.time)
-                if outcome == "ok" and _is_slow(server, now - op.time):
-                    self._note(name, "answered slowly", op.time)
+                if outcome == "ok":
+                    server.slow_since = (server.slow_since or now) if _is_slow(server, now - op.time) else None
+                    if server.slow_since and now - server.slow_since >= LASTING:
+                        self._note(name, "answered slowly", server.slow_since)
 
     def looked(self, name: str, status: Status | None, asked: int) -> None:
         """Take in a server's answer to a question at the time `asked`; None if it gave none."""

@@ -61,6 +61,8 @@ def explained(cluster: RunningCluster, error: Exception) -> str:
     reason = cluster.masked(reason_of(error))
     if _is_login(error) and not cluster.secrets:
         return f"{reason} (no password is given: set SPLITBRAIN_PASSWORD)"
+    if reason == "no primary":
+        return "no server takes writes: add the address of the primary"
     if isinstance(error, ConnectionResetError | TimeoutError):
         return f"{reason} (is it up, and does it need tls=on?)" if cluster.settings["tls"] == "off" else reason
     return reason

@@ -22,10 +22,10 @@ from ....nemesis.fault import Effect
 from ....reports.record import Finding, Grade
 from ....reports.server_record import ServerRecord
 from ....reports.words import printable
-from ....systems.database import Site
+from ....systems.database import Connection, Site
 from ....systems.running.names import secrets_of
 from ....systems.system import System
-from ...actions import Action, Arm, Completed, Discard, Heal, Healed, Inject, Invoke, Report, Undo, Undone
+from ...actions import Action, Arm, Completed, Discard, Heal, Healed, Inject, Invoke, Lost, Report, Undo, Undone
 from ...interrupts import PRESSES
 from ...test import Test
 from ..base import BaseWorld
@@ -71,6 +71,7 @@ class RunningWorld(BaseWorld[Any]):
             say(f"warning: {warning}")
         options = {name: values[0] for name, values in system.options.items()} | dict(test.options)
         self._sites = self._survey.cluster.sites(self._prefix, test.timeout / SECOND, options)
+        self._contacts = [site for site in self._sites if site.name in self._client.contacts(self._survey.statuses)]
         self._clock = MonotonicClock(time.monotonic_ns())
         self._recorder = Recorder(self._clock)
         self._observers = Observers(self._survey.statuses, lambda: self.now, self._recorder.role)
@@ -88,11 +89,10 @@ class RunningWorld(BaseWorld[Any]):
             if self._guardian.ask("settle").result() is GONE:
                 self._ledger.remove()
                 raise WorldError("the guardian, the process that undoes faults, could not be started")
-            contacts = [site for site in self._sites if site.name in self._client.contacts(self._survey.statuses)]
-            self._set_up(replace(contacts[0], timeout=PATIENCE))
+            self._set_up(replace(self._contact(0), timeout=PATIENCE))
             self._clock.origin = time.monotonic_ns()
             self._observers.start(self._client, self._sites)
-            self._clients = [self._new_client(n, contacts[n % len(contacts)]) for n in range(self._test.clients)]
+            self._clients = [*map(self._new_client, range(self._test.clients))]
             parts = Surroundings(self._cluster, self._guardian, self._observers, lambda: self.now, self._inbox.put)
             self._commands = CommandFaults(self._test, self._system.fault_model, parts)
             self._stack = stack.pop_all()
@@ -155,7 +155,9 @@ class RunningWorld(BaseWorld[Any]):
         if isinstance(report, BaseException):
             report.args = (self._cluster.masked(str(report)),)
             raise report
-        if isinstance(report, Undone):
+        if isinstance(report, Lost):  # its clients would wait for it until the end of each phase
+            self._contacts = [site for site in self._contacts if site.name != report.server] or self._contacts
+        if isinstance(report, Undone | Lost):
             self._reconnect(first=0)
         if isinstance(report, Completed):
             self._observe(report.operation, report.outcome)
@@ -211,8 +213,22 @@ class RunningWorld(BaseWorld[Any]):
             reason = explained(self._cluster, error)
             raise UsageError(f"the run's data ({self._data}) cannot be created: {reason}") from None
 
-    def _new_client(self, number: int, site: Site) -> Client:
-        connect, sent = partial(self._client.connect, site), partial(self._recorder.sent, site.name)
+    def _contact(self, client: int) -> Site:
+        """The server to which the client with this number connects first."""
+        contacts = self._contacts
+        return contacts[client % len(contacts)]
+
+    def _new_client(self, number: int) -> Client:
+        site = self._contact(number)
+
+        def connect() -> Connection:
+            nonlocal site
+            site = self._contact(number)
+            return self._client.connect(site)
+
+        def sent(operation: int, other: str) -> None:
+            self._recorder.sent(site.name, operation, other)
+
         return Client(f"c{number}", connect, self._inbox.put, HERE, self._client.database.longest_silence, sent)
 
     def _observe(self, operation: int, outcome: Outcome) -> None:

@@ -46,6 +46,12 @@ def test_latency_and_refusals() -> None:
     assert watched.symptoms("read", Status("replica"), "fail") == {"a refused operations"}
 
 
+def test_moments_of_slowness_are_no_symptom() -> None:
+    watched = Watched()
+    for milliseconds in (1, 110, 1, 110, 1):
+        assert watched.symptoms("read", Status("replica"), milliseconds=milliseconds) == set()
+
+
 def test_a_cluster_with_two_primaries_has_not_recovered() -> None:
     watched = Watched()
     assert watched.symptoms("read", Status("leader")) == {"b became leader"}

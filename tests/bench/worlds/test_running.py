@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from compose_project import Project, example, project, until
 
-from splitbrain import Invocation, UsageError
+from splitbrain import Invocation, UsageError, load
 from splitbrain.bench.cli.main import run
 from splitbrain.bench.directories.directory import read_record, read_recorded
 from splitbrain.bench.worlds.external.programs import find
@@ -165,6 +165,11 @@ def test_an_undo_that_fails_is_left_to_clean(team: Project, monkeypatch: pytest.
     code, record = splitbrain(f"run {file} --faults kill --time 2s --rate 10")
     assert (code, record.grade, team.faults()) == (2, "unknown", {"kill"})
     assert any("run `splitbrain clean`" in warning for warning in record.warnings)
+    history, asked = load(LATEST), json.loads((LATEST / "servers.json").read_text())["asked"]
+    (lost,) = (event for event in history.nemesis if event.what == "lost")
+    later = {asked.get(str(each.index)) for each in history.operations if each.invoked > lost.time}
+    assert later
+    assert later.isdisjoint(lost.targets)
     monkeypatch.delenv("FAIL")
     until(lambda: run(["clean"]) == 0)  # the member may take longer than this recovery time
 

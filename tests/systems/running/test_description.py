@@ -139,6 +139,72 @@ def test_a_compose_file_names_images_ports_and_passwords() -> None:
     assert db.commands["kill"] == "docker compose -f compose.yaml -f compose.override.yaml kill {node}"
 
 
+@pytest.mark.parametrize(
+    ("services", "nodes", "settings"),
+    [
+        (
+            """
+  a: {image: bitnami/etcd, ports: ["1:12380", "2:12379"], environment: ["ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:12379"]}
+  b: {image: etcd, network_mode: host, command: [etcd, "-listen-client-urls=http://[::1]:3,http://127.0.0.1:3"]}
+  extra: {image: etcd, profiles: [large], ports: ["4:2379"]}""",
+            {"a": 2, "b": 3},
+            {},
+        ),
+        (
+            """
+  a: {image: "redis:7", ports: ["1:6379"], entrypoint: [sh, -ec], command: ["redis-server \\\\\\n --requirepass 'p w'"]}
+  sentinel: {build: ./sentinel, ports: ["2:26379"]}
+  proxy: {image: haproxy, ports: ["3:6379"]}
+  here: {image: redis, network_mode: host, command: redis-sentinel /etc/s.conf}
+  web: {build: ., ports: ["4:80"]}""",
+            {"a": 1, "sentinel": 2, "here": 26379},
+            {"password": "p w"},
+        ),
+        (
+            '{a: {image: redis/redis-stack, ports: ["1:6379", "2:8001"], environment: {REDIS_ARGS: --requirepass pw}}}',
+            {"a": 1},
+            {"password": "pw"},
+        ),
+        ('{a: {image: postgres, command: -c port=6000, ports: ["1:8008", "2:6000"]}}', {"a": 2}, {}),
+        ('{a: {image: nats, command: -p 5 -user u -pass pw, ports: ["1:8222", "2:5"]}}', {"a": 2}, {"password": "pw"}),
+        (
+            '{a: {image: mariadb, ports: ["1:3306"], environment: '
+            "[MYSQL_USER=u, MYSQL_PASSWORD=no database, MYSQL_ROOT_PASSWORD=pw]}}",
+            {"a": 1},
+            {"user": "root", "password": "pw"},
+        ),
+    ],
+)
+def test_ports_and_logins_of_common_images(services: str, nodes: dict[str, int], settings: dict[str, str]) -> None:
+    described("compose.yaml", f"services: {services}")
+    cluster = cluster_of("compose.yaml")
+    assert {name: address.port for name, address in cluster.nodes.items()} == nodes
+    assert settings.items() <= cluster.settings.items()
+    assert cluster.notes == ()
+
+
+def test_services_come_from_files_that_are_included_or_extended() -> None:
+    Path("db").mkdir()
+    Path("db/db.env").write_text("POSTGRES_DB=shop")
+    Path("db/common.yaml").write_text("services: {base: {image: postgres, environment: [POSTGRES_PASSWORD=pa$$s]}}")
+    Path("db/db.yaml").write_text(
+        "services:\n"
+        '  a: {extends: {file: common.yaml, service: base}, ports: ["1:5432"], env_file: db.env}\n'
+        '  b: {extends: a, ports: !override ["2:5432"]}\n'
+    )
+    described("compose.yaml", "include: [db/db.yaml]")
+    cluster = cluster_of("compose.yaml")
+    assert [address.port for address in cluster.nodes.values()] == [1, 2]
+    assert (cluster.settings["database"], cluster.secrets) == ("shop", {"password": "pa$s"})
+    with pytest.raises(UsageError, match="includes or extends itself"):
+        described("compose.yaml", "include: [{path: [compose.yaml]}]")
+
+
+def test_parameters_of_drivers_are_passed_over() -> None:
+    cluster = cluster_of("postgres://app@a/shop?connect_timeout=10&application_name=shop&sslmode=disable")
+    assert cluster.settings == {"user": "app", "database": "shop", "tls": "off"}
+
+
 def test_options_and_settings_are_listed(capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["list", "options", "etcd"]) == 0
     text = capsys.readouterr().out
