@@ -37,11 +37,10 @@ class Service(Node):
 
     def start(self, ctx: Context) -> None:
         """Boot the machine, and begin the program in it."""
-        kernel = cast("Kernel", ctx)
-        self.machine = machine = Machine(kernel, Addresses(self.servers))
+        self.machine = machine = Machine(cast("Kernel", ctx), Addresses(self.servers))
         self.network = machine.network = Network(machine)
         self.scheduler = machine.scheduler = Scheduler(machine, self.run)
-        self.scheduler.handle(kernel, _nothing)
+        self.scheduler.run()
 
     def run(self) -> None:
         """All that the process does."""
@@ -58,35 +57,43 @@ class Service(Node):
         return loaded
 
     def on_Syn(self, ctx: Kernel, src: str, msg: Syn) -> None:
-        self.scheduler.handle(ctx, self.network.receive, src, msg)
+        self.network.receive(src, msg)
+        self.scheduler.run()
         self.visited(ctx, src)
 
     def on_SynAck(self, ctx: Kernel, src: str, msg: SynAck) -> None:
-        self.scheduler.handle(ctx, self.network.receive, src, msg)
+        self.network.receive(src, msg)
+        self.scheduler.run()
         self.visited(ctx, src)
 
     def on_Data(self, ctx: Kernel, src: str, msg: Data) -> None:
-        self.scheduler.handle(ctx, self.network.receive, src, msg)
+        self.network.receive(src, msg)
+        self.scheduler.run()
 
     def on_WindowUpdate(self, ctx: Kernel, src: str, msg: WindowUpdate) -> None:
-        self.scheduler.handle(ctx, self.network.receive, src, msg)
+        self.network.receive(src, msg)
+        self.scheduler.run()
 
     def on_Fin(self, ctx: Kernel, src: str, msg: Fin) -> None:
-        self.scheduler.handle(ctx, self.network.receive, src, msg)
+        self.network.receive(src, msg)
+        self.scheduler.run()
 
     def on_Rst(self, ctx: Kernel, src: str, msg: Rst) -> None:
-        self.scheduler.handle(ctx, self.network.receive, src, msg)
+        self.network.receive(src, msg)
+        self.scheduler.run()
 
     def on_Datagram(self, ctx: Kernel, src: str, msg: Datagram) -> None:
-        self.scheduler.handle(ctx, self.network.receive_datagram, src, msg)
+        self.network.receive_datagram(src, msg)
+        self.scheduler.run()
         self.visited(ctx, src)
 
     def on_Unreachable(self, ctx: Kernel, src: str, msg: Unreachable) -> None:
-        self.scheduler.handle(ctx, self.network.receive_datagram, src, msg)
+        self.network.receive_datagram(src, msg)
+        self.scheduler.run()
 
     def on_timer_wake(self, ctx: Kernel) -> None:
         """The process has waited long enough."""
-        self.scheduler.handle(ctx, self.scheduler.expire)
+        self.scheduler.expire()
 
 
 class ServerNode(Service):
@@ -106,9 +113,8 @@ class ServerNode(Service):
 
     def run(self) -> None:
         machine = self.machine
-        assert machine.context is not None
         with outside():
-            machine.files = self.cluster.directories.boot(machine.name, machine.context.storage, lambda: machine.date)
+            machine.files = self.cluster.directories.boot(machine.name, machine.kernel.storage, lambda: machine.date)
         try:
             main: Callable[..., Any] = self.load(self.cluster.service.main)
             running = main(machine.name, self.cluster.service.port, self.servers, str(machine.files.root))
@@ -156,7 +162,7 @@ class SessionNode(Service, ClientNode):
                 await asyncio.sleep(REST)
 
     def on_invoke(self, ctx: Context, op: Invocation) -> None:
-        self.scheduler.handle(cast("Kernel", ctx), self._take, op)
+        self.scheduler.run(lambda: self._take(op))
 
     def _take(self, op: Invocation) -> None:
         self.task = self.loop.create_task(
@@ -185,8 +191,8 @@ class SessionNode(Service, ClientNode):
         except Exception as error:
             self.machine.fail(error)
             return
-        if self.machine.context is not None:
-            self.machine.context.complete(op, outcome, output, reason)
+        if not self.machine.dead:
+            self.machine.kernel.complete(op, outcome, output, reason)
 
     def _site(self, server: str = "") -> Site:
         """The server that this client asks, and where it finds the others."""
@@ -197,7 +203,3 @@ class SessionNode(Service, ClientNode):
 
 def _dial(address: str, port: int, timeout: float) -> Any:
     raise ContractError("site.connect would wait outside of the event loop: use `await asyncio.open_connection`")
-
-
-def _nothing() -> None:
-    pass

@@ -4,17 +4,19 @@ import gc
 import sys
 import warnings
 from collections.abc import Iterable, Mapping
-from typing import Any, Final, cast
+from typing import Any, Final
 
 from ..node import Context, Message, Node
 from ..system import Remarks
 from .cluster import Cluster
 from .loop import first_task
 from .machine.interpreter import bench
-from .machine.machine import Kernel, outside
+from .machine.machine import Machine, here, outside
 from .machine.memory import data_of
 from .machine.native_code import unseeded
+from .network.network import Network
 from .nodes import Service
+from .scheduler import Scheduler
 from .segments import refusal
 from .stand_ins import hashes, loggers
 from .stand_ins.printed import Input, Output
@@ -54,7 +56,6 @@ class ServicePlatform:
     def killed(self, node: Node, context: Context, fault: str) -> None:
         """Its peers are told that its connections are gone, by what is left of the machine."""
         assert isinstance(node, Service)
-        node.machine.context = cast("Kernel", context)
         self._dead.append(node)
         with outside():  # a fault may strike in the middle of a node's handler
             node.network.end()
@@ -79,17 +80,35 @@ class ServicePlatform:
         for node in services:
             node.machine.die()
             node.scheduler.end()
-            vars(node).clear()
-        bench.activate()
         self._dead.clear()
-        gc.collect(0)  # the memory of the nodes is still young, and much cheaper to free now than later
         self._cluster.directories.remove()
+        if services:
+            _collect(services)
         return Remarks(
             tuple(
                 f"{name} blocked its event loop and never went on, at {line}" for name, line in dict.fromkeys(blocked)
             ),
             unseeded(imports),
         )
+
+
+def _collect(nodes: list[Service]) -> None:
+    """Free the memory of dead nodes while it is young, which is cheap. Finalizers run in a dead machine of their own,
+    so that they reach neither this machine's disk and network nor the terminal."""
+    machine = Machine(nodes[0].machine.kernel, nodes[0].machine.addresses)
+    machine.network, machine.scheduler = Network(machine), Scheduler(machine, lambda: None)
+    machine.die()
+    machine.scheduler.end()
+    hook, sys.unraisablehook = sys.unraisablehook, lambda _: None
+    here.machine = machine
+    try:
+        for node in nodes:
+            vars(node).clear()
+        bench.activate()
+        gc.collect(0)
+    finally:
+        here.machine, sys.unraisablehook = None, hook
+        machine.die()
 
 
 class _Process:

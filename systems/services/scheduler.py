@@ -13,8 +13,8 @@ from typing import Any, Final
 
 from ...errors import ContractError
 from ...histories.units import SECOND
-from .loop import abandon
-from .machine.machine import Kernel, Machine, PowerCut, here
+from .loop import abandon, forget_loops
+from .machine.machine import BOOTED, Machine, PowerCut, here
 from .machine.refusal import line_of
 from .threads import POOL_THREADS, MainThread, StartedThread, Thread, never
 
@@ -56,29 +56,44 @@ class Scheduler:
 
     # Called by the node
 
-    def handle(self, kernel: Kernel, function: Callable[..., object], *args: Any) -> None:
-        """One handler of the node: call `function` to take an event in, then run all threads that can run."""
+    def run(self, first: Callable[[], None] | None = None) -> None:
+        """Call `first` as code of the node, then run all threads that can run. Each handler ends with this.
+
+        Raises what the program has done that a simulation cannot. It is one function because each message needs it.
+        """
         machine, main = self._machine, self.main
-        machine.enter(kernel)
+        clock = machine.clock = BOOTED + machine.kernel.uptime
+        here.machine = machine
         try:
+            machine.interpreter.activate()
+            if machine.folder is not None:
+                machine.enter_folder()
+            if machine.files is not None and machine.files.is_new:
+                machine.files.use()
             self._busy = self._empty_reads = 0
-            function(*args)
-            if main.condition() or (main.due is not None and main.due <= machine.clock):
+            if first is not None:
+                first()
+            if main.condition() or (main.due is not None and main.due <= clock):
                 main.resume()
             due = self._run_threads() if self.started else main.due
             if not machine.dead:
-                if machine.files is not None:
+                if machine.files is not None and machine.files.open:
                     machine.files.written()
                 machine.network.flush()
                 if due is not None and (self._timer is None or due < self._timer):
                     self._timer = due
-                    kernel.set_timer(WAKE, max(0, due - machine.clock))
+                    machine.kernel.set_timer(WAKE, max(0, due - clock))
         finally:
-            machine.leave()
+            here.machine = None
+            if machine.left is not None:
+                machine.leave_folder()
+        if machine.failure is not None:
+            raise machine.failure
 
     def expire(self) -> None:
-        """Note that the node's timer has gone off."""
+        """The node's timer has gone off."""
         self._timer = None
+        self.run()
 
     def vary(self, seed: int) -> None:
         """Hold threads up from now on."""
@@ -104,9 +119,18 @@ class Scheduler:
             for thread in self.started:
                 POOL_THREADS.pop(thread.thread, None)
         finally:
+            forget_loops(self._machine)
+            self._machine.leave_folder()
             here.machine = None
 
     # Called by the program
+
+    def time(self) -> float:
+        """The monotonic clock in seconds. It is `poll` and a look at the clock in one, because loops ask so often."""
+        self._busy += 1
+        if self._busy >= BUSY:
+            self.poll()
+        return self._machine.clock / SECOND
 
     def start(self, thread: threading.Thread) -> None:
         """Start a thread. It first runs when the present one waits."""

@@ -116,6 +116,7 @@ def select_nothing(*_: Any) -> list[Any]:
 def cases(suite: str) -> Iterator[tuple[str, Case]]:
     if suite == "programs":
         import_module("process_programs")
+        import_module("system_call_programs")
         for name, program in import_module("socket_programs").PROGRAMS.items():
             yield name, partial(run_program, program)
         return

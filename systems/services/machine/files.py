@@ -11,14 +11,13 @@ from collections.abc import Callable, Collection
 from os import fstat, lstat, stat  # these, not what answers to nodes
 from pathlib import Path
 from stat import S_ISDIR
-from typing import Any, Final
+from typing import Any
 
+from ....histories.units import SECOND
 from ...node import Storage
 from .machine import outside
 from .open_file import OpenFile
 from .tree import DIRECTORY, GONE, LINK, ROOT, Entry, Names, Tree
-
-SECOND: Final = 1_000_000_000
 
 Dates = tuple[int, int]
 """When a file was modified, as far as the program says, and when it was changed in fact, nanoseconds since 1970."""
@@ -49,7 +48,8 @@ class Files:
         self._storage = storage
         self._inodes: dict[int, int] = {}
         """The numbers of files by their inodes."""
-        self._written: dict[int, OpenFile] = {}
+        self.open: dict[int, OpenFile] = {}
+        """The files that are open for writing, by their numbers."""
         self._unsynced: defaultdict[int, set[str]] = defaultdict(set)
         """The notes that a sync of a file, or of a directory, makes durable, by its number."""
         self._tree, self._contents, self._notes = _replay(storage)
@@ -61,13 +61,13 @@ class Files:
         """Whether the path is the directory, or in it."""
         return path.startswith(self._below) or path == str(self.root)
 
-    def use(self, storage: Storage) -> None:
+    def use(self) -> None:
         """A handler begins. Once the service is in use, what was written to a new disk is durable."""
         if self.is_new and self._in_use():
             self.is_new = False
             if self._unsynced:
                 self._unsynced.clear()
-                storage.sync()
+                self._storage.sync()
 
     # What programs do
 
@@ -78,10 +78,10 @@ class Files:
             number = self._new(fstat(end).st_ino)
             if has_name:  # with O_TMPFILE it has none, and the path is that of a directory
                 self._name(Entry(*self._place(path, follow=True), number))
-        file = self._written.get(number)
+        file = self.open.get(number)
         if file is None:
             there = path if has_name else f"/proc/self/fd/{end}"
-            file = self._written[number] = OpenFile(number, there, self._contents[number])
+            file = self.open[number] = OpenFile(number, there, self._contents[number])
         file.open_as(end, writer)
         self.written()  # it may be empty now
 
@@ -97,34 +97,34 @@ class Files:
             number = self._new(status.st_ino)
             self._name(Entry(*place, number))
         if holder is not None:
-            if number not in self._written:
-                self._written[number] = OpenFile(number, path, self._contents[number])
-            self._written[number].hold(holder)
+            if number not in self.open:
+                self.open[number] = OpenFile(number, path, self._contents[number])
+            self.open[number].hold(holder)
             self.written()
         return number, place[0]
 
     def truncated(self, path: str) -> None:
         """A file has got another size, perhaps without being open."""
         number = self._number(stat(path))
-        if number is not None and number not in self._written:
-            self._written[number] = OpenFile(number, path, self._contents[number])
+        if number is not None and number not in self.open:
+            self.open[number] = OpenFile(number, path, self._contents[number])
         self.written(number)
 
     def make_synchronous(self, end: int) -> None:
         """What is written to the file that is open under this number is durable at once (O_DSYNC, O_SYNC)."""
-        self._written[self._inodes[fstat(end).st_ino]].make_synchronous(end)
+        self.open[self._inodes[fstat(end).st_ino]].make_synchronous(end)
 
     def synchronous(self, end: int) -> int | None:
         """The number of the file that is open so under `end`, None if it is not."""
-        number = self.number_of(end) if self._written else None
-        file = None if number is None else self._written.get(number)
+        number = self.number_of(end) if self.open else None
+        file = None if number is None else self.open.get(number)
         return number if file is not None and file.is_synchronous(end) else None
 
     def mapped(self, end: int, memory: Any) -> int | None:
         """A file is part of the program's memory now. Returns its number, None if it is none of the node's."""
         number = self.number_of(end)
-        if number in self._written:
-            self._written[number].hold(memory, as_memory=True)
+        if number in self.open:
+            self.open[number].hold(memory, as_memory=True)
         return number
 
     def made(self, path: str) -> None:
@@ -177,7 +177,7 @@ class Files:
         number = self._number(real)
         if number is None:
             return real
-        if number in self._written:
+        if number in self.open:
             self.written()
         modified, changed = self.dates.get(number) or (self._date(), self._date())
         dates = {"st_atime": modified, "st_mtime": modified, "st_ctime": changed}
@@ -191,9 +191,7 @@ class Files:
 
     def written(self, sure: int | None = None) -> None:
         """Note what was written, and look closely at the file with the number `sure`."""
-        if not self._written:
-            return
-        for file in [*self._written.values()]:
+        for file in [*self.open.values()]:
             still = file.is_open
             change = file.change(self._date(), file.number == sure or not still)
             if change is not None:
@@ -202,7 +200,7 @@ class Files:
                 self._contents[file.number] = file.content
                 self._touch(file.number)
             if not still:
-                del self._written[file.number]
+                del self.open[file.number]
                 file.close()
                 self._forget(file.number)
 
@@ -218,9 +216,9 @@ class Files:
 
     def close(self) -> None:
         """Nothing more is noted."""
-        for file in self._written.values():
+        for file in self.open.values():
             file.close()
-        self._written.clear()
+        self.open.clear()
 
     def _name(self, *entries: Entry) -> None:
         """Note new names, after what was written before."""
@@ -258,7 +256,7 @@ class Files:
 
     def _forget(self, number: int) -> None:
         """Forget the inode of a file if it is gone: a new file may get it, or may not."""
-        if number != GONE and not self._tree.links[number] and number not in self._written:
+        if number != GONE and not self._tree.links[number] and number not in self.open:
             self._inodes = {inode: one for inode, one in self._inodes.items() if one != number}
 
     def _place(self, path: str, follow: bool = False) -> tuple[int, str]:

@@ -14,21 +14,22 @@ from typing import Any, Final
 from .modules import SHARED, is_shared
 
 ENVIRONMENT: Final[Any] = os.environ
-EVENTS: Final[Any] = asyncio.events
+EVENTS: Final = vars(asyncio.events)
 
 
 class Interpreter:
     """The state of one process. It has no modules of its own at first, so that it imports all of them anew."""
 
-    def __init__(self) -> None:
+    def __init__(self, environment: dict[Any, Any] | None = None) -> None:
         self._modules: dict[str, ModuleType] = {}
         self._names: tuple[str, ...] = ()
         self._loaded = 0
         """The number of all modules when `_modules` was last known to be complete."""
-        self._environment: dict[Any, Any] = _REAL_ENVIRONMENT.copy()
+        self._environment: dict[Any, Any] = bench._environment.copy() if environment is None else environment
         self._policy: Any = None
-        self._loop: Any = None
-        self._hooks: tuple[Any, ...] = (None, None)
+        self.loop: Any = None
+        self.hooks: tuple[Any, ...] = (None, None)
+        """The running loop and the generator hooks of the main thread. For nodes, stand-ins record them (loop.py)."""
 
     def modules(self) -> dict[str, ModuleType]:
         """The modules that it has imported so far, without the shared ones."""
@@ -56,15 +57,15 @@ class Interpreter:
                 modules.pop(name, None)
         modules.update(self._modules)
         self._loaded = len(modules)
-        old._environment, ENVIRONMENT._data = ENVIRONMENT._data, self._environment
-        old._policy, EVENTS._event_loop_policy = EVENTS._event_loop_policy, self._policy
-        old._loop, old._hooks = _get_running_loop(), get_asyncgen_hooks()
-        _set_running_loop(self._loop)
-        set_asyncgen_hooks(*self._hooks)
+        if old is bench:
+            old.loop, old.hooks = _get_running_loop(), get_asyncgen_hooks()
+        ENVIRONMENT._data = self._environment
+        old._policy, EVENTS["_event_loop_policy"] = EVENTS["_event_loop_policy"], self._policy
+        _set_running_loop(self.loop)
+        set_asyncgen_hooks(*self.hooks)
         _active = self
 
 
-_REAL_ENVIRONMENT: Final = ENVIRONMENT._data
-bench: Final = Interpreter()
+bench: Final[Interpreter] = Interpreter(ENVIRONMENT._data)
 """The state of the real process."""
 _active = bench

@@ -67,8 +67,7 @@ class PowerCut(BaseException):
 
 
 class Machine:
-    """One boot of a node. `context` is that of the present handler, None between two of them, and for ever once the
-    node is dead: then nothing that its code still does has an effect.
+    """One boot of a node. Once it is `dead`, nothing that its code still does has an effect.
 
     `failure` is what the run must end with, even if the program has caught the exception.
     """
@@ -78,7 +77,9 @@ class Machine:
         self.epoch = kernel.epoch
         self.addresses = addresses
         self.address = addresses.of(kernel.id)
-        self.context: Kernel | None = None
+        self.kernel = kernel
+        self.process = 1000 + kernel.epoch
+        """Its process id."""
         self.dead = False
         self.random = kernel.random
         self.generator = self.random
@@ -87,6 +88,8 @@ class Machine:
         self.interpreter = Interpreter()
         self.folder: str | None = None
         """Where its relative paths begin, if it has gone there."""
+        self.left: str | None = None
+        """The working directory of the bench, while this process is in its own."""
         self.loggers = Loggers()
         self.files: Files | None = None
         """Its disk, if it has one."""
@@ -105,51 +108,44 @@ class Machine:
         self.signals = Signals()
         self.pools: dict[Any, Any] = {}
         """For each pool that the program uses, the pool that has this node's threads."""
-        self.thread_numbers = count(1)
-        self.pipes: set[int] = set()
+        self.thread_numbers, self.task_numbers = count(1), count(1)
+        self.first_task: Any = None
+        """A weak reference to the task that it has made first."""
         self.imports: set[str] = set()
         """The names of the modules that its code has imported."""
-        self._log = kernel.log
         self._line = ""
         self.clock = BOOTED
         """What the monotonic clock shows, nanoseconds."""
-        self.date = BEGAN
-        """What the clock on the wall shows, nanoseconds since 1970."""
+        self.looked = 0
+        """The latest reading of the clocks that never show the same twice, on the scale of `clock`."""
 
-    def enter(self, context: Kernel) -> None:
-        """A handler begins."""
-        self.context = context
-        self.date = BEGAN + context.now
-        self.clock = BOOTED + context.uptime
-        here.machine = self
-        self.interpreter.activate()
-        if self.folder is not None:
-            here.folder = getcwd()
-            with suppress(OSError):
-                chdir(self.folder)
-        if self.files is not None and self.files.is_new:
-            self.files.use(context.storage)
+    @property
+    def date(self) -> int:
+        """What the clock on the wall shows, nanoseconds since 1970."""
+        return BEGAN + self.kernel.now
+
+    def enter_folder(self) -> None:
+        """Go to its working directory, at the start of a handler."""
+        self.left = getcwd()
+        with suppress(OSError):
+            chdir(self.folder or self.left)
 
     def go_to(self, change: Callable[[], None]) -> None:
         """Have relative paths of this process begin where `change` goes."""
         before = getcwd()
         change()
-        here.folder = here.folder or before
+        self.left = self.left or before
         self.folder = getcwd()
 
-    def leave(self) -> None:
-        """The handler has ended. Raises what its code has done that a simulation cannot."""
-        self.context = here.machine = None
-        if self.folder is not None and here.folder is not None:
-            chdir(here.folder)
-            here.folder = None
-        if self.failure is not None:
-            raise self.failure
+    def leave_folder(self) -> None:
+        """Go back to the bench's working directory, at the end of a handler."""
+        if self.left is not None:
+            chdir(self.left)
+            self.left = None
 
     def die(self) -> None:
         """Lose power."""
         self.dead = True
-        self.context = None
         self.random = self.generator = random.Random(0)  # later draws must not change the next boot
         for number in self.numbers:
             with suppress(OSError):
@@ -166,23 +162,24 @@ class Machine:
 
         Raises PowerCut if the node is killed meanwhile.
         """
-        if self.context is None or self.files is None:
-            raise OSError(EIO, "Input/output error")
-        notes = self.files.unsynced(number)
-        self._let_go(self.context).sync_only(notes)
+        notes = self._disk().unsynced(number)
+        self._let_go().sync_only(notes)
 
     def sync_all(self) -> None:
         """The same for all files."""
-        if self.context is None or self.files is None:
-            raise OSError(EIO, "Input/output error")
-        self.files.written()
-        self._let_go(self.context).storage.sync()
+        self._disk().written()
+        self._let_go().storage.sync()
 
-    def _let_go(self, kernel: Kernel) -> Kernel:
+    def _disk(self) -> "Files":
+        if self.dead or self.files is None:
+            raise OSError(EIO, "Input/output error")
+        return self.files
+
+    def _let_go(self) -> Kernel:
         self.network.flush()
-        if not kernel.let_go():
+        if not self.kernel.let_go():
             raise PowerCut
-        return kernel
+        return self.kernel
 
     def temporary_directory(self) -> str:
         """Where `tempfile` makes files: a directory of this boot."""
@@ -202,7 +199,7 @@ class Machine:
         *lines, self._line = (self._line + text).split("\n")
         for line in lines:
             if not self.dead:
-                self._log(line)
+                self.kernel.log(line)
 
     def fail(self, error: Exception) -> None:
         """End the run with this error once the handler has ended; the first one counts."""
@@ -212,8 +209,6 @@ class Machine:
 
 class _Here(threading.local):
     machine: Machine | None = None
-    folder: str | None = None
-    """The working directory of the bench, while a node is in another one."""
 
 
 here: Final = _Here()

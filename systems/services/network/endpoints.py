@@ -1,31 +1,39 @@
 """The kernel's side of sockets and pipes: buffers, connection states and readiness.
 
-An endpoint never waits. It raises BlockingIOError instead.
+`recv`, `send` and `accept` never wait, and raise BlockingIOError instead. `read`, `write` and `waiting` can wait.
 """
 
+import struct
 from collections import deque
 from collections.abc import Callable
-from errno import (
-    EAGAIN,
-    ECONNREFUSED,
-    ECONNRESET,
-    EDESTADDRREQ,
-    EINVAL,
-    EMSGSIZE,
-    ENOTCONN,
-    EPIPE,
-)
+from errno import EAGAIN, ECONNREFUSED, ECONNRESET, EDESTADDRREQ, EINVAL, EMSGSIZE, ENOTCONN, EOPNOTSUPP, EPIPE
 from os import strerror
-from select import POLLIN, POLLNVAL, POLLOUT, poll  # the real one, not its stand-in
-from selectors import EVENT_READ, EVENT_WRITE
-from socket import SHUT_RD, SHUT_RDWR, SHUT_WR, SO_ERROR, SO_LINGER, SOL_SOCKET
-from typing import TYPE_CHECKING, Any, Final
+from select import POLLERR, POLLHUP, POLLIN, POLLOUT
+from selectors import EVENT_READ, EVENT_WRITE, SelectorKey
+from socket import (
+    AF_UNIX,
+    MSG_DONTWAIT,
+    MSG_PEEK,
+    SHUT_RD,
+    SHUT_RDWR,
+    SHUT_WR,
+    SO_LINGER,
+    SO_RCVTIMEO,
+    SO_SNDTIMEO,
+    SOCK_DGRAM,
+    SOCK_STREAM,
+    SOL_SOCKET,
+)
+from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from ..segments import Data, Fin, Rst, Segment, SynAck, WindowUpdate
 
 if TYPE_CHECKING:
     from .network import Network
-    from .selector import Watch
+
+T = TypeVar("T")
+Ready = dict[int, tuple[SelectorKey, int]]
+"""The files of a selector that are ready, by their numbers, as `select` returns them."""
 
 READ, WRITE = EVENT_READ, EVENT_WRITE
 BOTH: Final = READ | WRITE
@@ -38,6 +46,7 @@ REPORTED: Final = WINDOW // 4
 """After so many bytes the reader tells the writer that there is room again."""
 LONGEST: Final = 65_507
 """Bytes in a datagram."""
+POLLRDHUP: Final = 0x2000
 
 
 def failed(number: int) -> OSError:
@@ -46,25 +55,97 @@ def failed(number: int) -> OSError:
 
 
 class Endpoint:
-    """Base of all. `ready` is what can be done without waiting, and `watches` are the selectors that want to know."""
+    """Base of all. `ready` is what can be done without waiting."""
 
-    def __init__(self, network: "Network") -> None:
+    kind: int
+    recv: Callable[[int], bytes]
+    peek: Callable[[int], bytes]
+    send: Callable[[Any], int]
+    unread: Callable[[], int]
+    is_pipe = inheritable = False
+
+    def __init__(self, network: "Network", family: int) -> None:
         self.network = network
+        self.family = family
         self.ready = 0
-        self.watches: list[Watch] = []
+        self.watches: list[tuple[Ready, int, int, SelectorKey]] = []
+        """For each selector that has it: the selector's ready files, its number, the wanted events, and its key."""
         self.numbers = 0
         """How many files of the process it is."""
         self.error = 0
         """What has gone wrong, until somebody asks."""
-        self.options: dict[tuple[int, int], Any] = {}
+        self.blocking = True
+        self.options: dict[tuple[int, int], bytes] = {}
         self.address: Any = None
         self.remote: Any = None
+
+    @property
+    def is_connected(self) -> bool:
+        """Whether `getpeername` has an answer."""
+        return self.remote is not None
+
+    def has(self, option: int, level: int = SOL_SOCKET) -> bool:
+        """Whether a socket option is switched on."""
+        return any(self.options.get((level, option), b""))
+
+    def events(self) -> int:
+        """The events that `poll` reports."""
+        ready = self.ready
+        return (POLLIN if ready & READ else 0) | (POLLOUT if ready & WRITE else 0) | (POLLERR if self.error else 0)
 
     def turn(self, ready: int) -> None:
         """Be ready for this from now on, and tell whoever waits for it."""
         self.ready = ready
-        for watch in self.watches:
-            watch.selector.turned[watch] = None
+        for files, number, wanted, key in self.watches:
+            if ready & wanted:
+                files[number] = key, ready & wanted
+            elif number in files:
+                del files[number]
+
+    def unwatch(self, number: int, only: Ready | None = None) -> None:
+        """Take the file with this number out of one selector, given by its ready files, or out of all."""
+        watches, self.watches = self.watches, []
+        for watch in watches:
+            if watch[1] == number and (only is None or only is watch[0]):
+                watch[0].pop(number, None)
+            else:
+                self.watches.append(watch)
+
+    def waiting(self, event: int, call: Callable[[], T], timeout: float | None = None, flags: int = 0) -> T:
+        """Repeat a call until it does not block, if the file is blocking or Python has a `timeout` (seconds) for it."""
+        scheduler = self.network.machine.scheduler
+        while True:
+            try:
+                return call()
+            except BlockingIOError:
+                if timeout:
+                    if not scheduler.wait(timeout, lambda: self.ready & event):
+                        raise TimeoutError("timed out") from None
+                elif not self.blocking or flags & MSG_DONTWAIT:
+                    scheduler.poll()
+                    raise
+                elif not scheduler.wait(self._time_limit(event), lambda: self.ready & event):
+                    raise
+
+    def _time_limit(self, event: int) -> float | None:
+        limit = self.options.get((SOL_SOCKET, SO_RCVTIMEO if event == READ else SO_SNDTIMEO), bytes(16))
+        seconds, microseconds = struct.unpack("qq", limit)
+        return seconds + microseconds / 1e6 or None
+
+    def read(self, size: int, timeout: float | None = None, flags: int = 0) -> bytes:
+        """As the system call `recv`."""
+        if size < 0:
+            raise ValueError("negative buffersize in recv")
+        take = self.peek if flags & MSG_PEEK else self.recv
+        return self.waiting(READ, lambda: take(size), timeout, flags) if size else b""
+
+    def write(self, data: Any, timeout: float | None = None, flags: int = 0) -> int:
+        """As the system call `send`, which sends everything if it may block."""
+        view = memoryview(data).cast("B")
+        sent = self.waiting(WRITE, lambda: self.send(view), timeout, flags)
+        while sent < len(view) and self.blocking and not flags & MSG_DONTWAIT:
+            sent += self.waiting(WRITE, lambda: self.send(view[sent:]))  # noqa: B023 - it is called at once
+        return sent
 
     def fail(self, number: int) -> None:
         """Have whoever asks next be told of an error."""
@@ -81,38 +162,31 @@ class Endpoint:
         if self.error:
             raise failed(self.take_error())
 
-    def option(self, level: int, name: int) -> Any:
-        """What `getsockopt` gives."""
-        return self.take_error() if (level, name) == (SOL_SOCKET, SO_ERROR) else self.options.get((level, name), 0)
+    def listen(self) -> None:
+        """As the system call."""
+        raise failed(EOPNOTSUPP)
+
+    def accept(self) -> "Stream":
+        """The connection that has come first."""
+        raise failed(EOPNOTSUPP)
 
     def shutdown(self, how: int) -> None:
         """As the system call."""
-        raise failed(ENOTCONN)
+        if not self.is_connected:
+            raise failed(ENOTCONN)
 
     def close(self) -> None:
         """Nobody has it any more."""
-
-
-class Pipe(Endpoint):
-    """An end of a real pipe. It cannot report changes, so selectors poll it."""
-
-    def __init__(self, network: "Network", number: int) -> None:
-        super().__init__(network)
-        self._poll = poll()
-        self._poll.register(number, POLLIN | POLLOUT)
-
-    def poll(self) -> int:
-        """Update `ready`, and return it."""
-        events = sum(events for _, events in self._poll.poll(0)) & ~POLLNVAL
-        self.turn((READ if events & ~POLLOUT else 0) | (WRITE if events & ~POLLIN else 0))
-        return self.ready
+        self.network.release(self)
 
 
 class Stream(Endpoint):
     """One end of a connection, or what waits for connections. `tell` brings a segment to the other end."""
 
-    def __init__(self, network: "Network", name: str = "") -> None:
-        super().__init__(network)
+    kind = SOCK_STREAM
+
+    def __init__(self, network: "Network", family: int, name: str = "") -> None:
+        super().__init__(network, family)
         self.name = name
         """Of the connection, "" for one within the node."""
         self.peer = ""
@@ -120,7 +194,8 @@ class Stream(Endpoint):
         self.tell: Callable[[Segment], None] | None = None
         self.ready = BOTH  # an unconnected socket has hung up, says Linux
         self.connecting = False
-        self.unix = False
+        self.unconfirmed = False
+        """Whether `connect` has returned EINPROGRESS, and has not been called again since."""
         self.arrived: deque[Stream] | None = None
         """Who has connected and was not accepted yet, None unless it listens."""
         self.written: list[bytes] = []
@@ -134,10 +209,21 @@ class Stream(Endpoint):
         self._ended = self._finished = self._gone = False
         """Whether the other end has sent its last byte, whether this one has, and whether all is over."""
 
+    @property
+    def is_connected(self) -> bool:
+        return self.tell is not None and not self.connecting and (self.family == AF_UNIX or not self._gone)
+
+    def events(self) -> int:
+        over = self._gone or (self._ended and self._finished) or (self.tell is None and self.arrived is None)
+        return super().events() | (POLLRDHUP if self._ended or self._gone else 0) | (POLLHUP if over else 0)
+
+    def unread(self) -> int:
+        """The number of bytes that can be read."""
+        return sum(map(len, self._come))
+
     # What the program does
 
     def listen(self) -> None:
-        """Take connections that somebody accepts later."""
         if self.tell is not None:
             raise failed(EINVAL)
         if self.arrived is None:
@@ -145,11 +231,10 @@ class Stream(Endpoint):
             self.turn(0)
 
     def accept(self) -> "Stream":
-        """The connection that has come first."""
         if self.arrived is None:
             raise failed(EINVAL)
         if not self.arrived:
-            raise BlockingIOError(EAGAIN, strerror(EAGAIN))
+            raise failed(EAGAIN)
         stream = self.arrived.popleft()
         if not self.arrived:
             self.turn(0)
@@ -166,15 +251,12 @@ class Stream(Endpoint):
                 return b""
             if self.tell is None:
                 raise failed(ENOTCONN)
-            raise BlockingIOError(EAGAIN, strerror(EAGAIN))
+            raise failed(EAGAIN)
         data = come.popleft()
         if come or len(data) > size or type(data) is memoryview:
             data = self._gathered(data, size)
         if not come and not (self._ended or self.error):
-            self.ready &= ~READ
-            for watch in self.watches:
-                if watch.key.events == READ:
-                    watch.selector.turned.pop(watch, None)  # saves the selector a look
+            self.turn(self.ready & WRITE)
         self._read += len(data)
         if self._read >= REPORTED and not self._ended and self.tell is not None:
             self.tell(WindowUpdate(self.name, self._read))
@@ -203,13 +285,13 @@ class Stream(Endpoint):
         if not self._open:
             self.check()
             if self.connecting:
-                raise BlockingIOError(EAGAIN, strerror(EAGAIN))
+                raise failed(EAGAIN)
             raise failed(EPIPE)
         room = WINDOW - self._under_way
         size = len(data) if type(data) is bytes else memoryview(data).nbytes
         if size > room:
             if room <= 0:
-                raise BlockingIOError(EAGAIN, strerror(EAGAIN))
+                raise failed(EAGAIN)
             data, size = memoryview(data).cast("B")[:room], room
         if size:
             if not self.written:
@@ -217,7 +299,7 @@ class Stream(Endpoint):
             self.written.append(data if type(data) is bytes else bytes(data))
             self._under_way += size
             if size == room:
-                self.ready &= ~WRITE
+                self.turn(self.ready & READ)
             if not self.peer:
                 self.flush()
         return size
@@ -226,12 +308,16 @@ class Stream(Endpoint):
         """Send what was written."""
         written = self.written
         if written and self.tell is not None:
-            self.tell(Data(self.name, written[0] if len(written) == 1 else b"".join(written)))
-        self.written = []
+            self.tell(Data(self.name, b"".join(written)))
+        written.clear()
 
     def shutdown(self, how: int) -> None:
-        if self.tell is None or self._gone:
-            raise failed(ENOTCONN)
+        if self.arrived is not None:  # as on Linux, this ends the wait of a thread in `accept`
+            self._stop_listening()
+            self.turn(BOTH)
+            return
+        super().shutdown(how)
+        assert self.tell is not None
         if how in (SHUT_RD, SHUT_RDWR):
             self._ended = True
         if how in (SHUT_WR, SHUT_RDWR) and not self._finished:
@@ -242,24 +328,24 @@ class Stream(Endpoint):
 
     def close(self) -> None:
         """A reset tells the other end that what it has sent will never be read."""
-        self.network.release(self)
-        for stream in self.arrived or ():
-            stream.reset()
+        super().close()
+        self._stop_listening()
         if self.tell is None or self._gone:
             return
         lingers = self.options.get((SOL_SOCKET, SO_LINGER), b"")
-        if (
-            self._come
-            or self.connecting
-            or (isinstance(lingers, bytes) and lingers[:1] == b"\1" and not any(lingers[4:]))
-        ):
+        if self._come or self.connecting or (any(lingers[:4]) and not any(lingers[4:])):
             self.reset()
         elif not self._finished:
             self.flush()
             self.tell(Fin(self.name))
-            if self.unix:
-                self.tell(Rst(self.name))
+        if self.family == AF_UNIX:
+            self.tell(Rst(self.name))
         self._gone, self._open = True, False
+
+    def _stop_listening(self) -> None:
+        for stream in self.arrived or ():
+            stream.reset()
+        self.arrived = None
 
     def reset(self) -> None:
         """Break the connection off."""
@@ -274,44 +360,43 @@ class Stream(Endpoint):
     def arrive(self, stream: "Stream") -> None:
         """Somebody has connected."""
         assert self.arrived is not None
+        stream.options = self.options.copy()
         self.arrived.append(stream)
         self.turn(READ)
 
     def take(self, segment: Segment) -> None:
         """Take in what has come."""
-        kind = type(segment)
-        if kind is Data:
-            if self._gone:
-                self._refuse()
-                return
-            self._come.append(segment.data)  # type: ignore[attr-defined]
-            self.turn(self.ready | READ)
-        elif kind is WindowUpdate:
-            self._under_way -= segment.size  # type: ignore[attr-defined]
+        if type(segment) is Data:
+            if not self._gone:
+                self._come.append(segment.data)
+                self.turn(self.ready | READ)
+            elif self.tell is not None:
+                self.tell(Rst(self.name))
+        elif type(segment) is WindowUpdate:
+            self._under_way -= segment.size
             if not self.ready & WRITE:
                 self.turn(self.ready | WRITE)
-        elif kind is SynAck:
+        elif type(segment) is SynAck:
             self.connected()
-        elif kind is Fin and not self.connecting:
+        elif type(segment) is Fin and not self.connecting:
             self._ended = True
             self.turn(BOTH if self._finished else self.ready | READ)
-        else:
+        elif not self._gone:
             self._broken()
 
     def connected(self) -> None:
         """The connection stands."""
-        self.connecting, self._open = False, True
+        self.connecting = self._finished = self._gone = False
+        self._open = True
         self.turn(WRITE)
-
-    def _refuse(self) -> None:
-        if self.tell is not None:
-            self.tell(Rst(self.name))
 
     def _broken(self) -> None:
         """The other end knows of no such connection, or no longer."""
         error = ECONNREFUSED if self.connecting else EPIPE if self._ended else ECONNRESET
         if self.connecting:
             self.tell = None
+        elif error == EPIPE and self.family == AF_UNIX:
+            error = 0  # the other end was closed in good order
         self.connecting = self._open = False
         self._finished = self._gone = True
         self.network.forget(self)
@@ -321,32 +406,40 @@ class Stream(Endpoint):
 class Datagrams(Endpoint):
     """Sends and receives datagrams at a port."""
 
-    def __init__(self, network: "Network") -> None:
-        super().__init__(network)
+    kind = SOCK_DGRAM
+
+    def __init__(self, network: "Network", family: int) -> None:
+        super().__init__(network, family)
         self.ready = WRITE
         self._come: deque[tuple[bytes, Any]] = deque()
         self._size = 0
 
     def take_error(self) -> int:
-        self.ready = BOTH if self._come else WRITE
+        self.turn(BOTH if self._come else WRITE)
         return super().take_error()
 
-    def recvfrom(self, size: int) -> tuple[bytes, Any]:
-        """The datagram that has come first, cut short if it is longer, and where it is from."""
+    def unread(self) -> int:
+        """The size of the next datagram."""
+        return len(self._come[0][0]) if self._come else 0
+
+    def recvfrom(self, peek: bool = False) -> tuple[bytes, Any]:
+        """The datagram that has come first, and its source."""
         self.check()
         if not self._come:
-            raise BlockingIOError(EAGAIN, strerror(EAGAIN))
-        data, source = self._come.popleft()
-        self._size -= len(data)
+            raise failed(EAGAIN)
+        if peek:
+            return self._come[0]
+        datagram = self._come.popleft()
+        self._size -= len(datagram[0])
         if not self._come:
             self.turn(WRITE)
-        return data[:size], source
+        return datagram
 
     def recv(self, size: int) -> bytes:
-        return self.recvfrom(size)[0]
+        return self.recvfrom()[0][:size]
 
     def peek(self, size: int) -> bytes:
-        return self._come[0][0][:size] if self._come else self.recv(size)
+        return self.recvfrom(peek=True)[0][:size]
 
     def send(self, data: Any) -> int:
         if self.remote is None:
@@ -355,7 +448,7 @@ class Datagrams(Endpoint):
 
     def sendto(self, data: Any, address: Any) -> int:
         self.check()
-        data = bytes(data)
+        data = bytes(memoryview(data))
         if len(data) > LONGEST:
             raise failed(EMSGSIZE)
         self.network.post(self, data, address)
@@ -367,6 +460,3 @@ class Datagrams(Endpoint):
             self._come.append((data, source))
             self._size += len(data)
             self.turn(BOTH)
-
-    def close(self) -> None:
-        self.network.release(self)

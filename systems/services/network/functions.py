@@ -1,58 +1,48 @@
-"""Stand-ins for Python's network functions and selectors."""
+"""Stand-ins for Python's network functions."""
 
 import os
 import select
-import selectors
 import socket
 import ssl
+from functools import partial
+from multiprocessing.connection import Connection
 from types import ModuleType
 from typing import Any, Final
 
+from ..machine.addresses import OWN
 from ..machine.machine import Machine
 from ..machine.refusal import refuse, refused
-from . import selector
-from .endpoints import NUMBERS, WINDOW, Stream
+from .endpoints import NUMBERS
 from .names import look_up, node_at
+from .polling import Poll, wait_for_files
 from .sockets import Socket
 from .tls import wrap_bio
 
 
 def _pair(machine: Machine, family: int | None = None, type: int = socket.SOCK_STREAM, proto: int = 0) -> Any:
     """As `socket.socketpair`."""
-    if type != socket.SOCK_STREAM:
+    if type & 0xF != socket.SOCK_STREAM:
         raise refuse("a socket pair for datagrams", "use a pair of streams, or bind two sockets")
-    network = machine.network
-    ends = Stream(network), Stream(network)
-    network.pair(*ends, unix=True)
-    return tuple(Socket(family or socket.AF_UNIX, type, proto, network.file(end)) for end in ends)
+    return tuple(Socket(-1, type, proto, machine.network.file(end)) for end in machine.network.new_pair())
 
 
-def _as_selector(machine: Machine, new: Any) -> None:
-    """As the constructors of Python's selectors."""
-    new.__class__ = selector.Selector
-    new.__init__()
-
-
-def _send_file(machine: Machine, target: int, source: int, offset: int, count: int) -> int:
-    """As `os.sendfile`."""
-    if target < NUMBERS:
-        return SEND_FILE(target, source, offset, count)
-    return os.write(target, os.pread(source, min(count, WINDOW), offset))
+def _new_connection(machine: Machine, connection: Any, handle: int, *args: Any, **kwargs: Any) -> None:
+    """The constructor of a `multiprocessing` connection. Its finalizer may run when this node does not."""
+    NEW_CONNECTION(connection, handle, *args, **kwargs)
+    if handle > NUMBERS:
+        connection._close = partial(machine.network.close, handle)
 
 
 def _host(machine: Machine, host: str) -> tuple[str, list[str], list[str]]:
     """As `socket.gethostbyaddr`."""
-    return node_at(machine, host), [], [socket.gethostbyname(host)]
+    return "localhost" if host in OWN else node_at(machine, host), [], [socket.gethostbyname(host)]
 
 
-SEND_FILE: Final = os.sendfile
+NEW_CONNECTION: Final = Connection.__init__
 
 FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
-    os: {"sendfile": _send_file},
-    select: {
-        "select": selector.select,
-        "poll": lambda machine: selector.Poll(),
-    },
+    os: {"eventfd": refused("os.eventfd", "use `os.pipe` or `socket.socketpair`")},
+    select: {"select": wait_for_files, "poll": Poll},
     socket: {
         "getaddrinfo": look_up,
         "gethostbyname": lambda machine, host: look_up(machine, host, 0)[0][4][0],
@@ -60,6 +50,8 @@ FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
         "gethostbyaddr": _host,
         "getnameinfo": lambda machine, address, flags: (address[0], str(address[1])),
         "getfqdn": lambda machine, name="": name or machine.name,
+        "getdefaulttimeout": lambda machine: machine.network.default_timeout,
+        "setdefaulttimeout": lambda machine, seconds: setattr(machine.network, "default_timeout", seconds),
         "socketpair": _pair,
         "dup": lambda machine, number: machine.network.file(machine.network.behind(number)),
         "close": lambda machine, number: machine.network.close(number),
@@ -67,12 +59,7 @@ FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
 }
 
 METHODS: Final[dict[tuple[Any, str], Any]] = {
-    **({(select.epoll, "register"): refused("select.epoll", "use `selectors`")} if hasattr(select, "epoll") else {}),
+    (Connection, "__init__"): _new_connection,
     (ssl.SSLContext, "wrap_bio"): wrap_bio,
     (ssl.SSLContext, "wrap_socket"): refused("SSLContext.wrap_socket", "use the `ssl` of asyncio's streams"),
-    **{
-        (next(kind for kind in each.__mro__ if "__init__" in vars(kind)), "__init__"): _as_selector
-        for name in ("SelectSelector", "PollSelector", "EpollSelector", "DevpollSelector", "KqueueSelector")
-        if (each := getattr(selectors, name, None)) is not None
-    },
 }

@@ -1,14 +1,12 @@
 """Looks up the names of the simulated network for a node."""
 
 import socket
-from socket import AF_INET, AF_INET6, IPPROTO_TCP, IPPROTO_UDP, SOCK_DGRAM, SOCK_STREAM
-from typing import Any, Final
+from socket import AF_INET6, AI_ADDRCONFIG, AI_NUMERICHOST, AI_PASSIVE, AI_V4MAPPED, getaddrinfo  # the real one
+from typing import Any
 
-from ..machine.addresses import ANY, OWN
-from ..machine.machine import Machine
+from ..machine.addresses import parsed
+from ..machine.machine import Machine, outside
 from ..machine.refusal import refuse
-
-PROTOCOLS: Final[dict[int, int]] = {SOCK_STREAM: IPPROTO_TCP, SOCK_DGRAM: IPPROTO_UDP}
 
 
 def node_at(machine: Machine, host: Any) -> str:
@@ -26,24 +24,16 @@ def node_at(machine: Machine, host: Any) -> str:
 def look_up(
     machine: Machine, host: Any, port: Any, family: int = 0, type: int = 0, proto: int = 0, flags: int = 0
 ) -> list[tuple[Any, ...]]:
-    """What `getaddrinfo` gives for a host. Names have addresses of IPv4."""
+    """As `getaddrinfo`. Names have addresses of IPv4. The real function only gets numbers, so it asks nobody."""
     name = host.decode() if isinstance(host, bytes) else host
-    if name is None or name in ANY:
-        address = "0.0.0.0" if flags & socket.AI_PASSIVE or name else "127.0.0.1"
-    elif name in OWN:
-        address = "127.0.0.1"
-    elif name.replace(".", "").isdigit():
-        address = name
-    elif flags & socket.AI_NUMERICHOST:
-        raise socket.gaierror(socket.EAI_NONAME, "Name or service not known")
-    else:
-        address = machine.addresses.of(node_at(machine, name))
-    number = socket.getservbyname(port) if isinstance(port, str) and not port.isdigit() else int(port or 0)
-    where: tuple[Any, ...] = (address, number)
-    if family == AF_INET6 or (name is not None and ":" in name):
-        family, where = AF_INET6, (name if name and ":" in name else f"::ffff:{address}", number, 0, 0)
-    kinds = [type] if type else [*PROTOCOLS]
-    return [
-        (socket.AddressFamily(family or AF_INET), socket.SocketKind(kind), proto or PROTOCOLS.get(kind, 0), "", where)
-        for kind in kinds
-    ]
+    if not name and family != AF_INET6 and (name is not None or port is not None):
+        name = "0.0.0.0" if flags & AI_PASSIVE else "127.0.0.1"
+    elif name and not flags & AI_NUMERICHOST:
+        try:
+            parsed(name)
+        except ValueError:
+            own = "::1" if family == AF_INET6 else "127.0.0.1"
+            name = own if name == "localhost" else machine.addresses.of(node_at(machine, name))
+            flags |= AI_V4MAPPED
+    with outside():
+        return getaddrinfo(name or None, port, family, type, proto, flags & ~AI_ADDRCONFIG | AI_NUMERICHOST)

@@ -4,16 +4,17 @@ Data between two sockets of one node arrives at once. Data for other nodes trave
 """
 
 import os
-from errno import EADDRINUSE, EADDRNOTAVAIL, EALREADY, EBADF, ECONNREFUSED, EINPROGRESS, EINVAL, EISCONN, ENOENT
+from errno import EADDRINUSE, EADDRNOTAVAIL, EALREADY, EBADF, ECONNREFUSED, EINPROGRESS, EINVAL, EISCONN
 from functools import partial
-from socket import AF_INET6, AF_UNIX, SO_REUSEADDR, SO_REUSEPORT, SOCK_DGRAM, SOCK_STREAM, SOL_SOCKET
+from operator import index
+from socket import AF_INET6, AF_UNIX, IPPROTO_IPV6, IPV6_V6ONLY, SO_REUSEADDR, SO_REUSEPORT, SOCK_DGRAM, SOCK_STREAM
 from typing import Any, Final, TypeGuard
 
 from ...node import Message
 from ..machine.addresses import ANY, OWN, parsed
 from ..machine.machine import Machine
+from ..machine.paths import may_change
 from ..segments import Datagram, Segment, Syn, SynAck, Unreachable, refusal
-from ..stand_ins.disk import may_change
 from .endpoints import NUMBERS, Datagrams, Endpoint, Stream, failed
 from .names import node_at
 
@@ -34,7 +35,8 @@ class Network:
         self.connections: dict[str, Stream] = {}
         self.written: list[Stream] = []
         """Connections in which something was written that has not been sent."""
-        self._files: dict[int, Endpoint] = {}
+        self.files: dict[int, Endpoint] = {}
+        """The open sockets and pipes by their numbers."""
         self._last = NUMBERS
         self._bound: dict[tuple[int, int], list[Endpoint]] = {}
         """Who has a port, by the type of socket and the port."""
@@ -43,20 +45,22 @@ class Network:
         self._connected = 0
         self.visitors: set[str] = set()
         """The nodes whose connections or datagrams have reached a socket."""
+        self.default_timeout: float | None = None
+        """The timeout of new sockets in seconds."""
 
     # Files
 
     def file(self, endpoint: Endpoint) -> int:
         """A new number for it among the files of the process."""
         self._last += 1
-        self._files[self._last] = endpoint
+        self.files[self._last] = endpoint
         endpoint.numbers += 1
         return self._last
 
     def behind(self, number: int) -> Endpoint:
         """What has that number. Raises OSError if nothing has."""
         try:
-            return self._files[number]
+            return self.files[number]
         except KeyError:
             raise failed(EBADF) from None
 
@@ -65,40 +69,47 @@ class Network:
         if self.machine.dead:
             return
         endpoint = self.behind(number)
-        del self._files[number]
-        for watch in [*endpoint.watches]:
-            if watch.key.fd == number:
-                endpoint.watches.remove(watch)
-                watch.selector.turned.pop(watch, None)
+        del self.files[number]
+        endpoint.unwatch(number)
         endpoint.numbers -= 1
         if not endpoint.numbers:
             endpoint.close()
 
     # Ports
 
-    def bind(self, endpoint: Endpoint, kind: int, family: int, address: Any) -> None:
+    def bind(self, endpoint: Endpoint, address: Any) -> None:
         """Give it an address of this node."""
-        if family == AF_UNIX:
+        if endpoint.address is not None:
+            raise failed(EINVAL)
+        if endpoint.family == AF_UNIX:
             self._bind_path(endpoint, address)
             return
         host, port = self.resolve(address)
         if host not in (EVERYWHERE, self.machine.address) and not host.startswith("127."):
             raise failed(EADDRNOTAVAIL)
-        port = port or self._free_port(kind)
-        there = self._bound.setdefault((kind, port), [])
-        if any(self._clash(endpoint, host, other) for other in there):
-            raise failed(EADDRINUSE)
-        there.append(endpoint)
+        port = port or self._free_port(endpoint.kind)
+        self._claim(endpoint, host, port)
+        self._bound.setdefault((endpoint.kind, port), []).append(endpoint)
         endpoint.address = host, port
 
-    def _clash(self, endpoint: Endpoint, host: str, other: Endpoint) -> bool:
-        """Whether both cannot have the same port."""
-        if other.address[0] != host and EVERYWHERE not in (other.address[0], host):
-            return False
-        share, again = (SOL_SOCKET, SO_REUSEPORT), (SOL_SOCKET, SO_REUSEADDR)
-        if endpoint.options.get(share) and other.options.get(share):
-            return False
-        return _listens(other) or not (endpoint.options.get(again) and other.options.get(again))
+    def listen(self, endpoint: Endpoint) -> None:
+        """Accept connections at its address."""
+        if endpoint.family != AF_UNIX:
+            if endpoint.address is None:
+                self.bind(endpoint, (EVERYWHERE, 0))
+            self._claim(endpoint, *endpoint.address)
+        endpoint.listen()
+
+    def _claim(self, endpoint: Endpoint, host: str, port: int) -> None:
+        """Raise OSError if another socket keeps this one from having the address."""
+        for other in self._bound.get((endpoint.kind, port), ()):
+            pair = endpoint, other
+            overlaps = other.address[0] == host or EVERYWHERE in (other.address[0], host)
+            apart = other.family != endpoint.family and any(each.has(IPV6_V6ONLY, IPPROTO_IPV6) for each in pair)
+            reused = not _listens(other) and all(each.has(SO_REUSEADDR) for each in pair)
+            shared = all(each.has(SO_REUSEPORT) for each in pair)
+            if other is not endpoint and overlaps and not (apart or reused or shared):
+                raise failed(EADDRINUSE)
 
     def _bind_path(self, endpoint: Endpoint, path: Any) -> None:
         place = _place(path)
@@ -118,10 +129,9 @@ class Network:
         """Its addresses are free again."""
         if isinstance(endpoint, Stream):
             self.forget(endpoint)
-        for kind in (SOCK_STREAM, SOCK_DGRAM):
-            key = kind, endpoint.address[1] if type(endpoint.address) is tuple else 0
-            if endpoint in self._bound.get(key, ()):
-                self._bound[key].remove(endpoint)
+        key = endpoint.kind, endpoint.address[1] if type(endpoint.address) is tuple else 0
+        if endpoint in self._bound.get(key, ()):
+            self._bound[key].remove(endpoint)
         if self._paths:
             self._paths = {place: each for place, each in self._paths.items() if each is not endpoint}
 
@@ -140,7 +150,7 @@ class Network:
         """Who has that address: of several, the one that is connected to the sender, or else the first."""
         there = [each for each in self._bound.get((kind, port), ()) if each.address[0] in (host, EVERYWHERE)]
         if kind == SOCK_STREAM:
-            return next((each for each in there if _listens(each)), None)
+            return min(filter(_listens, there), key=lambda each: each.family == AF_INET6, default=None)
         there = [each for each in there if each.remote in (None, remote)]
         return max(there, key=lambda each: each.remote is not None, default=None)
 
@@ -148,22 +158,20 @@ class Network:
 
     def resolve(self, address: Any) -> Address:
         """The host as an address of IPv4, and the port."""
-        host, port = address[:2]
+        if not isinstance(address, tuple) or len(address) < 2 or not isinstance(address[0], str | bytes):
+            raise TypeError(f"an address must be a tuple of a host and a port, not {address!r}")
+        host, port = os.fsdecode(address[0]), index(address[1])
+        if not 0 <= port < 1 << 16:
+            raise OverflowError("port must be 0-65535.")
         if host in ANY:
-            return EVERYWHERE, int(port)
+            return EVERYWHERE, port
         if host in OWN:
-            return LOOPBACK, int(port)
+            return LOOPBACK, port
         try:
-            number = parsed(str(host).partition("%")[0])
+            number = parsed(host.partition("%")[0])
         except ValueError:
-            return self.address_of(node_at(self.machine, host)), int(port)
-        if number.is_loopback:
-            return (LOOPBACK if number.version == 6 else str(host)), int(port)
-        return str(getattr(number, "ipv4_mapped", None) or number), int(port)
-
-    def address_of(self, node: str) -> str:
-        """The address of a node, as this one sees it."""
-        return self.machine.addresses.of(node)
+            return self.machine.addresses.of(node_at(self.machine, host)), port
+        return str(getattr(number, "ipv4_mapped", None) or number), port
 
     def _node(self, host: str) -> str:
         """The node at an address, "" for this one."""
@@ -173,12 +181,17 @@ class Network:
 
     # Connections
 
-    def connect(self, stream: Stream, family: int, address: Any) -> None:
+    def connect(self, stream: Stream, address: Any) -> None:
         """Ask for a connection. It stands, or is refused, once the endpoint is ready to be written to."""
         stream.check()
-        if stream.tell is not None:
-            raise failed(EALREADY if stream.connecting else EISCONN)
-        if family == AF_UNIX:
+        if stream.connecting:
+            raise failed(EALREADY)
+        if stream.is_connected and stream.unconfirmed:
+            stream.unconfirmed = False
+            return
+        if stream.tell is not None or _listens(stream):
+            raise failed(EISCONN)
+        if stream.family == AF_UNIX:
             listener = self._paths.get(_file(_place(address)))
             if not _listens(listener):
                 raise failed(ECONNREFUSED)
@@ -190,8 +203,11 @@ class Network:
         if host == EVERYWHERE:
             host = LOOPBACK
         own = self.machine.address if peer or not host.startswith("127.") else host
-        source = stream.address[1] if stream.address else self._free_port(SOCK_STREAM)
-        stream.address, stream.remote = (own, source), (host, port)
+        bound, source = stream.address or (EVERYWHERE, self._free_port(SOCK_STREAM))
+        if peer and bound.startswith("127."):
+            raise failed(EINVAL)
+        stream.address, stream.remote = (own if bound == EVERYWHERE else bound, source), (host, port)
+        stream.unconfirmed = True
         if peer:
             stream.name, stream.peer = f"{self.machine.name}.{self.machine.epoch}.{self._connected}", peer
             self._connected += 1
@@ -206,62 +222,59 @@ class Network:
                 self._join(stream, listener, stream.address)
             else:
                 stream.fail(ECONNREFUSED)
-        raise BlockingIOError(EINPROGRESS, os.strerror(EINPROGRESS))
+        raise failed(EINPROGRESS)
 
-    def associate(self, endpoint: Datagrams, family: int, address: Any) -> None:
+    def associate(self, endpoint: Datagrams, address: Any) -> None:
         """Have datagrams go to one address, and come from there only."""
-        if family == AF_UNIX:
+        if endpoint.family == AF_UNIX:
+            _file(_place(address))
             endpoint.remote = address
             return
         host, port = self.resolve(address)
         host = LOOPBACK if host == EVERYWHERE else host
         if endpoint.address is None:
             own = host if host.startswith("127.") else self.machine.address
-            self.bind(endpoint, SOCK_DGRAM, family, (own, 0))
+            self.bind(endpoint, (own, 0))
         endpoint.remote = host, port
 
     def _join(self, stream: Stream, listener: Stream, source: Any) -> None:
         """Connect two sockets of this node."""
-        there = Stream(self)
+        there = Stream(self, listener.family)
         there.address, there.remote = stream.remote, source
-        self.pair(stream, there, unix=type(stream.remote) is not tuple)
+        _pair(stream, there)
         listener.arrive(there)
 
-    def pair(self, one: Stream, other: Stream, *, unix: bool) -> None:
-        """Have what is written to each of two streams come to the other."""
-        one.tell, other.tell = other.take, one.take
-        for stream in (one, other):
-            stream.unix = unix
-            stream.connected()
+    def new_pair(self) -> tuple[Stream, Stream]:
+        """Two unix sockets that are connected to each other."""
+        return _pair(Stream(self, AF_UNIX), Stream(self, AF_UNIX))
 
     # What goes over the network
 
     def send(self, peer: str, message: Message) -> None:
         """Send; what a dead node's code sends goes nowhere."""
-        context = self.machine.context
-        if context is not None:
-            context.send(peer, message)
+        if not self.machine.dead:
+            self.machine.kernel.send(peer, message)
 
     def flush(self) -> None:
         """Send what was written."""
-        written = self.written
-        if written:
-            self.written = []
-            for stream in written:
-                stream.flush()
+        for stream in self.written:
+            stream.flush()
+        self.written.clear()
 
     def post(self, endpoint: Datagrams, data: bytes, address: Any) -> None:
         """Send a datagram."""
-        if isinstance(address, str | bytes):
+        if endpoint.family == AF_UNIX:
             there = self._paths.get(_file(_place(address)))
             if not isinstance(there, Datagrams):
                 raise failed(ECONNREFUSED)
             there.arrive(data, endpoint.address)
             return
         host, port = self.resolve(address)
+        if not port:
+            raise failed(EINVAL)
         peer = self._node(host)
         if not endpoint.address:
-            self.bind(endpoint, SOCK_DGRAM, 0, (EVERYWHERE, 0))
+            self.bind(endpoint, (EVERYWHERE, 0))
         if peer:
             if endpoint.address[0].startswith("127."):
                 raise failed(EINVAL)
@@ -291,9 +304,9 @@ class Network:
         if not _listens(listener):
             self.send(source, refusal(syn))  # type: ignore[arg-type]
             return
-        stream = self.connections[syn.connection] = Stream(self, syn.connection)
+        stream = self.connections[syn.connection] = Stream(self, listener.family, syn.connection)
         stream.peer, stream.tell = source, partial(self.send, source)
-        stream.address, stream.remote = (own, syn.port), (self.address_of(source), syn.source)
+        stream.address, stream.remote = (own, syn.port), (self.machine.addresses.of(source), syn.source)
         stream.connected()
         self.send(source, SynAck(syn.connection))
         listener.arrive(stream)
@@ -301,7 +314,7 @@ class Network:
 
     def receive_datagram(self, source: str, datagram: Datagram) -> None:
         """Take in a datagram, or the news that one has reached nobody."""
-        sender = self.address_of(source), datagram.source
+        sender = self.machine.addresses.of(source), datagram.source
         there = self._who(SOCK_DGRAM, self.machine.address, datagram.port, sender)
         if type(datagram) is Unreachable:
             if there is not None and there.remote:
@@ -314,8 +327,16 @@ class Network:
 
     def end(self) -> None:
         """The process was killed: its kernel closes what it had."""
-        for number in [*self._files]:
+        for number in [*self.files]:
             self.close(number)
+
+
+def _pair(one: Stream, other: Stream) -> tuple[Stream, Stream]:
+    """Have what is written to each of two streams come to the other."""
+    one.tell, other.tell = other.take, one.take
+    one.connected()
+    other.connected()
+    return one, other
 
 
 def _listens(endpoint: Endpoint | None) -> TypeGuard[Stream]:
@@ -345,8 +366,5 @@ def _file(place: str | bytes) -> Any:
     """What tells the file of a unix socket from others. Raises OSError if there is none."""
     if isinstance(place, bytes):
         return place
-    try:
-        status = os.stat(place)
-    except FileNotFoundError:
-        raise failed(ENOENT) from None
+    status = os.stat(place)
     return status.st_dev, status.st_ino

@@ -1,46 +1,49 @@
 """The `socket.socket` of a simulated node. It calls its endpoint, and waits if the socket is a blocking one."""
 
 import socket
+import struct
 from collections.abc import Callable
-from errno import ENOTCONN
-from typing import Any, Final, TypeVar
+from errno import EAGAIN, EBADF, ENOTCONN
+from socket import AF_UNIX, IPPROTO_IP, IPPROTO_IPV6, IPV6_PKTINFO, SOCK_DGRAM, SOCK_STREAM
+from typing import Any, Final
 
 from ..machine.machine import here
 from ..machine.refusal import refuse
 from ..stand_ins import hashes
-from .endpoints import READ, WRITE, Datagrams, Endpoint, Stream, failed
-from .network import Network, shown
+from .descriptors import room_in, scatter
+from .endpoints import READ, WRITE, Datagrams, Stream, failed
+from .network import EVERYWHERE, LOOPBACK, Network, shown
+from .options import get_option, set_option
 
-BUFFER: Final = 212_992
-"""What a socket tells of its buffers."""
-
-T = TypeVar("T")
+IP_PKTINFO: Final = 8
+ADDRESSES: Final = {(IPPROTO_IP, IP_PKTINFO), (IPPROTO_IPV6, IPV6_PKTINFO)}
+"""The ancillary data that names the local address of a datagram."""
 
 
 class Socket(socket.socket):
     """A socket without a file of this machine behind it."""
 
+    __slots__ = ("_end", "_kind", "_network", "_number", "_waits")
+
     def __init__(self, family: int = -1, type: int = -1, proto: int = -1, fileno: int | None = None) -> None:
         # Not the constructor of the class above, which would open a real one.
-        machine = here.machine
-        assert machine is not None
+        assert here.machine is not None
         self._closed, self._io_refs = False, 0
-        self._waits: float | None = socket.getdefaulttimeout()
-        self._network: Network = machine.network
-        known = None if fileno is None else self._network.behind(fileno)
-        if type < 0:
-            type = socket.SOCK_DGRAM if isinstance(known, Datagrams) else socket.SOCK_STREAM
-        if type & socket.SOCK_NONBLOCK:
-            self._waits = 0.0
-        kind = socket.SocketKind(type & 0xF)
-        self._kind = socket.AddressFamily(socket.AF_INET if family < 0 else family), kind, max(proto, 0)
-        if known is None:
-            if kind not in (socket.SOCK_STREAM, socket.SOCK_DGRAM) or self.family not in FAMILIES:
-                raise refuse(f"a socket of {self.family.name} and {kind.name}", "use TCP, UDP or unix sockets")
-            known = (Datagrams if kind == socket.SOCK_DGRAM else Stream)(self._network)
-            fileno = self._network.file(known)
-        self._number = -1 if fileno is None else fileno
-        self._end: Any = known
+        self._network: Network = here.machine.network
+        if fileno is None:
+            family = socket.AddressFamily(socket.AF_INET if family < 0 else family)
+            kind = socket.SocketKind(SOCK_STREAM if type < 0 else type & 0xF)
+            if kind not in (SOCK_STREAM, SOCK_DGRAM) or family not in FAMILIES:
+                raise refuse(f"a socket of {family.name} and {kind.name}", "use TCP, UDP or unix sockets")
+            fileno = self._network.file((Datagrams if kind == SOCK_DGRAM else Stream)(self._network, family))
+        end = self._network.behind(fileno)
+        self._number = fileno
+        self._end: Any = end
+        self._kind = socket.AddressFamily(end.family), socket.SocketKind(end.kind), max(proto, 0)
+        self._waits: float | None = None
+        timeout = 0.0 if type > 0 and type & socket.SOCK_NONBLOCK else self._network.default_timeout
+        if timeout is not None:
+            self.settimeout(timeout)
 
     __hash__ = hashes.number
 
@@ -66,29 +69,27 @@ class Socket(socket.socket):
         return self._number
 
     def getsockname(self) -> Any:
-        return shown(self.family, self._open().address)
+        return shown(self.family, self._end.address)
 
     def getpeername(self) -> Any:
-        end = self._open()
-        if end.remote is None or getattr(end, "connecting", False):
+        if not self._end.is_connected:
             raise failed(ENOTCONN)
-        return shown(self.family, end.remote)
+        return shown(self.family, self._end.remote)
 
     def setsockopt(self, level: int, option: int, value: Any = None, length: int = 0) -> None:
-        self._open().options[level, option] = value
+        set_option(self._end, level, option, value)
 
     def getsockopt(self, level: int, option: int, length: int = 0) -> Any:
-        if level == socket.SOL_SOCKET and option in (socket.SO_RCVBUF, socket.SO_SNDBUF):
-            return self._open().options.get((level, option), BUFFER)
-        if (level, option) == (socket.SOL_SOCKET, socket.SO_TYPE):
-            return int(self.type)
-        return self._open().option(level, option)
+        return get_option(self._end, level, option, length)
 
     def setblocking(self, flag: bool) -> None:
-        self._waits = None if flag else 0.0
+        self.settimeout(None if flag else 0.0)
 
     def settimeout(self, value: float | None) -> None:
-        self._waits = value
+        if value is not None and value < 0:
+            raise ValueError("Timeout value out of range")
+        self._end.blocking = value is None
+        self._waits = None if value is None else float(value)
 
     def gettimeout(self) -> float | None:
         return self._waits
@@ -96,50 +97,35 @@ class Socket(socket.socket):
     def getblocking(self) -> bool:
         return self._waits != 0.0
 
-    def get_inheritable(self) -> bool:
-        return False
-
-    def set_inheritable(self, inheritable: bool) -> None:
-        """Nothing: a node is one process."""
-
     # Connections
 
     def bind(self, address: Any) -> None:
-        self._network.bind(self._open(), self.type, self.family, address)
+        self._network.bind(self._end, address)
 
     def listen(self, backlog: int = 0) -> None:
-        end = self._open()
-        if end.address is None:
-            self.bind(("", 0))
-        end.listen()
+        self._network.listen(self._end)
 
     def _accept(self) -> tuple[int, Any]:
         """What `accept` makes a socket of."""
-        stream = self._after_wait(self._open().accept)
+        stream = self._end.waiting(READ, self._end.accept, self._waits)
         return self._network.file(stream), shown(self.family, stream.remote)
 
     def connect(self, address: Any) -> None:
-        end = self._open()
-        if self.type == socket.SOCK_DGRAM:
-            self._network.associate(end, self.family, address)
-            return
-        try:
-            self._network.connect(end, self.family, address)
-        except BlockingIOError:
-            if self._waits == 0.0:
-                raise
-            self._wait(lambda: not end.connecting)
-            end.check()
+        end = self._end
+        if end.kind == SOCK_DGRAM:
+            self._network.associate(end, address)
+        else:
+            end.waiting(WRITE, lambda: self._network.connect(end, address), self._waits)
 
     def connect_ex(self, address: Any) -> int:
         try:
             self.connect(address)
         except OSError as error:
-            return error.errno or 0
+            return error.errno or EAGAIN
         return 0
 
     def shutdown(self, how: int) -> None:
-        self._open().shutdown(how)
+        self._end.shutdown(how)
 
     def _real_close(self, *_: Any) -> None:
         """What `close` does, once nothing reads from it as from a file."""
@@ -158,104 +144,96 @@ class Socket(socket.socket):
     # Data
 
     def recv(self, size: int, flags: int = 0) -> bytes:
-        if flags or self._waits != 0.0:
-            end = self._open()
-            take = end.peek if flags & socket.MSG_PEEK else end.recv
-            if flags & socket.MSG_DONTWAIT:
-                return bytes(take(size))
-            data: bytes = self._after_wait(take, size)
-            while flags == socket.MSG_WAITALL and len(data) < size and (more := self.recv(size - len(data))):
+        end = self._end
+        if end.ready & READ and size > 0 and not flags and self._waits == 0.0:
+            return end.recv(size)  # type: ignore[no-any-return]
+        data: bytes = end.read(size, self._waits, flags)
+        if flags & socket.MSG_WAITALL and not flags & socket.MSG_PEEK and end.blocking and end.kind == SOCK_STREAM:
+            while more := end.read(size - len(data)):
                 data += more
-            return data
-        return self._end.recv(size)  # type: ignore[no-any-return]
+        return data
 
-    def recv_into(self, buffer: Any, size: int = 0, flags: int = 0) -> int:
-        room = _room(buffer, size)
-        data = self.recv(len(room), flags)
-        room[: len(data)] = data
-        return len(data)
+    def recv_into(self, buffer: Any, nbytes: int = 0, flags: int = 0) -> int:
+        return scatter(self.recv(_room(buffer, nbytes), flags), [buffer])
 
     def recvfrom(self, size: int, flags: int = 0) -> tuple[bytes, Any]:
-        if self.type != socket.SOCK_DGRAM:
-            return self.recv(size, flags), None
-        data, source = self._after_wait(self._open().recvfrom, size)
-        return data, shown(self.family, source)
+        data, _, _, source = self.recvmsg(size, 0, flags)
+        return data, source
 
-    def recvfrom_into(self, buffer: Any, size: int = 0, flags: int = 0) -> tuple[int, Any]:
-        room = _room(buffer, size)
-        data, source = self.recvfrom(len(room), flags)
-        room[: len(data)] = data
-        return len(data), source
+    def recvfrom_into(self, buffer: Any, nbytes: int = 0, flags: int = 0) -> tuple[int, Any]:
+        data, source = self.recvfrom(_room(buffer, nbytes), flags)
+        return scatter(data, [buffer]), source
+
+    def recvmsg(self, size: int, ancbufsize: int = 0, flags: int = 0) -> tuple[bytes, list[Any], int, Any]:
+        end = self._end
+        if flags & socket.MSG_ERRQUEUE:
+            raise failed(EAGAIN)  # errors are reported by the next call, and are never queued
+        if end.kind != SOCK_DGRAM:
+            return self.recv(size, flags), [], 0, None
+        data, source = end.waiting(READ, lambda: end.recvfrom(flags & socket.MSG_PEEK), self._waits, flags)
+        ancillary = self._destination(source) if ancbufsize and self.family != AF_UNIX else []
+        cut = int(socket.MSG_TRUNC) if len(data) > size else 0
+        return data[:size], ancillary, cut, source and shown(self.family, source)
+
+    def recvmsg_into(self, buffers: Any, ancbufsize: int = 0, flags: int = 0) -> tuple[int, list[Any], int, Any]:
+        buffers = [*buffers]
+        data, *rest = self.recvmsg(room_in(buffers), ancbufsize, flags)
+        return scatter(data, buffers), *rest  # type: ignore[return-value]
+
+    def _destination(self, source: Any) -> list[tuple[int, int, bytes]]:
+        """The address at which a datagram from this source has arrived, if the program has asked for it."""
+        host = self._end.address[0]
+        if host == EVERYWHERE:
+            host = LOOPBACK if source[0].startswith("127.") else self._network.machine.address
+        if self._end.has(socket.IPV6_RECVPKTINFO, IPPROTO_IPV6):
+            address = socket.inet_pton(socket.AF_INET6, shown(socket.AF_INET6, (host, 0))[0])
+            return [(IPPROTO_IPV6, IPV6_PKTINFO, struct.pack("16sI", address, 1))]
+        if self._end.has(IP_PKTINFO, IPPROTO_IP):
+            return [(IPPROTO_IP, IP_PKTINFO, struct.pack("i", 1) + 2 * socket.inet_aton(host))]
+        return []
 
     def send(self, data: Any, flags: int = 0) -> int:
-        if self._waits != 0.0:
-            sent: int = self._after_wait(self._open().send, data)
-            while sent < memoryview(data).nbytes and self._waits is None:
-                sent += self._after_wait(self._open().send, memoryview(data).cast("B")[sent:])
-            return sent
-        return self._end.send(data)  # type: ignore[no-any-return]
+        end = self._end
+        if end.ready & WRITE and self._waits == 0.0:
+            return end.send(data)  # type: ignore[no-any-return]
+        return end.write(data, self._waits, flags)  # type: ignore[no-any-return]
 
     def sendall(self, data: Any, flags: int = 0) -> None:
         left = memoryview(data).cast("B")
-        while left:
-            left = left[self.send(left) :]
+        while left := left[self.send(left, flags) :]:
+            pass
 
     def sendto(self, data: Any, *where: Any) -> int:
-        if self.type != socket.SOCK_DGRAM:
+        if self.type != SOCK_DGRAM:
             return self.send(data)
-        sent: int = self._after_wait(self._open().sendto, data, where[-1])
-        return sent
+        return self._end.sendto(data, where[-1])  # type: ignore[no-any-return]
 
     def sendmsg(self, buffers: Any, ancdata: Any = (), flags: int = 0, address: Any = None) -> int:
-        if ancdata:
+        if any((level, kind) not in ADDRESSES for level, kind, _ in ancdata):
             raise refuse("socket.sendmsg of more than data", "a simulated node is one process")
         data = b"".join(buffers)
-        return self.send(data) if address is None else self.sendto(data, address)
-
-    def recvmsg(self, size: int, ancbufsize: int = 0, flags: int = 0) -> tuple[bytes, list[Any], int, Any]:
-        data, source = self.recvfrom(size, flags)
-        return data, [], 0, source
+        return self.send(data, flags) if address is None else self.sendto(data, address)
 
     def sendfile(self, file: Any, offset: int = 0, count: int | None = None) -> int:
         send: Callable[..., int] = self._sendfile_use_send  # type: ignore[attr-defined]
         return send(file, offset, count)
 
-    # Waiting
 
-    def _open(self) -> Any:
-        """Its endpoint. Raises OSError if it is closed."""
-        return self._network.behind(self._number)
-
-    def _after_wait(self, call: Callable[..., T], *args: Any) -> T:
-        """What a call of the endpoint gives, after a wait if the socket is one that waits."""
-        end: Endpoint = call.__self__  # type: ignore[attr-defined]
-        while True:
-            try:
-                return call(*args)
-            except BlockingIOError:
-                if self._waits == 0.0:
-                    raise
-                self._wait(lambda: bool(end.ready & (WRITE if call.__name__ == "send" else READ)))
-
-    def _wait(self, over: Callable[[], bool]) -> None:
-        """Have the process wait. Raises TimeoutError."""
-        if not self._network.machine.scheduler.wait(self._waits, over):
-            raise TimeoutError("timed out")
-
-
-def _room(buffer: Any, size: int) -> memoryview:
-    """The first `size` bytes of a buffer, or all of them for 0."""
-    room = memoryview(buffer).cast("B")
-    if not 0 <= size <= len(room):
+def _room(buffer: Any, size: int) -> int:
+    """The number of bytes to read into a buffer: `size`, or all that fit for 0."""
+    room = memoryview(buffer).nbytes
+    if not 0 <= size <= room:
         raise ValueError("nbytes is negative or greater than the length of the buffer")
-    return room[: size or None]
+    return size or room
 
 
 class _Closed:
     """What a closed socket has behind it."""
 
-    def __getattr__(self, name: str) -> Any:
-        raise OSError(9, "Bad file descriptor")
+    def __getattr__(self, name: str, value: Any = None) -> Any:
+        raise failed(EBADF)
+
+    __setattr__ = __getattr__
 
 
 CLOSED: Final = _Closed()

@@ -11,9 +11,11 @@ from collections.abc import Callable
 from types import ModuleType
 from typing import Any, Final
 
+from ....histories.units import SECOND
 from ..machine.machine import Machine
 
-SECOND: Final = 1_000_000_000
+PERFORMANCE: Final = -1
+"""Stands for the clock of `perf_counter` among the clocks of `clock_gettime`."""
 
 Function = Callable[..., Any]
 Answer = Callable[..., Any]
@@ -41,8 +43,12 @@ OF_A_TUPLE: Final = time.strftime, time.asctime
 
 
 def _clock(machine: Machine, clock: int = time.CLOCK_MONOTONIC) -> int:
+    """Nanoseconds. Two looks at the date never give the same, because programs order their writes by it."""
     machine.scheduler.poll()
-    return machine.date if clock in (time.CLOCK_REALTIME, 5) else machine.clock
+    if clock not in (time.CLOCK_REALTIME, 5, PERFORMANCE):
+        return machine.clock
+    machine.looked = max(machine.looked + 1000, machine.clock)
+    return machine.looked if clock == PERFORMANCE else machine.date + machine.looked - machine.clock
 
 
 def _seconds(machine: Machine, clock: int = time.CLOCK_MONOTONIC) -> float:
@@ -62,11 +68,13 @@ def _sleep(machine: Machine, seconds: float) -> None:
         machine.scheduler.turn()
 
 
-CLOCKS: Final = ("clock_gettime", "monotonic", "perf_counter", "process_time", "thread_time")
+CLOCKS: Final = ("clock_gettime", "monotonic", "process_time", "thread_time")
 
 TIME: Final[dict[str, Answer]] = {
     "time": lambda machine: _seconds(machine, time.CLOCK_REALTIME),
     "time_ns": lambda machine: _clock(machine, time.CLOCK_REALTIME),
+    "perf_counter": lambda machine: _seconds(machine, PERFORMANCE),
+    "perf_counter_ns": lambda machine: _clock(machine, PERFORMANCE),
     **dict.fromkeys(CLOCKS, _seconds),
     **{f"{name}_ns": _clock for name in CLOCKS},
     "sleep": _sleep,
@@ -95,7 +103,7 @@ def _bytes(machine: Machine, size: int, *_: Any) -> bytes:
 
 
 def _uuid1(machine: Machine, node: int | None = None, clock_seq: int | None = None) -> uuid.UUID:
-    ticks = machine.date // 100 + 0x01B21DD213814000
+    ticks = _clock(machine, time.CLOCK_REALTIME) // 100 + 0x01B21DD213814000
     low, middle, high = ticks & 0xFFFFFFFF, ticks >> 32 & 0xFFFF, ticks >> 48 & 0x0FFF
     sequence = machine.random.getrandbits(14) if clock_seq is None else clock_seq
     fields = (low, middle, high, sequence >> 8 & 0x3F, sequence & 0xFF, _node(machine) if node is None else node)
@@ -120,7 +128,7 @@ SEED: Final[Any] = random.Random.seed
 METHODS: Final[dict[tuple[Any, str], Answer]] = {
     (datetime.datetime, "now"): _date,
     (datetime.datetime, "utcnow"): lambda machine, kind: _date(machine, kind, datetime.UTC).replace(tzinfo=None),
-    (datetime.date, "today"): lambda machine, kind: kind.fromtimestamp(machine.date / SECOND),
+    (datetime.date, "today"): lambda machine, kind: kind.fromtimestamp(_seconds(machine, time.CLOCK_REALTIME)),
     (random.Random, "seed"): lambda machine, this, a=None, version=2: SEED(
         this, machine.random.getrandbits(64) if a is None else a, version
     ),

@@ -1,28 +1,30 @@
 """Stand-ins for file functions. They record changes in the node's directory, and refuse changes elsewhere."""
 
 import builtins
-import io
+import fcntl
 import os
-import sys
 import tempfile
 from collections.abc import Callable
+from contextlib import suppress
 from errno import EIO
-from multiprocessing.connection import Connection
+from functools import partial
 from types import ModuleType
 from typing import Any, Final
 from zlib import crc32
 
+from ....histories.units import SECOND
 from ..machine.files import Files
 from ..machine.machine import Machine
-from ..machine.refusal import refuse
-from ..network.endpoints import NUMBERS, READ, Pipe
-from .synchronous import synchronous
+from ..machine.paths import may_change, own_path, whole_path
+from ..network.descriptors import RawFile, status_of
+from ..network.endpoints import NUMBERS
+from .file_objects import buffered, synchronous
+from .printed import Printed
 
 OPEN: Final = builtins.open
 OPEN_NUMBER: Final = os.open
 CLOSE: Final = os.close
 WRITE: Final = os.write
-SECOND: Final = 1_000_000_000
 SYNCHRONOUS: Final = os.O_DSYNC | os.O_SYNC
 CHANGES: Final = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_APPEND
 
@@ -30,11 +32,13 @@ CHANGES: Final = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_APPEND
 def _open(machine: Machine, file: Any, mode: str = "r", *args: Any, **kwargs: Any) -> Any:
     """As `open`."""
     if isinstance(file, int) and file > NUMBERS:
-        raise refuse("`open` for a socket", "use `socket.makefile`")
+        return buffered(partial(RawFile, machine.network, file), mode, *args, **kwargs)
     if not isinstance(mode, str) or not set(mode) & set("wax+"):
-        opened = OPEN(file, mode, *args, **kwargs)
+        opened = OPEN(own_path(machine, file), mode, *args, **kwargs)
         machine.numbers.discard(opened.fileno())
         return opened
+    if file in (1, 2, "/dev/stdout", "/dev/stderr"):
+        return buffered(lambda *_: Printed(machine), mode, *args, **kwargs)
     path = "" if isinstance(file, int) else may_change(machine, file)
     opened = OPEN(file, mode, *args, **kwargs)
     machine.numbers.discard(opened.fileno())
@@ -42,7 +46,7 @@ def _open(machine: Machine, file: Any, mode: str = "r", *args: Any, **kwargs: An
     if files is not None and (path or files.number_of(opened.fileno()) is not None):
         file = files.synchronous(opened.fileno())
         if file is not None:
-            opened = synchronous(machine, file, opened, mode, *args, **kwargs)
+            opened = buffered(partial(synchronous, machine, file, opened), mode, *args, **kwargs)
         files.opened(path, opened.fileno(), opened)
     return opened
 
@@ -59,43 +63,31 @@ def _open_number(machine: Machine, path: Any, flags: int, mode: int = 0o777, *, 
     return number
 
 
-def _close(machine: Machine, number: int) -> None:
+def _close(machine: Machine, fd: int) -> None:
     """As `os.close`. What a node has open is closed when it dies, and somebody else may have the number by then."""
-    if number > NUMBERS:
-        machine.network.close(number)
+    if fd > NUMBERS:
+        machine.network.close(fd)
     elif not machine.dead:
-        machine.numbers.discard(number)
-        machine.pipes.discard(number)
-        CLOSE(number)
+        machine.numbers.discard(fd)
+        CLOSE(fd)
 
 
-def _pipe(machine: Machine) -> tuple[int, int]:
-    """As `os.pipe`. The pipe is a real one, with both ends in this node."""
-    ends = PIPE()
-    machine.numbers.update(ends)
-    machine.pipes.update(ends)
-    return ends
+def _flock(machine: Machine, fd: Any, operation: int) -> None:
+    """As `fcntl.flock`. It waits in simulated time, so that the thread that has the lock can go on."""
+
+    def locked() -> bool:
+        with suppress(BlockingIOError):
+            FLOCK(fd, operation | fcntl.LOCK_NB)
+            return True
+        return False
+
+    if operation & fcntl.LOCK_NB:
+        FLOCK(fd, operation)
+    else:
+        machine.scheduler.wait(None, locked)
 
 
-def _own_pipe(machine: Machine, connection: Any, number: int, *args: Any, **kwargs: Any) -> None:
-    """The constructor of a `multiprocessing` connection, which closes its pipe itself."""
-    machine.numbers.discard(number)
-    CONNECTION(connection, number, *args, **kwargs)
-
-
-def _read(machine: Machine, number: int, size: int) -> bytes:
-    """As `os.read`."""
-    if number > NUMBERS:
-        return bytes(machine.network.behind(number).recv(size))
-    if number in machine.pipes and os.get_blocking(number):
-        pipe = Pipe(machine.network, number)
-        machine.scheduler.wait(None, lambda: pipe.poll() & READ)
-    return READ_NUMBER(number, size)
-
-
-PIPE: Final = os.pipe
-READ_NUMBER: Final = os.read
-CONNECTION: Final = Connection.__init__
+FLOCK: Final = fcntl.flock
 
 
 def _writing(real: Callable[..., Any]) -> Callable[..., Any]:
@@ -108,7 +100,7 @@ def _writing(real: Callable[..., Any]) -> Callable[..., Any]:
         if machine.dead:
             raise OSError(EIO, "Input/output error")  # the number may belong to another file by now
         if number > NUMBERS:
-            return machine.network.behind(number).send(data if real is WRITE else b"".join(data))
+            return machine.network.behind(number).write(data if real is WRITE else b"".join(data))
         result = real(number, data, *args)
         files = machine.files
         if files is not None:
@@ -123,9 +115,9 @@ def _writing(real: Callable[..., Any]) -> Callable[..., Any]:
 DURABLY: Final = getattr(os, "RWF_DSYNC", 0) | getattr(os, "RWF_SYNC", 0)
 
 
-def _sync(machine: Machine, file: Any) -> None:
+def _sync(machine: Machine, fd: Any) -> None:
     """As `os.fsync`."""
-    number = file if isinstance(file, int) else file.fileno()
+    number = fd if isinstance(fd, int) else fd.fileno()
     if machine.files is not None:  # a client has only temporary files
         machine.sync(machine.files.number_of(number))
 
@@ -137,8 +129,9 @@ def _change(real: Callable[..., Any], note: Callable[..., None], paths: int = 1)
     """A function whose first arguments, so many, are names of files that it changes."""
 
     def answer(machine: Machine, *args: Any, **kwargs: Any) -> Any:
+        args += tuple(kwargs.pop(name) for name in ("path", "src", "dst") if name in kwargs)
         folders = (kwargs.get("src_dir_fd", kwargs.get("dir_fd")), kwargs.get("dst_dir_fd"))
-        if not os.path.lexists(_whole(args[0], folders[0])):
+        if not os.path.lexists(whole_path(args[0], folders[0])):
             return real(*args, **kwargs)  # an error that changes nothing
         changed = [may_change(machine, path, folder) for path, folder in zip(args[:paths], folders, strict=False)]
         result = real(*args, **kwargs)
@@ -151,7 +144,7 @@ def _change(real: Callable[..., Any], note: Callable[..., None], paths: int = 1)
 
 def _mkdir(machine: Machine, path: Any, *args: Any, **kwargs: Any) -> None:
     """As `os.mkdir`. To make what is there is an error that changes nothing."""
-    whole = _whole(path, kwargs.get("dir_fd"))
+    whole = whole_path(path, kwargs.get("dir_fd"))
     if not os.path.lexists(whole):
         may_change(machine, whole)
     MKDIR(path, *args, **kwargs)
@@ -159,42 +152,25 @@ def _mkdir(machine: Machine, path: Any, *args: Any, **kwargs: Any) -> None:
         machine.files.made(whole)
 
 
-def _link(machine: Machine, source: Any, path: Any, **kwargs: Any) -> None:
+def _link(machine: Machine, src: Any, dst: Any, **kwargs: Any) -> None:
     """As `os.link`."""
-    whole = may_change(machine, path, kwargs.get("dst_dir_fd"))
-    LINK(source, path, **kwargs)
+    whole = may_change(machine, dst, kwargs.get("dst_dir_fd"))
+    LINK(src, dst, **kwargs)
     if whole and machine.files:
         machine.files.linked(whole)
 
 
-def _symlink(machine: Machine, target: Any, path: Any, *args: Any, **kwargs: Any) -> None:
+def _symlink(machine: Machine, src: Any, dst: Any, *args: Any, **kwargs: Any) -> None:
     """As `os.symlink`."""
-    whole = may_change(machine, path, kwargs.get("dir_fd"))
-    SYMLINK(target, path, *args, **kwargs)
+    whole = may_change(machine, dst, kwargs.get("dir_fd"))
+    SYMLINK(src, dst, *args, **kwargs)
     if whole and machine.files:
-        machine.files.pointed(os.fsdecode(target), whole)
+        machine.files.pointed(os.fsdecode(src), whole)
 
 
 MKDIR: Final = os.mkdir
 LINK: Final = os.link
 SYMLINK: Final = os.symlink
-
-
-def may_change(machine: Machine, path: Any, folder: int | None = None) -> str:
-    """The whole path, "" for one that nobody cares about. Raises ContractError outside of the node's directory."""
-    if machine.dead:
-        raise OSError(EIO, "Input/output error")
-    whole = _whole(path, folder)
-    if machine.files is not None and machine.files.owns(whole):
-        return whole
-    if machine.temporary is not None and whole.startswith(machine.temporary):
-        return ""
-    if whole == os.devnull or _is_compiled(whole):
-        return ""
-    raise refuse(
-        f"{os.fsdecode(path)!r} to write to",
-        "keep files in the directory that `main` is given, or in that of `tempfile`: servers share all others",
-    )
 
 
 def _go(real: Callable[..., None]) -> Callable[..., None]:
@@ -204,21 +180,6 @@ def _go(real: Callable[..., None]) -> Callable[..., None]:
         machine.go_to(lambda: real(path))
 
     return answer
-
-
-def _whole(path: Any, folder: int | None) -> str:
-    if isinstance(path, int):
-        return os.readlink(f"/proc/self/fd/{path}")
-    name = os.fsdecode(path)
-    if folder is not None:
-        name = os.path.join(os.readlink(f"/proc/self/fd/{folder}"), name)
-    return os.path.abspath(name)
-
-
-def _is_compiled(path: str) -> bool:
-    """Whether it is where Python, or a tool that changes what is imported, keeps compiled modules."""
-    elsewhere = sys.pycache_prefix
-    return "__pycache__" in path.split(os.sep) or (elsewhere is not None and path.startswith(elsewhere))
 
 
 def _nothing(files: Files, path: str) -> None:
@@ -241,7 +202,10 @@ def _status(real: Callable[..., os.stat_result]) -> Callable[..., os.stat_result
     """A function that tells of a file."""
 
     def answer(machine: Machine, *args: Any, **kwargs: Any) -> os.stat_result:
-        status = real(*args, **kwargs)
+        file = args[0] if args else kwargs.pop("fd" if "fd" in kwargs else "path")
+        if isinstance(file, int) and file > NUMBERS:
+            return status_of(machine.network.behind(file))
+        status = real(own_path(machine, file), *args[1:], **kwargs)
         return status if machine.files is None else machine.files.status(status)
 
     return answer
@@ -249,7 +213,7 @@ def _status(real: Callable[..., os.stat_result]) -> Callable[..., os.stat_result
 
 def _names(machine: Machine, path: Any = ".") -> list[Any]:
     """As `os.listdir`. The order is always the same, and means nothing."""
-    return sorted(LISTDIR(path), key=_order)
+    return sorted(LISTDIR(own_path(machine, path)), key=_order)
 
 
 def _order(name: str | bytes) -> int:
@@ -288,12 +252,10 @@ SCANDIR: Final = os.scandir
 
 FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
     builtins: {"open": _open},
-    io: {"open": _open},
+    fcntl: {"flock": _flock},
     os: {
         "open": _open_number,
         "close": _close,
-        "pipe": _pipe,
-        "read": _read,
         "truncate": _change(os.truncate, Files.truncated),
         **{name: _writing(getattr(os, name)) for name in ("write", "pwrite", "writev", "pwritev") if hasattr(os, name)},
         "fsync": _sync,
@@ -321,7 +283,6 @@ FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
 _status_of_entry: Final = _status(os.DirEntry.stat)
 
 METHODS: Final[dict[tuple[type, str], Any]] = {
-    (Connection, "__init__"): _own_pipe,
     (os.DirEntry, "stat"): _status_of_entry,
     (os.DirEntry, "inode"): lambda machine, entry: _status_of_entry(machine, entry, follow_symlinks=False).st_ino,
 }

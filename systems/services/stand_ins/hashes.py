@@ -11,12 +11,16 @@ from types import ModuleType
 from typing import Any, Final
 
 from ..machine.machine import here
+from .attributes import set_attribute
 
 SHARED: Final[tuple[Any, ...]] = (
+    asyncio.Future,
+    asyncio.Task,
     asyncio.StreamReader,
     asyncio.StreamWriter,
     asyncio.Queue,
     asyncio.Event,
+    vars(asyncio.tasks)["_GatheringFuture"],
     vars(selector_events)["_SelectorTransport"],
 )
 """Classes of Python's that programs like to have in sets."""
@@ -49,10 +53,10 @@ def number_objects(module: ModuleType) -> None:
 def install() -> None:
     """Have objects of Python's own classes do so as well."""
     for kind in SHARED:
-        kind.__hash__ = number
+        set_attribute(kind, "__hash__", number)
 
 
 def remove() -> None:
     """Leave these classes as they were."""
     for kind in SHARED:
-        del kind.__hash__
+        set_attribute(kind, "__hash__", None)

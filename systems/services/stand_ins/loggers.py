@@ -6,7 +6,7 @@ Loggers that installed libraries have made when they were imported are shared; w
 import logging
 from typing import Any, Final
 
-from ..machine.machine import here
+from ..machine.machine import Machine, here
 
 REAL: Final = logging.root
 REAL_MANAGER: Final = logging.Logger.manager
@@ -50,6 +50,18 @@ class Forward(logging.Handler):
             own = logging.getLogger(record.name)
             if own.isEnabledFor(record.levelno):
                 own.handle(record)
+
+
+def _is_enabled(machine: Machine, logger: logging.Logger, level: int) -> bool:
+    """As `isEnabledFor`. The logger of a library also follows the node's logger of the same name."""
+    if IS_ENABLED(logger, level):
+        return True
+    is_shared = REAL_MANAGER.loggerDict.get(logger.name) is logger
+    return is_shared and IS_ENABLED(logging.getLogger(logger.name), level)
+
+
+IS_ENABLED: Final = logging.Logger.isEnabledFor
+METHODS: Final = {(logging.Logger, "isEnabledFor"): _is_enabled}
 
 
 def install() -> None:

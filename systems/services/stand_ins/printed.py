@@ -25,9 +25,8 @@ class Output(io.TextIOBase):
     def errors(self) -> str | None:  # type: ignore[override]
         return self._real.errors
 
-    @property
-    def name(self) -> str:
-        return self._real.name
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._real, name)
 
     def writable(self) -> bool:
         return True
@@ -53,6 +52,9 @@ class Output(io.TextIOBase):
         if here.machine is None:
             self._real.flush()
 
+    def close(self) -> None:
+        """Nothing: all nodes share it, and when its finalizer calls this, the real stream may be closed."""
+
 
 class Bytes(io.BufferedIOBase):
     """What is below it."""
@@ -74,6 +76,23 @@ class Bytes(io.BufferedIOBase):
 
     def flush(self) -> None:
         self._output.flush()
+
+    def close(self) -> None:
+        """Nothing, as for the stream above it."""
+
+
+class Printed(io.RawIOBase):
+    """A standard stream that a node has opened anew, for example as /dev/stdout."""
+
+    def __init__(self, machine: Machine) -> None:
+        self._machine = machine
+
+    def writable(self) -> bool:
+        return True
+
+    def write(self, data: Any) -> int:
+        self._machine.print(bytes(data).decode(errors="replace"))
+        return len(data)
 
 
 class Input(io.TextIOWrapper):

@@ -1,6 +1,8 @@
 """Stand-ins for signals and processes. A node can signal itself, and no signal reaches the bench."""
 
+import _posixsubprocess
 import _thread
+import atexit
 import os
 import signal
 import subprocess
@@ -82,9 +84,11 @@ FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
         **{name: refused(f"signal.{name}", "use `asyncio.timeout`") for name in ("alarm", "setitimer")},
         **{name: refused(f"signal.{name}", "use a handler") for name in ("sigwait", "sigwaitinfo", "sigtimedwait")},
     },
+    atexit: {"register": lambda machine, function, /, *args, **kwargs: function},  # a node never exits in good order
+    _posixsubprocess: {"fork_exec": refused("a process", ALONE)},
     _thread: {"interrupt_main": _raise},
     os: {
-        "getpid": lambda machine: 1000 + machine.epoch,
+        "getpid": lambda machine: machine.process,
         "kill": _kill,
         "abort": lambda machine: _raise(machine, signal.SIGABRT),
         "_exit": _exit,

@@ -14,7 +14,7 @@ from typing import Any, Final
 
 from ....errors import ContractError
 from ..machine.machine import Machine, PowerCut, here
-from .disk import may_change
+from ..machine.paths import may_change
 
 OK: Final = 0
 CANNOT_OPEN: Final = 14

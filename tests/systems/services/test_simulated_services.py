@@ -1,5 +1,8 @@
 """Asyncio programs in the simulated world: what a server sees of time, chance, its network, its disk and its death."""
 
+import atexit
+import gc
+import socket
 import sys
 from collections.abc import Iterator
 from importlib import import_module
@@ -173,3 +176,41 @@ def test_each_server_has_its_own_copy_of_the_named_packages(tmp_path: Path, monk
         for name, shared in (("copied_library", False), ("shared_library", True)):
             asked.ask("evaluate", "s1", f"__import__({name!r}).leaders.append(name)")
             assert asked.ask("evaluate", "s2", f"__import__({name!r}).leaders") is shared
+
+
+def test_sets_of_tasks_and_futures_have_the_same_order_in_every_run() -> None:
+    made = "[asyncio.Future() if n % 2 else asyncio.Task(asyncio.sleep(0)) for n in range(50)]"
+    printed = []
+    for _ in range(3):
+        with simulated(called_service.system) as asked:
+            asked.ask("evaluate", "s1", f"(lambda made: print([made.index(each) for each in set(made)]))({made})")
+            printed.append(asked.simulation.logs["s1"])
+    assert printed[0] == printed[1] == printed[2] != []
+
+
+def test_settings_of_a_server_stay_in_it(asked: Asked) -> None:
+    before = atexit._ncallbacks()
+    asked.ask("evaluate", "s1", "socket.setdefaulttimeout(5), atexit.register(print)")
+    timed = [asked.ask("evaluate", server, "socket.socket().gettimeout() == 5") for server in ("s1", "s2")]
+    assert timed == [True, False]
+    assert (socket.getdefaulttimeout(), atexit._ncallbacks()) == (None, before)
+
+
+def test_standard_streams_that_are_opened_anew_write_to_the_log(asked: Asked) -> None:
+    asked.ask("evaluate", "s1", "[print(file, file=open(file, 'w'), flush=True) for file in (2, '/dev/stdout')]")
+    assert [line.split(" ", 1)[1] for line in asked.simulation.logs["s1"]] == ["2", "/dev/stdout"]
+
+
+def test_a_temporary_file_in_the_directory_stays_deleted(asked: Asked) -> None:
+    """`tempfile` has taken `os.unlink` as a default argument."""
+    asked.ask("evaluate", "s1", "tempfile.NamedTemporaryFile(dir=directory).close(), os.sync()")
+    asked.kill("s1")
+    assert asked.ask("evaluate", "s1", "os.listdir(directory) == []")
+
+
+def test_finalizers_of_a_dead_server_have_no_effect(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    saves = f"type('Saves', (), {{'__del__': lambda _: print('saved') or open({str(tmp_path / 'saved')!r}, 'w')}})()"
+    with simulated(called_service.system) as asked:
+        asked.ask("evaluate", "s1", f"sys.modules['called_service'].OPEN.update(kept={saves})")
+    gc.collect()
+    assert ([*tmp_path.iterdir()], capfd.readouterr()) == ([], ("", ""))

@@ -1,0 +1,56 @@
+"""File objects that `open` cannot make by itself, because their lowest layer is simulated."""
+
+import io
+import os
+from collections.abc import Callable
+from typing import Any
+
+from ..machine.machine import Machine
+
+
+class SynchronousFile(io.FileIO):
+    """A file opened with O_DSYNC or O_SYNC, for which each write is durable when it returns."""
+
+    machine: Machine
+    number: int
+    """That of the file for its node."""
+
+    def write(self, data: Any, /) -> int:
+        written = super().write(data)
+        self.machine.sync(self.number)
+        return written
+
+
+def synchronous(machine: Machine, file: int, opened: Any, mode: str, closefd: bool) -> SynchronousFile:
+    """Take the descriptor of a file object over. `file` is the number of the file for its node."""
+    number = opened.fileno()
+    spare = os.dup(number)
+    opened.close()
+    os.dup2(spare, number, inheritable=False)
+    os.close(spare)
+    raw = SynchronousFile(number, mode, closefd)
+    raw.machine, raw.number = machine, file
+    return raw
+
+
+def buffered(
+    new_raw: Callable[[str, bool], Any],
+    mode: str,
+    buffering: int = -1,
+    encoding: str | None = None,
+    errors: str | None = None,
+    newline: str | None = None,
+    closefd: bool = True,
+    opener: Any = None,
+) -> Any:
+    """As `open`, on the raw file that `new_raw(mode, closefd)` gives."""
+    raw = new_raw("".join(sorted(set(mode) - set("bt"))), closefd)
+    if not buffering:
+        return raw
+    size = buffering if buffering > 1 else io.DEFAULT_BUFFER_SIZE
+    binary: Any = (io.BufferedRandom if "+" in mode else io.BufferedReader if "r" in mode else io.BufferedWriter)(
+        raw, size
+    )
+    if "b" in mode:
+        return binary
+    return io.TextIOWrapper(binary, encoding, errors, newline, line_buffering=buffering == 1)
