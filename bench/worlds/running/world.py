@@ -161,7 +161,7 @@ class RunningWorld(BaseWorld[Any]):
             self._reconnect(first=0)
         if isinstance(report, Completed):
             self._observe(report.operation, report.outcome)
-            report = replace(report, error=report.error and self._cluster.masked(report.error))
+            report = msgspec.structs.replace(report, error=report.error and self._cluster.masked(report.error))
         return [report]
 
     @property

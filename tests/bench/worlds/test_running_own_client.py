@@ -1,0 +1,43 @@
+"""A whole run on a cluster that needs no server, so that the default tests cover this world."""
+
+from pathlib import Path
+
+import pytest
+
+from splitbrain import Test, run
+
+CLIENT = """
+from splitbrain.systems.database import Refused
+
+
+class Store:
+    def connect(self, site):
+        return Refusing(site.settings["password"])
+
+    def remove(self, site):
+        (site.directory / "removed").write_text(" ".join(site.keys))
+
+
+class Refusing:
+    def __init__(self, password):
+        self.password = password
+
+    def invoke(self, op):
+        if op.f != "read":
+            raise Refused(f"{self.password} may only read")
+
+    def close(self):
+        pass
+"""
+
+
+def test_errors_have_no_password_and_the_keys_are_removed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    (tmp_path / "refusing_store.py").write_text(CLIENT)
+    file = tmp_path / "cluster.toml"
+    file.write_text(
+        'client = "refusing_store:Store"\npassword = "xyzzy"\nrecovery_time = 1\n[nodes]\na = "127.0.0.1:1"'
+    )
+    result = run(Test(system=str(file), seed=1, faults="none", operations=20, clients=1, rate=1000))
+    assert {each.error for each in result.history.operations} == {None, "{password} may only read"}
+    assert (tmp_path / "removed").read_text().startswith("splitbrain_")
