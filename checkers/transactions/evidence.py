@@ -40,7 +40,7 @@ def _evidence(given: Transactions, anomaly: Anomaly, history: History) -> Eviden
     if explanation.left_out:
         cycle.insert(-1, Dependency(cycle[-2].after, cycle[-1].before, f"{explanation.left_out:,} more steps"))
     operations = history.at(rows[t] for t in explanation.names)
-    named = {canonical(each.key) for each in (anomaly, *flattened(reasons))}
+    named = {canonical(anomaly.key), *(canonical(each.key) for each in flattened(reasons))}
     long = (each for each in operations if isinstance(each.input, tuple) and len(each.input) > LONG)
     return Evidence(
         key=anomaly.key if anomaly.problem is not None else next(iter(keys.values())) if len(keys) == 1 else None,

@@ -59,7 +59,7 @@ def read_events(path: str, data: bytes) -> History | None:
     events: list[dict[Any, Any]] = []
     for record in records:
         fields = {value_of(name): value_of(value) for name, value in record.items()} if isinstance(record, dict) else {}
-        event = {name: fields[name] for name in ("type", "process", "time") if name in fields}
+        event: dict[str, Any] = {name: fields[name] for name in ("type", "process", "time") if name in fields}
         event["value"] = to_value(fields.get("value"))
         if type(event.get("process", 0)) is not int or event.get("type") not in EVENTS or not are_steps(event["value"]):
             return None

@@ -77,7 +77,7 @@ def orders_only(given: Transactions) -> Transactions:
             elif f in READS and given.outcome[t] == OK and isinstance(value, tuple):
                 longest[canonical(key)] = max(longest.get(canonical(key), ()), value, key=len)
 
-    def cleaned(steps: Sequence[Step]) -> Iterator[Sequence[Value]]:
+    def cleaned(steps: Sequence[Sequence[Value]]) -> Iterator[Sequence[Value]]:
         for f, key, value, *rest in steps:
             if f not in READS or not isinstance(value, tuple) or canonical(key) not in lists:
                 yield f, key, value, *rest
