@@ -39,6 +39,11 @@ POWER_CUTS: Final = 1000
 class Scheduler:
     """The process of one boot of a node. `program` is the function of its main thread."""
 
+    __slots__ = (
+        "__dict__", "_busy", "_empty_reads", "_machine", "_power_cuts", "_timer", "_turns", "main", "running",
+        "started",
+    )  # fmt: skip
+
     def __init__(self, machine: Machine, program: Callable[[], None]) -> None:
         self._machine = machine
         self.main = MainThread(lambda: self._run(program))

@@ -30,6 +30,8 @@ def never() -> bool:
 class Thread:
     """A thread can run when `condition()` is true, or when the node's monotonic clock has reached `due`."""
 
+    __slots__ = ("condition", "due", "ended", "suspend")
+
     suspend: Callable[[], None]
     """Returns to the caller of `resume`."""
 
@@ -48,6 +50,8 @@ class Thread:
 
 class MainThread(Thread):
     """The first thread of a process. It shares a real thread with the bench and all other nodes."""
+
+    __slots__ = ("_greenlet", "_simulator")
 
     def __init__(self, program: Callable[[], None]) -> None:
         super().__init__()

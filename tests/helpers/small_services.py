@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import random
 import socket
 import time
 from collections.abc import Awaitable, Callable
@@ -132,6 +133,28 @@ class DatagramSession:
             return json.loads(await asyncio.get_running_loop().sock_recv(end, 1000))
 
 
+def padded(value: Any) -> bytes:
+    """A line of JSON with a length near the limits of a connection, or a short one."""
+    return json.dumps(value).encode().ljust(random.choice((1, 1 << 16, 1 << 18, 600_000)) - random.randrange(3)) + b"\n"
+
+
+async def bulky(*_: Any) -> None:
+    async def connected(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        while line := await reader.readline():
+            writer.write(padded(apply(*json.loads(line))))
+
+    await (await asyncio.start_server(connected, port=PORT, limit=1 << 20)).serve_forever()
+
+
+class BulkySession(Session):
+    async def open(self, site: Site) -> None:
+        self.reader, self.writer = await asyncio.open_connection("s1", PORT, limit=1 << 20)
+
+    async def ask(self, *request: Any) -> Any:
+        self.writer.write(padded(request))
+        return json.loads(await self.reader.readuntil())
+
+
 async def calls_native_code(*_: Any) -> None:
     import ctypes  # noqa: F401
 
@@ -147,3 +170,4 @@ unreachable = service("unreachable", private, Session, ready=has_leader, **ONE)
 spinning = service("spinning", ignores_end_of_file, Session, liveness=10**9, **ONE)
 udp = service("udp", datagrams, DatagramSession, **ONE)
 native = service("native", calls_native_code, Session, **ONE)
+bulk = service("bulk", bulky, BulkySession, defaults={"operations": 15}, **ONE)

@@ -20,6 +20,8 @@ EVENTS: Final = vars(asyncio.events)
 class Interpreter:
     """The state of one process. It has no modules of its own at first, so that it imports all of them anew."""
 
+    __slots__ = ("_environment", "_loaded", "_modules", "_names", "_policy", "hooks", "loop")
+
     def __init__(self, environment: dict[Any, Any] | None = None) -> None:
         self._modules: dict[str, ModuleType] = {}
         self._names: tuple[str, ...] = ()

@@ -72,6 +72,8 @@ class Machine:
     `failure` is what the run must end with, even if the program has caught the exception.
     """
 
+    __slots__ = ("__dict__", "clock", "dead", "failure", "files", "folder", "interpreter", "kernel", "left", "network")
+
     def __init__(self, kernel: Kernel, addresses: Addresses) -> None:
         self.name = kernel.id
         self.epoch = kernel.epoch

@@ -57,6 +57,8 @@ def failed(number: int) -> OSError:
 class Endpoint:
     """Base of all. `ready` is what can be done without waiting."""
 
+    __slots__ = ("__dict__", "error", "network", "ready", "watches")
+
     kind: int
     recv: Callable[[int], bytes]
     peek: Callable[[int], bytes]
@@ -182,6 +184,8 @@ class Endpoint:
 
 class Stream(Endpoint):
     """One end of a connection, or what waits for connections. `tell` brings a segment to the other end."""
+
+    __slots__ = ("_come", "_ended", "_gone", "_open", "_read", "_under_way", "name", "peer", "written")
 
     kind = SOCK_STREAM
 

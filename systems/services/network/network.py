@@ -30,6 +30,8 @@ Address = tuple[str, int]
 class Network:
     """`connections` are those with other nodes, by name."""
 
+    __slots__ = ("__dict__", "connections", "written")
+
     def __init__(self, machine: Machine) -> None:
         self.machine = machine
         self.connections: dict[str, Stream] = {}

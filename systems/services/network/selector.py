@@ -12,6 +12,8 @@ from .polling import watchable
 class Selector(selectors._BaseSelectorImpl):
     """Waits in the simulator. It may wake early, and must not be called inside a task: event loops allow for both."""
 
+    __slots__ = ("_any_ready", "_ready", "_scheduler")
+
     def __init__(self, machine: Machine) -> None:
         super().__init__()
         self._machine = machine
@@ -37,6 +39,8 @@ class Selector(selectors._BaseSelectorImpl):
         return key
 
     def modify(self, fileobj: Any, events: int, data: Any = None) -> SelectorKey:
+        if self._machine.dead:  # the kill has closed the file, and its transport is only now told
+            return self.get_key(fileobj)
         return self.register(self.unregister(fileobj).fileobj, events, data)
 
     def select(self, timeout: float | None = None) -> list[tuple[SelectorKey, int]]:

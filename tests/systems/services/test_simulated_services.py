@@ -214,3 +214,12 @@ def test_finalizers_of_a_dead_server_have_no_effect(tmp_path: Path, capfd: pytes
         asked.ask("evaluate", "s1", f"sys.modules['called_service'].OPEN.update(kept={saves})")
     gc.collect()
     assert ([*tmp_path.iterdir()], capfd.readouterr()) == ([], ("", ""))
+
+
+def test_a_server_may_be_killed_while_it_waits_to_write(asked: Asked) -> None:
+    kept = "sys.modules['called_service'].OPEN"
+    asked.ask("evaluate", "s1", f"{kept}.update(ends=socket.socketpair())")
+    asked.ask("evaluate", "s1", f"{kept}.update(streams=await asyncio.open_connection(sock={kept}['ends'][0]))")
+    asked.ask("evaluate", "s1", f"{kept}['streams'][1].write(bytes(1 << 20))")
+    asked.kill("s1")
+    assert asked.ask("evaluate", "s1", f"not {kept}")

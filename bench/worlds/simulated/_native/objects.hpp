@@ -4,6 +4,7 @@
 #define PY_SSIZE_T_CLEAN
 #define Py_LIMITED_API 0x030B0000
 #include <Python.h>
+#include <structmember.h>
 
 #include <limits>
 #include <utility>
@@ -38,7 +39,7 @@ private:
 };
 
 // The name of an attribute or method, made once. It remembers where objects of the class that was last asked for it have
-// it, if that is in a slot (__slots__): to read it from there takes a quarter of the time.
+// it, if that is in a slot (__slots__): to read it from there takes a fraction of the time.
 class Name {
 public:
     explicit Name(const char* text) : text_(PyUnicode_InternFromString(text)) {}
@@ -47,31 +48,53 @@ public:
 
     Ref of(PyObject* object) {
         look(reinterpret_cast<PyObject*>(Py_TYPE(object)));
-        return Ref(read_ ? read_(slot_, object, nullptr) : PyObject_GetAttr(object, text_));
+        if (offset_ && slot_in(object)) return Ref::to(slot_in(object));
+        return Ref(PyObject_GetAttr(object, text_));
     }
 
     void set(PyObject* object, PyObject* value) {
         look(reinterpret_cast<PyObject*>(Py_TYPE(object)));
-        if ((write_ ? write_(slot_, object, value) : PyObject_SetAttr(object, text_, value)) < 0) throw PythonError{};
+        if (offset_)
+            Py_XDECREF(std::exchange(slot_in(object), Ref::to(value).release()));
+        else if (PyObject_SetAttr(object, text_, value) < 0)
+            throw PythonError{};
     }
 
 private:
+    PyObject*& slot_in(PyObject* object) const {
+        return *reinterpret_cast<PyObject**>(reinterpret_cast<char*>(object) + offset_);
+    }
+
     void look(PyObject* type) {
         if (type == type_) return;
+        const Py_ssize_t offset = offset_in(type);
         Py_INCREF(type);
+        offset_ = offset;
         Py_XDECREF(std::exchange(type_, type));
-        Py_XDECREF(std::exchange(slot_, PyObject_GetAttr(type, text_)));
-        const bool has = slot_ && Py_TYPE(slot_) == &PyMemberDescr_Type;
-        if (!slot_) PyErr_Clear();
-        read_ = has ? reinterpret_cast<descrgetfunc>(PyType_GetSlot(&PyMemberDescr_Type, Py_tp_descr_get)) : nullptr;
-        write_ = has ? reinterpret_cast<descrsetfunc>(PyType_GetSlot(&PyMemberDescr_Type, Py_tp_descr_set)) : nullptr;
+    }
+
+    // Where objects of the class have the slot, 0 if the attribute is something else.
+    Py_ssize_t offset_in(PyObject* type) const {
+        PyObject* const attribute = PyObject_GetAttr(type, text_);
+        if (!attribute) {
+            PyErr_Clear();
+            return 0;
+        }
+        const Ref slot(attribute);
+        if (Py_TYPE(attribute) != &PyMemberDescr_Type) return 0;
+        static PyObject* const defined_by = PyUnicode_InternFromString("__objclass__");
+        const Ref owner(PyObject_GetAttr(slot, defined_by));
+        PyTypeObject* const base = reinterpret_cast<PyTypeObject*>(static_cast<PyObject*>(owner));
+        if (!PyType_IsSubtype(reinterpret_cast<PyTypeObject*>(type), base)) return 0;
+        for (auto* member = static_cast<PyMemberDef*>(PyType_GetSlot(base, Py_tp_members)); member && member->name; ++member)
+            if (member->type == T_OBJECT_EX && !member->flags && !PyUnicode_CompareWithASCIIString(text_, member->name))
+                return member->offset;
+        return 0;
     }
 
     PyObject* text_;
     PyObject* type_ = nullptr;
-    PyObject* slot_ = nullptr;
-    descrgetfunc read_ = nullptr;
-    descrsetfunc write_ = nullptr;
+    Py_ssize_t offset_ = 0;
 };
 
 inline Ref get(PyObject* object, Name& name) { return name.of(object); }

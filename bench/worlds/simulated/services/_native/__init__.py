@@ -1,0 +1,1 @@
+"""Methods of systems/services in C++, behind one binding."""
