@@ -16,6 +16,7 @@ from .network.selector import Selector
 LOOPS: Final[Any] = asyncio.SelectorEventLoop.__mro__[1]
 """The class of loops that wait by a selector."""
 NEW_LOOP: Final = LOOPS.__init__
+CLOSE: Final = LOOPS.close
 RUN: Final = BaseEventLoop.run_forever
 SET_RUNNING: Final = asyncio._set_running_loop
 SET_HOOKS: Final = sys.set_asyncgen_hooks
@@ -26,13 +27,20 @@ def _new_loop(machine: Machine, loop: Any, selector: Any = None) -> None:
     NEW_LOOP(loop, Selector(machine) if selector is None else selector)
     if type(loop).time is BaseEventLoop.time:
         loop.time = machine.scheduler.time
-    machine.loops.append(loop)
+    machine.loops[loop] = loop._selector
 
 
 def _run(machine: Machine, loop: Any) -> None:
     if machine.dead:
         raise PowerCut
     RUN(loop)
+
+
+def _close(machine: Machine, loop: Any) -> None:
+    """Close the loop's own selector, also if the program has replaced it, as tests with a mock do."""
+    if not loop.is_closed():
+        loop._selector = machine.loops.get(loop, loop._selector)
+    CLOSE(loop)
 
 
 def _set_running(machine: Machine, loop: Any) -> None:
@@ -140,6 +148,7 @@ FUNCTIONS: Final[dict[Any, dict[str, Any]]] = {
 }
 METHODS: Final[dict[tuple[Any, str], Any]] = {
     (LOOPS, "__init__"): _new_loop,
+    (LOOPS, "close"): _close,
     (BaseEventLoop, "run_forever"): _run,
     (BaseEventLoop, "create_task"): _new_task,
     (BaseEventLoop, "getaddrinfo"): _look_up,

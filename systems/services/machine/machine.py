@@ -105,8 +105,8 @@ class Machine:
         """Its network (network/network.py)."""
         self.scheduler: Any = None
         """What runs its program (scheduler.py)."""
-        self.loops: list[Any] = []
-        """Its event loops."""
+        self.loops: dict[Any, Any] = {}
+        """Its event loops, each with its selector."""
         self.signals = Signals()
         self.pools: dict[Any, Any] = {}
         """For each pool that the program uses, the pool that has this node's threads."""
