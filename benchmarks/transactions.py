@@ -24,11 +24,12 @@ Step = tuple[str, int, int | list[int] | None]
 @click.command()
 @click.option("--transactions", default="1000,100000,1000000", show_default=True, help="Sizes of histories.")
 @click.option("--history", "files", multiple=True, type=click.Path(exists=True), help="A file to judge instead.")
-@click.option("--peer", help="Another checker: a command that takes the name of a file as its last argument.")
+@click.option("--peer", help="Another checker: a command that takes a file in EDN as its last argument.")
 @click.option("--rounds", default=2, show_default=True, help="How often each is measured; the best counts.")
 def main(transactions: str, files: Sequence[str], peer: str | None, rounds: int) -> None:
     """Measure and print one row per history."""
     with TemporaryDirectory() as folder:
+        codes = (0, 1) if files else (0,)  # a generated history is valid, so 1 is a crash or a wrong verdict
         if not files:
             sizes = [int(size) for size in transactions.split(",")]
             files = [write(Path(folder, f"{size}.jsonl"), size, edn=False) for size in sizes]
@@ -39,25 +40,27 @@ def main(transactions: str, files: Sequence[str], peer: str | None, rounds: int)
         )
         for file in files:
             command = [sys.executable, "-m", "splitbrain", "check", file]
-            found = [cost(command, rounds), cost(command, rounds, {"SPLITBRAIN_KERNEL": "python"})]
+            found = [cost(command, rounds, codes), cost(command, rounds, codes, {"SPLITBRAIN_KERNEL": "python"})]
             row = "".join(f" {seconds - start:7.2f} s {size:5.2f}" for seconds, size in found)
             if peer:
                 text = str(Path(folder, "peer.edn"))
                 if Path(file).parent == Path(folder):
                     write(Path(text), int(Path(file).stem), edn=True)
-                seconds, size = cost([*shlex.split(peer), text if Path(text).exists() else file], 1)
+                seconds, size = cost([*shlex.split(peer), text if Path(text).exists() else file], 1, codes)
                 row += f" {seconds:7.2f} s {size:5.2f}"
             click.echo(f"{Path(file).name:24}{row}")
 
 
-def cost(command: Sequence[str], rounds: int, environment: Mapping[str, str] | None = None) -> tuple[float, float]:
-    """CPU seconds, and the peak of memory in GB."""
+def cost(
+    command: Sequence[str], rounds: int, codes: Sequence[int] = (0,), environment: Mapping[str, str] | None = None
+) -> tuple[float, float]:
+    """CPU seconds, and the peak of memory in GB. The command must exit with one of the `codes`."""
     found = []
     for _ in range(rounds):
         silent = [(os.POSIX_SPAWN_OPEN, 1, os.devnull, os.O_WRONLY, 0)]
         pid = os.posix_spawnp(command[0], list(command), {**os.environ, **(environment or {})}, file_actions=silent)
         _, status, usage = os.wait4(pid, 0)
-        if os.waitstatus_to_exitcode(status) not in (0, 1):
+        if os.waitstatus_to_exitcode(status) not in codes:
             raise click.ClickException(f"{shlex.join(command)} ended with {os.waitstatus_to_exitcode(status)}")
         found.append((usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1e6))
     return min(found)
