@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 from contextlib import closing
+from dataclasses import replace
 
 from ...database import Site
 from ...external import zookeeper
@@ -10,7 +11,8 @@ from .client import ClusterClient, Status, Statuses
 
 
 class ZooKeeperClient(ClusterClient):
-    system = zookeeper.system
+    # Plain reads may be stale without any fault, so by default they would make a healthy ensemble invalid.
+    system = replace(zookeeper.system, options={"reads": ("sync", "plain")})
     options = ("reads",)
     port = zookeeper.PORT
     data = "node {prefix}"

@@ -10,7 +10,7 @@ from splitbrain.bench.cli.main import run
 from splitbrain.bench.command import command
 from splitbrain.bench.preparation import plan_of
 from splitbrain.systems.running.cluster import RunningCluster
-from splitbrain.systems.running.description import cluster_of
+from splitbrain.systems.running.description import cluster_of, system_of
 
 NODES = '[nodes]\na = "127.0.0.1:1"\nb = "127.0.0.1:2"\n'
 
@@ -203,6 +203,11 @@ def test_services_come_from_files_that_are_included_or_extended() -> None:
 def test_parameters_of_drivers_are_passed_over() -> None:
     cluster = cluster_of("postgres://app@a/shop?connect_timeout=10&application_name=shop&sslmode=disable")
     assert cluster.settings == {"user": "app", "database": "shop", "tls": "off"}
+
+
+def test_zookeeper_syncs_before_reads_unless_plain_ones_are_chosen() -> None:
+    assert system_of("zookeeper://a").options["reads"][0] == "sync"
+    assert system_of("zookeeper://a?reads=plain").options["reads"][0] == "plain"
 
 
 def test_options_and_settings_are_listed(capsys: pytest.CaptureFixture[str]) -> None:
