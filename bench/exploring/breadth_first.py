@@ -51,8 +51,9 @@ Successor = tuple[Row | None, list[Step]]
 
 
 class Searched(NamedTuple):
-    """The result of a search. All traces of up to `depth` steps were checked, and one had `answered` answers.
+    """The result of a search. One trace had `answered` answers.
 
+    All traces of up to `depth` steps were checked, unless the search was reduced.
     `size` is the largest number of bytes in use. `path` has the position of each state of the trace among the
     successors of the state before it.
     """
@@ -71,6 +72,7 @@ def search(space: Space, first: Row, go_on: GoOn, *, native: bool = NATIVE) -> S
         return Searched(*_search.search(space, first, go_on))
     successors = Successors(space)
     parents: dict[Row, tuple[Row, int] | None] = {first: None}
+    covering = Covering(space, first) if space.reduced else None
     level, depth, answered, expanded, size = [first], 0, first[ANSWERED], 0, 0
 
     def result(end: int, last: tuple[Row, int] | None = None) -> Searched:
@@ -86,10 +88,12 @@ def search(space: Space, first: Row, go_on: GoOn, *, native: bool = NATIVE) -> S
             if expanded % EVERY == 0 and not go_on(len(parents), depth, size):
                 return result(STOPPED)
             expanded += 1
+            if covering is not None and not covering.has(row):
+                continue
             for position, (after, _) in enumerate(successors.of(row)):
                 if after is None:
                     return result(FAILED, (row, position))
-                if after not in parents:
+                if after not in parents and (covering is None or covering.add(after)):
                     parents[after] = (row, position)
                     following.append(after)
                     size += 200 + 8 * len(after)
@@ -109,6 +113,47 @@ def follow(space: Space, row: Row, path: Sequence[int]) -> tuple[Row, list[Step]
         row = after or row
         steps += taken
     return row, steps
+
+
+class Means(NamedTuple):
+    """The timers and kills that a state has left, and its messages."""
+
+    timers: int
+    kills: int
+    messages: frozenset[int]
+
+    def covers(self, other: "Means") -> bool:
+        return self.timers >= other.timers and self.kills >= other.kills and self.messages >= other.messages
+
+
+class Covering:
+    """The states that no other state covers, where messages stay in the network.
+
+    A state covers another one if their nodes and judges are equal, and it has all messages of the other and at least
+    as many timers and kills left. It can then take every step that the other one can take.
+    """
+
+    def __init__(self, space: Space, first: Row) -> None:
+        self._network = space.network
+        self._lists: dict[Row, list[Means]] = {}
+        self.add(first)
+
+    def add(self, row: Row) -> bool:
+        """Returns whether the state is new. It then replaces the states that it covers."""
+        known, own = self._find(row)
+        if any(each.covers(own) for each in known):
+            return False
+        known[:] = [own, *(each for each in known if not own.covers(each))]
+        return True
+
+    def has(self, row: Row) -> bool:
+        """Whether the state was added, and has not been replaced."""
+        known, own = self._find(row)
+        return own in known
+
+    def _find(self, row: Row) -> tuple[list[Means], Means]:
+        known = self._lists.setdefault((row[OPERATIONS], *row[DUPLICATES : self._network]), [])
+        return known, Means(row[TIMERS], row[KILLS], frozenset(row[self._network :]))
 
 
 class Successors:

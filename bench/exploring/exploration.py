@@ -26,6 +26,8 @@ Verdict = Literal["found", "exhausted", "vacuous", "out of time", "out of memory
 
 BREADTH_SHARE: Final = 0.1
 """The part of the time that goes to breadth-first searches if walks follow."""
+MANY: Final = 3_000_000
+"""After this many states, a search tries to prove its bounds by a search with any number of duplicates."""
 LENGTHS: Final = (40, 150, 150, 400, 400, 1000)
 """The numbers of steps of walks, which are used in turn."""
 
@@ -36,7 +38,7 @@ class Plan:
 
     `first` are staged goals. `seconds` is processor time, `memory` is in bytes, and `wait` in nanoseconds. `walks` is
     their maximum number (None: no limit); every third walk uses the `larger` problem if there is one. A trace that was
-    found is shortened for `polish` more seconds at most.
+    found is shortened for `polish` more seconds at most. `many` is as MANY.
     """
 
     bounds: Bounds | None = None
@@ -50,6 +52,7 @@ class Plan:
     larger: Problem | None = None
     polish: float = 10
     reduce: bool = True
+    many: int = MANY
     native: bool = NATIVE
 
 
@@ -111,6 +114,7 @@ class _Exploration:
         self._space = Space(problem, plan.wait)
         self._prefix: list[Step] = []
         self._row: Row = ()
+        self._wider: tuple[Bounds, Searched] | None = None
 
     def run(self) -> None:
         plan, result = self._plan, self.result
@@ -160,6 +164,9 @@ class _Exploration:
             searched = self._search(
                 bounds, end if plan.bounds or plan.walks == 0 else min(end, process_time() + share / 4)
             )
+            if self._is_proved:
+                assert self._wider is not None
+                bounds, searched = self._wider
             result.searches.append((bounds, searched))
             if plan.bounds and searched.end == EXHAUSTED:
                 result.verdict = "exhausted" if searched.answered else "vacuous"
@@ -173,6 +180,8 @@ class _Exploration:
         space, plan, result = self._space, self._plan, self.result
         space.lasting = bounds.duplicates is None
         space.reduced = space.lasting and plan.reduce and not result.failed
+        may_widen = bounds is plan.bounds and plan.reduce and self._problem.duplicates
+        may_widen = may_widen and not space.lasting and not result.failed
         label = f"first {result.unreached}" if result.unreached else str(bounds)
 
         def go_on(states: int, depth: int, size: int) -> bool:
@@ -180,7 +189,9 @@ class _Exploration:
             full = size + space.size > plan.memory
             result.verdict = "out of memory" if full else "out of time"
             deep = result.failed is not None and result.staged + depth >= len(result.failed.steps)
-            return not full and not deep and process_time() < end
+            if may_widen and states >= plan.many and self._wider is None and not full:
+                self._widen(bounds, end - (end - process_time()) / 4, plan.memory - size)
+            return not full and not deep and not self._is_proved and process_time() < end
 
         searched = search(space, self._first(bounds), go_on, native=plan.native)
         if searched.end == FAILED:
@@ -192,6 +203,25 @@ class _Exploration:
             if not result.failed or _cost(failed) <= _cost(result.failed):
                 result.failed, result.shortest = failed, None if space.reduced else bounds
         return searched
+
+    def _widen(self, bounds: Bounds, end: float, memory: int) -> None:
+        """Search with any number of duplicates. That includes the bounds, and its reductions often leave fewer states.
+
+        A violation there does not count, because it may need more duplicates than the bounds allow.
+        """
+        space, wider = self._space, replace(bounds, duplicates=None)
+
+        def go_on(states: int, depth: int, size: int) -> bool:
+            self._say(f"{wider}: {states:,} states, depth {depth}")
+            return size + space.size <= memory and process_time() < end
+
+        space.lasting = space.reduced = True
+        self._wider = wider, search(space, self._first(wider), go_on, native=self._plan.native)
+        space.lasting = space.reduced = False
+
+    @property
+    def _is_proved(self) -> bool:
+        return self._wider is not None and self._wider[1].end == EXHAUSTED
 
     def _first(self, bounds: Bounds) -> Row:
         return bounds.operations, bounds.timers, bounds.kills, bounds.duplicates or 0, bounds.waits, *self._row[CLOCK:]

@@ -58,7 +58,9 @@ class Space:
         self.lasting = False
         """Whether messages stay in the network after they have arrived."""
         self.reduced = False
-        """Whether deliveries that only send messages are taken at once. This needs lasting messages."""
+        """Whether deliveries that only send messages are taken at once, and covered states are left out.
+
+        This needs lasting messages."""
         self.milestone: Milestone | None = None
         self._tick = tick
         self._states = NodeStates(problem)

@@ -68,7 +68,8 @@ def described(problem: Problem, explored: Explored) -> Iterator[Line]:
     for bounds, searched in explored.searches:
         figures = f"{searched.states:,} states, {counted(searched.answered, 'operation')} answered"
         if searched.end == STOPPED:
-            yield Line(f"  unfinished  {bounds}: {figures}, complete up to {searched.depth} steps")
+            complete = f", complete up to {searched.depth} steps" * (bounds.duplicates is not None)
+            yield Line(f"  unfinished  {bounds}: {figures}{complete}")
         elif not any(other != bounds and other.includes(bounds) for other in done):
             yield Line(f"  {'exhausted' if searched.answered else 'vacuous':10}  {bounds}: {figures}")
     if explored.walks:

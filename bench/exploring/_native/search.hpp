@@ -2,6 +2,8 @@
 #pragma once
 
 #include <algorithm>
+#include <cstring>
+#include <utility>
 
 #include "tables.hpp"
 
@@ -98,7 +100,7 @@ private:
     }
 
     bool is_new(const Row& row, Number message) const {
-        return !space_.lasting || std::find(row.begin() + space_.network, row.end(), message) == row.end();
+        return !space_.lasting || !std::binary_search(row.begin() + space_.network, row.end(), message);
     }
 
     bool adds(const Row& row, const Transition& transition) const {
@@ -163,6 +165,93 @@ private:
     Row after_, waiting_;
 };
 
+// The states that no other state covers. Those with equal nodes share a list of bytes. Each state there has a bit for
+// each message (many share one), its length, its timers, its kills, and the steps between the indexes of its messages.
+class Covering {
+public:
+    Covering(Number network, Number nodes) : network_(network), links_(nodes * nodes) {}
+
+    // Returns whether the state is new. It then replaces the states that it covers.
+    bool add(const Row& row) {
+        List& list = list_of(row);
+        for (Place at = list.cbegin(); at != list.cend(); at = end_of(at))
+            if ((bits_ & ~bits_at(at)) == 0 && covers(read(at), own_)) return false;
+        for (Place at = list.cbegin(); at != list.cend(); at = end_of(at))
+            if ((bits_at(at) & ~bits_) || !covers(own_, read(at))) entries_.insert(entries_.end(), at, end_of(at));
+        bytes_ += entries_.size() - list.size();
+        List(entries_).swap(list);
+        return true;
+    }
+
+    bool has(const Row& row) {
+        const List& list = list_of(row);
+        for (Place at = list.cbegin(); at != list.cend(); at = end_of(at))
+            if (bits_at(at) == bits_ && read(at) == own_) return true;
+        return false;
+    }
+
+    std::size_t bytes() const { return bytes_ + numbers_.bytes() + lists_.size() * (sizeof(List) + 16); }
+
+private:
+    using List = std::vector<std::uint8_t>;
+    using Place = List::const_iterator;
+
+    // Also puts the timers, kills and indexes of the state into `own_`, and its entry into `entries_`.
+    List& list_of(const Row& row) {
+        own_.assign({row[TIMERS], row[KILLS]});
+        bits_ = 0;
+        body_.clear();
+        put(body_, row[TIMERS]);
+        put(body_, row[KILLS]);
+        for (Number place = network_, last = 0; place < row.size(); ++place) {
+            const Number index = row[place] / links_;
+            own_.push_back(index);
+            bits_ |= Hash{1} << index % 64;
+            put(body_, index - std::exchange(last, index));
+        }
+        entries_.resize(sizeof bits_);
+        std::memcpy(entries_.data(), &bits_, sizeof bits_);
+        put(entries_, static_cast<Number>(body_.size()));
+        entries_.insert(entries_.end(), body_.begin(), body_.end());
+        other_.assign(row.begin(), row.begin() + network_);
+        other_[TIMERS] = other_[KILLS] = 0;
+        return *numbers_.get(other_.data(), other_.size(), [&] { return &lists_.emplace_back(); });
+    }
+
+    static Hash bits_at(Place at) {
+        Hash bits;
+        std::memcpy(&bits, &*at, sizeof bits);
+        return bits;
+    }
+
+    static Place end_of(Place at) {
+        at += sizeof(Hash);
+        const Number length = take(at);
+        return at + length;
+    }
+
+    const Row& read(Place at) {
+        const Place end = end_of(at);
+        take(at += sizeof(Hash));
+        other_.assign({take(at), take(at)});
+        for (Number index = 0; at != end;) other_.push_back(index += take(at));
+        return other_;
+    }
+
+    static bool covers(const Row& more, const Row& less) {
+        return more[0] >= less[0] && more[1] >= less[1] &&
+               std::includes(more.begin() + 2, more.end(), less.begin() + 2, less.end());
+    }
+
+    const Number network_, links_;
+    Memo<List*> numbers_;
+    std::deque<List> lists_;
+    std::size_t bytes_ = 0;
+    Hash bits_ = 0;
+    Row own_, other_;
+    List body_, entries_;
+};
+
 template <class Space>
 Searched search(Space& space, Row row) {
     struct Origin {
@@ -170,6 +259,7 @@ Searched search(Space& space, Row row) {
     };
     Successors<Space> successors(space);
     Visited visited;
+    Covering covering(space.network, space.nodes);
     Queue queue;
     std::deque<Origin> origins(1);
     std::vector<Hash> hashes;
@@ -183,6 +273,7 @@ Searched search(Space& space, Row row) {
     };
     result.answered = row[ANSWERED];
     visited.add(hash_of(row.data(), row.size()));
+    if (space.reduced) covering.add(row);
     queue.push(row);
     for (std::size_t state = 0, level_end = 1; state < result.states; ++state) {
         if (state == level_end) {
@@ -190,7 +281,8 @@ Searched search(Space& space, Row row) {
             ++result.depth;
         }
         if (state % EVERY == 0) {
-            const std::size_t size = visited.bytes() + queue.bytes() + result.states * sizeof(Origin) + space.bytes();
+            const std::size_t size =
+                visited.bytes() + covering.bytes() + queue.bytes() + result.states * sizeof(Origin) + space.bytes();
             result.size = std::max(result.size, size);
             if (!space.go_on(result.states, result.depth, size) || result.states > BROKEN / 2) {
                 result.end = STOPPED;
@@ -198,6 +290,7 @@ Searched search(Space& space, Row row) {
             }
         }
         queue.pop(row);
+        if (space.reduced && !covering.has(row)) continue;
         hashes.resize(successors.of(row));
         for (Number position = 0; position < hashes.size(); ++position)
             visited.prefetch(hashes[position] = hash_of(successors[position].data(), successors[position].size()));
@@ -205,7 +298,7 @@ Searched search(Space& space, Row row) {
             const Row& after = successors[position];
             const Origin origin{static_cast<Number>(state), position};
             if (after.empty()) return traced(FAILED, origin);
-            if (!visited.add(hashes[position])) continue;
+            if (!visited.add(hashes[position]) || (space.reduced && !covering.add(after))) continue;
             origins.push_back(origin);
             queue.push(after);
             ++result.states;

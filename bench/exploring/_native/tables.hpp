@@ -65,36 +65,41 @@ private:
     std::size_t bytes_ = 0;
 };
 
-// Rows, first in and first out, with seven bits of a number in each byte.
+// Appends a number, with seven bits in each byte.
+template <class Bytes>
+void put(Bytes& bytes, Number number) {
+    for (; number > 127; number >>= 7) bytes.push_back(static_cast<std::uint8_t>(number | 128));
+    bytes.push_back(static_cast<std::uint8_t>(number));
+}
+
+// Reads such a number, and moves behind it.
+template <class Iterator>
+Number take(Iterator& at) {
+    for (Number number = 0, shift = 0;; shift += 7) {
+        const Number byte = *at++;
+        number |= (byte & 127) << shift;
+        if (byte < 128) return number;
+    }
+}
+
+// Rows, first in and first out.
 class Queue {
 public:
     void push(const Row& row) {
-        put(static_cast<Number>(row.size()));
-        for (const Number number : row) put(number);
+        put(bytes_, static_cast<Number>(row.size()));
+        for (const Number number : row) put(bytes_, number);
     }
 
     void pop(Row& row) {
-        row.resize(take());
-        for (Number& number : row) number = take();
+        auto at = bytes_.cbegin();
+        row.resize(take(at));
+        for (Number& number : row) number = take(at);
+        bytes_.erase(bytes_.cbegin(), at);
     }
 
     std::size_t bytes() const { return bytes_.size(); }
 
 private:
-    void put(Number number) {
-        for (; number > 127; number >>= 7) bytes_.push_back(static_cast<std::uint8_t>(number | 128));
-        bytes_.push_back(static_cast<std::uint8_t>(number));
-    }
-
-    Number take() {
-        for (Number number = 0, shift = 0;; shift += 7) {
-            const Number byte = bytes_.front();
-            bytes_.pop_front();
-            number |= (byte & 127) << shift;
-            if (byte < 128) return number;
-        }
-    }
-
     std::deque<std::uint8_t> bytes_;
 };
 

@@ -38,6 +38,7 @@ def breadth(given: Problem, bounds: Bounds, **more: Any) -> Explored:
         ("ping_pong", None, 2, Bounds(2, 1, 1, 1)),
         ("exactly_once", "two-writes", 1, Bounds(2, 1, 1)),
         ("primary_backup", None, 1, Bounds(1, 1, 0, None, 1)),
+        ("primary_backup", None, 2, Bounds(1, 1, 1, None)),
         ("paxos", None, 1, Bounds(1, 1, 1)),
         ("explored_systems:lossy", None, 1, Bounds(2)),
         ("explored_systems:ordered", None, 1, Bounds(3)),
@@ -90,6 +91,28 @@ def test_the_reduction_leaves_out_orders_but_no_states_of_nodes() -> None:
     (full, more), (reduced, fewer) = (reachable(given, 1, 1, lasting=True, reduced=each) for each in (False, True))
     assert full == reduced >= reachable(given, 1, 1, 0, 1)[0]
     assert fewer < more
+
+
+@pytest.mark.parametrize(("system", "counters"), [("primary_backup", (1, 2, 1)), ("ping_pong", (2, 2, 1))])
+def test_covered_states_hide_no_states_of_nodes(system: str, counters: tuple[int, ...]) -> None:
+    given = problem(system, servers=1, clients=2)
+    (full, more), (kept, fewer) = (reachable(given, *counters, lasting=True, reduced=each) for each in (False, True))
+    assert full == kept
+    assert fewer < more
+
+
+def test_a_large_search_is_proved_with_any_number_of_duplicates() -> None:
+    explored = breadth(problem("exactly_once", clients=2), Bounds(2, 2, 1), many=1)
+    assert (explored.verdict, explored.searches[0][0]) == ("exhausted", Bounds(2, 2, 1, None))
+
+
+@pytest.mark.parametrize(("bounds", "verdict"), [(Bounds(2, 0), "exhausted"), (Bounds(2, 1), "found")])
+@pytest.mark.parametrize("native", [False, NATIVE])
+def test_a_violation_that_needs_more_duplicates_does_not_count(bounds: Bounds, verdict: str, native: bool) -> None:
+    given = problem("exactly_once", "no-table")
+    plain, widened = (breadth(given, bounds, many=many, native=native) for many in (10**9, 1))
+    assert widened.verdict == verdict
+    assert widened.searches == plain.searches
 
 
 def test_configurations_agree_with_the_checker() -> None:
