@@ -75,4 +75,7 @@ def node_class(name: str, *, client: bool) -> type[Node]:
 
 
 def _import(name: str, *arguments: Any, **options: Any) -> ModuleType:
+    if name.startswith(f"{CONTRACT.__name__}."):
+        package = ".".join(name.split(".")[:2])
+        raise ModuleNotFoundError(f"a solution cannot import {package}: the handout lists what it can", name=package)
     return CONTRACT if name == CONTRACT.__name__ else builtins.__import__(name, *arguments, **options)

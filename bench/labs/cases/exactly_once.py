@@ -63,9 +63,14 @@ restarts_before_replies = case(STORE, 5)(stores.restarts_before_replies)
 
 @case(STORE, 6)
 def kills_during_syncs(run: Scenario) -> None:
-    """The server is killed during a sync, 30 times, so that only some of its last writes survive."""
+    """The server is killed during a sync, 30 times, so that only some of its last writes survive.
+
+    A server that does not sync within 30 ms after an append is killed then.
+    """
     for _ in range(30):
         run.inject("kill", "s1", at=Trigger(moment="sync_start", node="s1"))
         run.append()
         run.wait(30)
+        if "s1" in run.world.nodes:
+            run.kill()
         stores.recover(run, "x")

@@ -12,9 +12,10 @@ from textwrap import indent
 import pytest
 from lab_references import write_solution
 
+from splitbrain import run
 from splitbrain.bench.cli import main
 from splitbrain.bench.labs import handouts
-from splitbrain.bench.labs.grading import Exam, Mark, mark
+from splitbrain.bench.labs.grading import Exam, Mark, failure, mark
 from splitbrain.bench.labs.lab import LABS, cases_of
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the sandbox needs Linux")
@@ -157,6 +158,20 @@ def test_search_shows_the_shortest_trace(capsys: pytest.CaptureFixture[str], mon
     assert main.run(["lab", "search", "mine", "--operations", "2", "--emit-test", "found.py"]) == 1
     assert "a trace of 7 steps" in capsys.readouterr().out
     assert 'system="unconfined:ping_pong@mine"' in Path("found.py").read_text()
+
+
+def test_search_refuses_the_reference_as_check_does(
+    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(sys, "meta_path", sys.meta_path[:])
+    write_solution("ping_pong", Path("mine"), "import splitbrain.systems.ping_pong")
+    assert main.run(["lab", "search", "mine", "--operations", "1"]) == 254
+    assert "a solution cannot import splitbrain.systems" in capsys.readouterr().err
+
+
+def test_a_server_that_never_syncs_gets_no_points_for_kills_during_syncs() -> None:
+    case = next(each for each in cases_of("exactly_once") if each.name == "kills_during_syncs")
+    assert failure(run(case.test("lab_references:exactly_once", 1, "answers-unlogged")))
 
 
 def test_the_handouts_state_the_limits_of_the_sandbox() -> None:
