@@ -31,14 +31,14 @@ def _never_written(case: Case) -> Iterator[str]:
         appends = any(operation.f == "append" for operation in case.scope)
         if isinstance(value, str) and appends:
             if not can_be_composed(value, case.scope):
-                yield f"{_did(case, reader)}, which no sequence of the puts and appends of this history spells"
+                yield f"{_did(case, reader)}, which no sequence of the puts and appends{_of_key(case, ' on ')} spells"
         elif not attempts and value is not None:
             written = (left.value for each in case.scope if (left := given(each)) is not None)
             alike = next(
                 (other for other in written if type(other) is not type(value) and str(other) == str(value)), None
             )
             yield f"{_did(case, reader)}, but " + (
-                f"no operation of this history writes {show(value, 40)}"
+                f"no operation writes {show(value, 40)}{_of_key(case, ' to ')}"
                 if alike is None
                 else f"{show(alike, 40)} was written: {show(value, 40)} is a value of another type"
             )
@@ -163,6 +163,8 @@ def _generic(case: Case) -> str:
     many = f"these {case.constraints} operations" if case.constraints > 1 else "this operation"
     if case.culprit is not None and case.answers:
         return f"{_did(case, case.culprit)}; given the other answers, it had to be {either(case.answers)}"
+    if case.culprit is not None and case.constraints == 1:
+        return f"{_did(case, case.culprit)}, which no order of the operations allows"
     if case.culprit is not None and shown(case.culprit):
         return f"{_did(case, case.culprit)}, and no order of {many} that respects real time allows it"
     return f"no order of {many}{_of_key(case, ' on ')} that respects real time explains what they returned"

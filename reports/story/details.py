@@ -51,6 +51,7 @@ def detailed(
     changes = list(_state_changes(narrator, [*faults, *story.sentences], best))
     sentences = [*faults, *story.sentences[:-1], *changes]
     complete = sorted((*shortened(sentences, 1), final), key=lambda each: each.time)  # `final` is last at its time
+    told = [_with_lost_writes(narrator, each) for each in _without_echoes(narrator, complete)]
     anchors = [step for each in complete if (step := anchor(narrator, each)) and step.kind not in ("send", "pass")]
     answers = [step for each in concerned for step in trace.chain(each)[-1:]]
     chosen = list(dict.fromkeys(step.position for step in (*anchors, *answers, *best)))[:MOST_EVENTS]
@@ -58,7 +59,7 @@ def detailed(
     suspects = [last, *unusual, *(step for step in best if step.node in trace.servers and narrator.changes(step))]
     return replace(
         story,
-        sentences=with_marks(narrator, list(_without_echoes(narrator, complete)), by_index),
+        sentences=with_marks(narrator, told, by_index),
         events=tuple(narrator.event(trace.steps[position]) for position in sorted(chosen)),
         look_at=tuple(dict.fromkeys(step.position for step in suspects if step.position in chosen))[:3],
         needs=tuple(effect.unit for effect in needed),
@@ -82,6 +83,13 @@ def _without_echoes(narrator: Narrator, sentences: Sequence[Sentence]) -> Iterat
             yield replace(each, text=each.text.replace(f"{request} from ", " from ", 1))
         else:
             yield each
+
+
+def _with_lost_writes(narrator: Narrator, sentence: Sentence) -> Sentence:
+    """The sentence. If it only says that a server is killed, it also gets the writes that the disk lost."""
+    step = anchor(narrator, sentence)
+    is_bare = step is not None and step.kind == "kill" and sentence.text == f"{step.node} is killed"
+    return replace(sentence, text=narrator.brief(step)) if step and is_bare else sentence
 
 
 def _faults(narrator: Narrator, told: Sequence[Sentence], needed: Sequence[Effect]) -> Iterator[Sentence]:

@@ -82,6 +82,7 @@ def test_a_redirected_request_is_told_at_the_server_that_answered(tmp_path: Path
         ("mvcc", "guards-writes-only", "append", 0, "c0 runs T2 (read 2, append 3 to 0)"),
         ("exactly_once", "small-table", "kv", 0, '2. s1 gets Request (append "13 " on x) from c2'),
         ("exactly_once", "volatile-table", "kv", 1006, "Reply from s1 to c0 is lost."),
+        ("exactly_once", "two-writes", "kv", 232, "s1 is killed, and its disk loses the latest writes of reply/c0"),
         ("broadcast", "no-resend", "broadcast", 0, "reads at s1"),
         ("sharded", "skips-configurations", "sharded", 0, "to (number 2, …) and sends Ask"),
     ],

@@ -79,9 +79,7 @@ def test_a_value_seen_again_after_it_was_replaced() -> None:
 
 def test_value_nobody_wrote() -> None:
     steps: list[Step] = [(0, "write", 4, None, "ok", 0, 50), (1, "read", None, 9, "ok", 100, 200)]
-    assert headline(steps, "value nobody wrote") == (
-        "process 1 read x = 9 at 0.200 s, but no operation of this history writes 9"
-    )
+    assert headline(steps, "value nobody wrote") == ("process 1 read x = 9 at 0.200 s, but no operation writes 9 to x")
 
 
 def test_read_before_its_write() -> None:
@@ -173,7 +171,7 @@ def test_lost_append() -> None:
 
 def test_text_that_nothing_spells() -> None:
     steps: list[Step] = [(0, "append", "ab", None, "ok", 0, 50), (2, "get", None, "abc", "ok", 100, 200)]
-    assert "which no sequence of the puts and appends of this history spells" in headline(steps, "value nobody wrote")
+    assert "which no sequence of the puts and appends on x spells" in headline(steps, "value nobody wrote")
     steps[1:] = [(1, "append", "ab", None, "ok", 0, 50), (2, "get", None, "abab", "ok", 100, 200)]
     assert "no order of these 3 operations" in headline(steps, "value nobody wrote")
 

@@ -142,7 +142,7 @@ def is_seen_again(history: History, text: str) -> bool:
 
 
 def is_never_written(history: History, text: str) -> bool:
-    said = re.fullmatch(SEES + r", but no operation of this history writes (\w+)", text)
+    said = re.fullmatch(SEES + r", but no operation writes (\w+) to x", text)
     if not said:
         return False
     assert saw(at(history, said[1], said[3])) == said[2] == said[4]
