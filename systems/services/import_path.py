@@ -4,6 +4,7 @@ import sys
 from dataclasses import dataclass
 from functools import partial, reduce
 from importlib import import_module
+from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
 from typing import Any
 
@@ -12,14 +13,27 @@ from ...errors import UsageError
 
 @dataclass(frozen=True)
 class Place:
-    """A name in a module."""
+    """A name in a module. `file` is that of the module."""
 
     module: str
     name: str
+    file: str | None
 
     def load(self) -> Any:
         """What is there now, in the modules of whoever asks."""
-        return reduce(getattr, self.name.split("."), import_module(self.module))
+        return reduce(getattr, self.name.split("."), self._import())
+
+    def _import(self) -> Any:
+        try:
+            return import_module(self.module)
+        except ModuleNotFoundError as error:
+            if self.file is None or not f"{self.module}.".startswith(f"{error.name}."):
+                raise
+        # It was loaded by its file, as pytest does with --import-mode=importlib.
+        spec: Any = spec_from_file_location(self.module, self.file)
+        module = sys.modules[self.module] = module_from_spec(spec)
+        spec.loader.exec_module(module)
+        return module
 
     def __str__(self) -> str:
         return f"{self.module}.{self.name}"
@@ -32,9 +46,9 @@ def place_of(thing: Any, what: str) -> Place:
         raise UsageError(f"{what} is a {type(thing).__name__}: give a function or class that has a name in a module")
     if "<" in name:
         raise UsageError(f"{what} is {name}, which no other process can find: define it outside of functions")
+    file = getattr(sys.modules.get(module), "__file__", None)
     if module == "__main__":
-        file = getattr(sys.modules["__main__"], "__file__", None)
         if file is None:
             raise UsageError(f"{what} is in no file: put it into a module, since every node has its own copy of it")
         module = Path(file).stem
-    return Place(module, name)
+    return Place(module, name, file)

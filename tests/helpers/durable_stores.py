@@ -2,6 +2,7 @@
 
 import asyncio
 import dbm.dumb
+import io
 import json
 import mmap
 import os
@@ -110,6 +111,26 @@ class SynchronousNumber(Store):
 
 class WhollySynchronousNumber(SynchronousNumber):
     flag = os.O_SYNC
+
+
+class SynchronousDuplicate(SynchronousNumber):
+    def __init__(self, directory: Path) -> None:
+        super().__init__(directory)
+        first, self.number = self.number, os.dup(self.number)
+        os.close(first)
+
+
+class AppendsByARawFile(Store):
+    """`io.FileIO` opens the file without `open` and `os.open`."""
+
+    def __init__(self, directory: Path) -> None:
+        super().__init__(directory)
+        self.path.touch()
+
+    def save(self, number: int) -> None:
+        with io.FileIO(self.path, "a") as file:
+            file.write(b"%d\n" % number)
+            os.fsync(file)
 
 
 class SynchronousFile(Appends):
@@ -280,6 +301,34 @@ class Moves(Replaces):
         shutil.move(file.name, self.path)
         sync(folder)
         sync(self.directory)
+
+
+class MovesIn(Replaces):
+    """Made in the directory of `tempfile`, and appended to in its place."""
+
+    def save(self, number: int) -> None:
+        with tempfile.NamedTemporaryFile("w", delete=False) as made:
+            os.fsync(made.fileno())
+        os.replace(made.name, self.path)
+        if self.syncs_directory:
+            sync(self.directory)
+        with self.path.open("a") as file:
+            print(number, file=file, flush=True)
+            os.fsync(file)
+
+
+class MovesInWithoutDirectory(MovesIn):
+    lost = True
+    syncs_directory = False
+
+
+class MovesOut(Segments):
+    """A file that must not come back is moved to the directory of `tempfile`."""
+
+    def save(self, number: int) -> None:
+        super().save(1000 + number)
+        os.replace(self.folder / f"{1000 + number:06}", Path(tempfile.gettempdir(), "old"))
+        super().save(number)
 
 
 class Truncates(Store):

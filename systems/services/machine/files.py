@@ -103,12 +103,12 @@ class Files:
             self.written()
         return number, place[0]
 
-    def truncated(self, path: str) -> None:
-        """A file has got another size, perhaps without being open."""
+    def changed(self, path: str) -> None:
+        """A file may have other content, perhaps without being open."""
         number = self._number(stat(path))
         if number is not None and number not in self.open:
             self.open[number] = OpenFile(number, path, self._contents[number])
-        self.written(number)
+        self.written()
 
     def make_synchronous(self, end: int) -> None:
         """What is written to the file that is open under this number is durable at once (O_DSYNC, O_SYNC)."""

@@ -124,7 +124,6 @@ FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
                 "read": Endpoint.read,
                 "readv": lambda end, buffers: scatter(end.read(room_in(buffers)), buffers),
                 "sendfile": lambda end, source, offset, count: end.write(os.pread(source, min(count, WINDOW), offset)),
-                "dup": lambda end: end.network.file(end),
                 "get_blocking": lambda end: end.blocking,
                 "set_blocking": lambda end, flag: setattr(end, "blocking", bool(flag)),
                 "get_inheritable": lambda end: end.inheritable,

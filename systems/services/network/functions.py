@@ -41,7 +41,10 @@ def _host(machine: Machine, host: str) -> tuple[str, list[str], list[str]]:
 NEW_CONNECTION: Final = Connection.__init__
 
 FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
-    os: {"eventfd": refused("os.eventfd", "use `os.pipe` or `socket.socketpair`")},
+    os: {
+        "eventfd": refused("os.eventfd", "use `os.pipe` or `socket.socketpair`"),
+        "dup2": refused("os.dup2", "the numbers of files belong to all nodes, so use `os.dup`"),
+    },
     select: {"select": wait_for_files, "poll": Poll},
     socket: {
         "getaddrinfo": look_up,

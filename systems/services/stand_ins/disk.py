@@ -8,6 +8,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from errno import EIO
 from functools import partial
+from stat import S_ISREG
 from types import ModuleType
 from typing import Any, Final
 from zlib import crc32
@@ -25,6 +26,7 @@ OPEN: Final = builtins.open
 OPEN_NUMBER: Final = os.open
 CLOSE: Final = os.close
 WRITE: Final = os.write
+STATUS: Final = os.fstat
 SYNCHRONOUS: Final = os.O_DSYNC | os.O_SYNC
 CHANGES: Final = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_APPEND
 
@@ -72,6 +74,19 @@ def _close(machine: Machine, fd: int) -> None:
         CLOSE(fd)
 
 
+def _duplicate(machine: Machine, fd: int) -> int:
+    """As `os.dup`."""
+    if fd > NUMBERS:
+        return int(machine.network.file(machine.network.behind(fd)))
+    number = DUPLICATE(fd)
+    machine.numbers.add(number)
+    if machine.files is not None and machine.files.number_of(fd) in machine.files.open:
+        machine.files.opened("", number, None)
+        if machine.files.synchronous(fd) is not None:
+            machine.files.make_synchronous(number)
+    return number
+
+
 def _flock(machine: Machine, fd: Any, operation: int) -> None:
     """As `fcntl.flock`. It waits in simulated time, so that the thread that has the lock can go on."""
 
@@ -87,6 +102,7 @@ def _flock(machine: Machine, fd: Any, operation: int) -> None:
         machine.scheduler.wait(None, locked)
 
 
+DUPLICATE: Final = os.dup
 FLOCK: Final = fcntl.flock
 
 
@@ -119,6 +135,8 @@ def _sync(machine: Machine, fd: Any) -> None:
     """As `os.fsync`."""
     number = fd if isinstance(fd, int) else fd.fileno()
     if machine.files is not None:  # a client has only temporary files
+        if S_ISREG(STATUS(number).st_mode):
+            machine.files.changed(f"/proc/self/fd/{number}")  # it may be open in a way that has no stand-in
         machine.sync(machine.files.number_of(number))
 
 
@@ -137,9 +155,21 @@ def _change(real: Callable[..., Any], note: Callable[..., None], paths: int = 1)
         result = real(*args, **kwargs)
         if machine.files and all(changed):
             note(machine.files, *changed)
+        elif machine.files and paths == 2:
+            _moved_across(machine, machine.files, *changed)
         return result
 
     return answer
+
+
+def _moved_across(machine: Machine, files: Files, source: str, path: str) -> None:
+    """Note a move to or from the directory of `tempfile`, whose side is "". Content from there counts as synced."""
+    if source:
+        files.removed(source)
+    elif path and os.path.isfile(path):
+        number, _ = files.used(path)
+        files.changed(path)
+        machine.sync(number)
 
 
 def _mkdir(machine: Machine, path: Any, *args: Any, **kwargs: Any) -> None:
@@ -256,7 +286,8 @@ FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {
     os: {
         "open": _open_number,
         "close": _close,
-        "truncate": _change(os.truncate, Files.truncated),
+        "dup": _duplicate,
+        "truncate": _change(os.truncate, Files.changed),
         **{name: _writing(getattr(os, name)) for name in ("write", "pwrite", "writev", "pwritev") if hasattr(os, name)},
         "fsync": _sync,
         "fdatasync": _sync,

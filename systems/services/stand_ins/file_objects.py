@@ -1,8 +1,8 @@
 """File objects that `open` cannot make by itself, because their lowest layer is simulated."""
 
 import io
-import os
 from collections.abc import Callable
+from os import close, dup, dup2  # these, not what answers to nodes
 from typing import Any
 
 from ..machine.machine import Machine
@@ -24,10 +24,10 @@ class SynchronousFile(io.FileIO):
 def synchronous(machine: Machine, file: int, opened: Any, mode: str, closefd: bool) -> SynchronousFile:
     """Take the descriptor of a file object over. `file` is the number of the file for its node."""
     number = opened.fileno()
-    spare = os.dup(number)
+    spare = dup(number)
     opened.close()
-    os.dup2(spare, number, inheritable=False)
-    os.close(spare)
+    dup2(spare, number, inheritable=False)
+    close(spare)
     raw = SynchronousFile(number, mode, closefd)
     raw.machine, raw.number = machine, file
     return raw

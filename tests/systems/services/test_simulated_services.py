@@ -6,6 +6,7 @@ import socket
 import sys
 from collections.abc import Iterator
 from importlib import import_module
+from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
 from typing import Any
 
@@ -223,3 +224,13 @@ def test_a_server_may_be_killed_while_it_waits_to_write(asked: Asked) -> None:
     asked.ask("evaluate", "s1", f"{kept}['streams'][1].write(bytes(1 << 20))")
     asked.kill("s1")
     assert asked.ask("evaluate", "s1", f"not {kept}")
+
+
+def test_a_service_may_be_in_a_module_that_was_loaded_by_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    file = tmp_path / "store.py"
+    file.write_text("import called_service\n\nasync def main(*given):\n    await called_service.main(*given)\n")
+    spec: Any = spec_from_file_location("on_no_path.store", file)
+    monkeypatch.setitem(sys.modules, spec.name, module := module_from_spec(spec))
+    spec.loader.exec_module(module)
+    with simulated(service("x", module.main, called_service.Session)) as asked:
+        assert asked.ask("evaluate", "s2", "name == 's2'")
