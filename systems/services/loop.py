@@ -66,7 +66,8 @@ def _new_task(machine: Machine, loop: Any, coro: Any, *, name: Any = None, **opt
 
 
 async def _look_up(machine: Machine, loop: Any, host: Any, port: Any, **options: Any) -> Any:
-    """As `getaddrinfo`, without the thread that asyncio would start for it."""
+    """As `getaddrinfo`, without the thread that asyncio would start for it. Other tasks still run meanwhile."""
+    await asyncio.sleep(0)
     return look_up(machine, host, port, **options)
 
 

@@ -59,6 +59,8 @@ def live_at(server: Server) -> None:
             *before, address = args
             if isinstance(address, tuple) and address[0] in addresses:
                 host = addresses[address[0]]
+                if real.__name__ == "bind" and address[0] in ANY:
+                    _share_address(end)
                 address = host if end.family == socket.AF_INET else f"::ffff:{host}", address[1]
             result = real(end, *before, address)
             if real.__name__ == "bind" and end.type == socket.SOCK_DGRAM and address == (own, server.port):
@@ -70,6 +72,14 @@ def live_at(server: Server) -> None:
     vars(socket).update(lookups(addresses), gethostname=lambda: server.name)
     for name in ("bind", "connect", "connect_ex", "sendto"):
         setattr(socket.socket, name, knowing(getattr(socket.socket, name)))
+
+
+def _share_address(end: socket.socket) -> None:
+    """Let a socket of IPv6 have the server's address of IPv4, also if a listener of IPv4 has the same port."""
+    if end.family == socket.AF_INET6:
+        end.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
+    if end.type == socket.SOCK_STREAM:
+        end.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
 
 
 def main() -> None:

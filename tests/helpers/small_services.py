@@ -24,7 +24,7 @@ def apply(f: str, key: str, given: Any) -> Any:
     return True if f == "cas" else None
 
 
-async def serve(answer: Callable[..., Awaitable[Any]], host: str | None = None) -> None:
+async def serve(answer: Callable[..., Awaitable[Any]], host: str | list[str] | None = None) -> None:
     async def connected(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         while line := await reader.readline():
             writer.write(json.dumps(await answer(*json.loads(line))).encode() + b"\n")
@@ -84,6 +84,10 @@ async def threaded(*_: Any) -> None:
 
 async def private(*_: Any) -> None:
     await serve(atomically, "127.0.0.1")
+
+
+async def of_both_families(*_: Any) -> None:
+    await serve(atomically, ["0.0.0.0", "::"])
 
 
 async def electing(*_: Any) -> None:
@@ -171,3 +175,4 @@ spinning = service("spinning", ignores_end_of_file, Session, liveness=10**9, **O
 udp = service("udp", datagrams, DatagramSession, **ONE)
 native = service("native", calls_native_code, Session, **ONE)
 bulk = service("bulk", bulky, BulkySession, defaults={"operations": 15}, **ONE)
+families = service("families", of_both_families, Session, **ONE)

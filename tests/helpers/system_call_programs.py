@@ -1,5 +1,6 @@
 """More programs like those of socket_programs.py. They go below asyncio, as libraries do."""
 
+import asyncio
 import fcntl
 import io
 import logging
@@ -162,6 +163,14 @@ async def selectors_of_all_kinds(port: int, directory: Path) -> Any:
 async def numeric_names(port: int, directory: Path) -> Any:
     asked = ((HERE, "no such service"), (None, None), ("::1", 80, socket.AF_INET), ("::", 80), (HERE, b"80"))
     return [tried(socket.getaddrinfo, *each) for each in asked]
+
+
+@program
+async def others_run_during_a_lookup(port: int, directory: Path) -> Any:
+    loop, ran = asyncio.get_running_loop(), list[bool]()
+    loop.call_soon(ran.append, True)
+    await loop.getaddrinfo("localhost", port)
+    return [*ran]
 
 
 # Descriptors

@@ -7,7 +7,7 @@ import tested_services
 
 from splitbrain import Test, run
 
-FOUND = {"reads_locally": 1, "writes_again": 12, "answers_early": 15}
+FOUND = {"reads_locally": 1, "writes_again": 12, "answers_early": 10}
 """Seeds that find the variants."""
 
 
