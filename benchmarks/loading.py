@@ -6,11 +6,12 @@ One history of a register with compare-and-set, five clients, is written in ever
 operations, and, but for logs, into columns, which is all that most checks take. Times are processor time; the best of
 the rounds is shown. SPLITBRAIN_KERNEL=python turns native code off.
 
-With `--peer` the time that another version takes for the same files stands beside ours instead: of a checkout with an
-environment in `.venv`, in which `pip install -e .` was run. Processes of both take turns, and each counts with its best
-round. The last row is short files, which are all about finding out what is in them.
+With `--peer` the time that another version takes for the same files stands beside ours instead: of a checkout in which
+`pip install -e .` has built the native code. Processes of both take turns, and each counts with its best round. The
+last row is short files, which are all about finding out what is in them.
 """
 
+import os
 import subprocess
 import sys
 import time
@@ -77,7 +78,10 @@ def read(name: str, path: Path, lines: int, rounds: int) -> None:
 
 PROBE = """
 import sys, time
+from splitbrain.histories._native import NATIVE
 from splitbrain.histories.store import load
+if not NATIVE:
+    print("native code is not in use in", sys.path[1], file=sys.stderr)
 for path in sys.argv[1:]:
     times = []
     for _ in range(3):
@@ -101,13 +105,13 @@ def beside(peer: Path, lines: list[Line], rounds: int) -> None:
         save(load(files["jepsen"]), files["splitbrain"], "splitbrain")
         files["paired, 20 lines, 100 times"] = f"{folder}/short"
         Path(folder, "short").write_text("\n".join([*paired(lines)][:20]))
-        best: dict[str, list[float]] = {}
+        best: dict[Path, list[float]] = {}
         for _ in range(rounds):
-            for python in (sys.executable, str(peer / ".venv" / "bin" / "python")):
-                command = [python, "-c", PROBE, *files.values()]
-                output = subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, cwd=folder).stdout
-                times = [*map(float, output.split())]
-                best[python] = [*map(min, best.get(python, times), times)]
+            for checkout in (Path(__file__).resolve().parents[1], peer):
+                command = [sys.executable, "-c", PROBE, *files.values()]
+                env = os.environ | {"PYTHONPATH": str(checkout / "src")}
+                times = [*map(float, subprocess.check_output(command, cwd=folder, env=env).split())]
+                best[checkout] = [*map(min, best.get(checkout, times), times)]
     click.echo(f"{'into columns, seconds':30}{'here':>9}{'peer':>9}{'ratio':>8}")
     for name, ours, theirs in zip(files, *best.values(), strict=True):
         click.echo(f"{name:30}{ours:9.3f}{theirs:9.3f}{ours / theirs:7.2f}x")

@@ -75,8 +75,9 @@ def compare(history: History, judge: "Callable[[History, Budget], Checked]", bud
         if checked.judged.interrupted:
             raise KeyboardInterrupt
         has_model = checked.verdicts[0].details.get("model", "") is not None
+        is_empty = bool(options) and checked.grade == "vacuous"  # a recorder has some word for success
         questions = read.reading.questions if read.reading else ()
-        return _Judged(options, questions, checked.grade if has_model else "")
+        return _Judged(options, questions, checked.grade if has_model and not is_empty else "")
 
     first = judged({})
     waiting, count = deque[tuple[_Judged, _Fork | None, str]]([(first, None, "")]), 1

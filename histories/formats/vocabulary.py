@@ -17,17 +17,17 @@ NEMESIS: Final = "nemesis"
 CONNECT_ERROR: Final = "connect-error"
 
 OPERATIONS: Final = {
-    "read": "r smembers members load fetch query lookup",
-    "write": "w set store update",
-    "delete": "del remove",
+    "read": "r rd smembers members load fetch query lookup select retrieve balances",
+    "write": "w wr set store update upsert assign overwrite",
+    "delete": "del remove erase",
     "cas": "compareandset compareandswap compareandexchange compareexchange cmpxchg",
     "exchange": "getset getandset getandput xchg",
     "add": "sadd",
     "inc": "increment incr incrby incrementby incrementandget addandget",
     "decr": "decrement dec decrby decrementby decrementandget",
     "fetch-add": "fetchadd fetchandadd getandadd getandincrement faa",
-    "enqueue": "enq offer rpush send",
-    "dequeue": "deq poll lpop receive recv",
+    "enqueue": "enq offer rpush send produce",
+    "dequeue": "deq poll lpop receive recv consume",
     "acquire": ACQUIRES,
     "release": RELEASES,
     "txn": "transaction tx",
@@ -67,15 +67,15 @@ _WORDS: Final = {
     "ok": "ok okay success succeeded successful return returned returns ret response resp reply complete completed "
     "completion done end ended finish finished ack acked acknowledged committed commit applied stop stopped exit "
     "exited executed accepted stored swapped true yes y found hit created updated written deleted acquired granted "
-    "released noerror noerr",
+    "released noerror noerr good passed fulfilled confirmed persisted saved",
     "fail": "rejected reject refused aborted abort notapplied notstored rollback rolledback fail failed failure "
     "conflict mismatch preconditionfailed invalidargument failedprecondition alreadyexists permissiondenied "
     "unauthenticated outofrange version versionmismatch versionconflict wrongversion staleversion badversion "
-    "insufficientfunds casfailed casmismatch",
+    "insufficientfunds casfailed casmismatch denied declined",
     "info": "info unknown indeterminate ambiguous maybe pending open crash crashed lost err errored cancelled canceled "
     "disconnected interrupted notfinished inflight running false no n deadlineexceeded eof",
     "absent": "nokey notfound keynotfound nosuchkey keydoesnotexist missingkey keymissing keyerror empty queueempty "
-    "emptyqueue miss missing absent",
+    "emptyqueue miss missing absent novalue noentry norows nonode enoent nosuchelement",
     "null": "nil null none undefined nothing na nan",
 }
 _MEANINGS: Final = {word: meaning for meaning, text in _WORDS.items() for word in text.split()}
@@ -88,20 +88,41 @@ FAILURE: Final = (
 )
 """The part of a sentence which reports that something went wrong."""
 
+_NEGATIVE: Final = (
+    r"\b(?:no|not|non|never|cannot|too|bad|wrong|invalid|only|down|full|busy|lost|hung|nack|stuck|exceeded|exhausted"
+    r"|throttled|limited|dropped|discarded|expired|un(?!it|lock|set|chang|modif)\w+)\b(?! (?:change|modif|op|content))"
+)
+_GENERIC: Final = words(
+    "op operation kv key value val object item entry record row data register all status code result"
+)
+"""Parts of a name that add nothing to it, as in `GetObject` and `STATUS_OK`."""
+
+
+def parts_of(name: str) -> list[str]:
+    """The words that a name consists of, in small letters."""
+    found = re.findall(r"[A-Z]+(?![a-z])|[A-Z]?[^\W\d_A-Z]+|[0-9]+", normalize("NFKC", name))
+    return [each.lower() for each in found]
+
 
 @lru_cache(4096)
 def normal(name: str) -> tuple[str, str]:
     """The name in small letters, without punctuation and namespace, and the unit of time that ended it."""
-    parts = re.findall(r"[A-Z]+(?![a-z])|[A-Z]?[^\W\d_A-Z]+|[0-9]+", normalize("NFKC", name).rpartition("/")[2])
-    unit = _UNITS.get(parts[-1].lower(), "") if len(parts) > 1 else ""
-    return "".join(parts[:-1] if unit else parts).lower(), unit
+    parts = parts_of(name.rpartition("/")[2])
+    unit = _UNITS.get(parts[-1], "") if len(parts) > 1 else ""
+    return "".join(parts[:-1] if unit else parts), unit
 
 
-def stems(text: str) -> tuple[str, str]:
-    """The normal name of a constant such as `OpType.READ_OP`, with and without its affixes."""
+def stems(text: str) -> tuple[str, str, str]:
+    """The normal name of a constant such as `OpType.READ_OP`: whole, without affixes, and without generic parts."""
     constant = re.fullmatch(r"<?(?:[A-Za-z_]\w*(?:\.|::))+(\w+)(?:: [^>]*>)?", text)
-    name = normal(constant[1] if constant else text.replace("/", ""))[0]
-    return name, re.sub(_AFFIX, "", name)
+    text = constant[1] if constant else text.replace("/", "")
+    name = normal(text)[0]
+    return name, re.sub(_AFFIX, "", name), "".join(each for each in parts_of(text) if each not in _GENERIC)
+
+
+def is_negative(value: object) -> bool:
+    """Whether an unknown word cannot report a success, by its parts: `NotLeader`, `quota_exceeded`, `unreachable`."""
+    return isinstance(value, str) and re.search(_NEGATIVE, " ".join(parts_of(value))) is not None
 
 
 @lru_cache(4096)
@@ -127,8 +148,10 @@ def known_meaning(value: object) -> str | None:
     if re.search(r"(?i)[:(].*(?:timed?[ _-]?out|deadline)", value):  # as in `failed: timeout`
         return "info"
     head = re.search(r"\bcode = (\w+)", value) or re.match(r"([^(:]+)(?:\(|: )", value)
-    found = filter(None, map(_MEANINGS.get, (*stems(value), *(stems(head[1]) if head else ()))))
-    return next(found, "info" if re.search(FAILURE, value) else None)
+    name, *shorter = stems(value)
+    shorter = [each for each in shorter if each not in ("no", "n")]  # `no value` is no refusal
+    found = filter(None, map(_MEANINGS.get, (name, *shorter, *(stems(head[1]) if head else ()))))
+    return next(found, "info" if re.search(FAILURE, f"{value}, {' '.join(parts_of(value))}") else None)
 
 
 def is_blank(value: object) -> bool:

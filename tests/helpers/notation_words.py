@@ -15,9 +15,9 @@ def _split(**words: str) -> Words:
 
 FIELDS: Final = _split(
     client="client process client_id proc worker worker_id thread session thread_id process_id actor user vu caller "
-    "client_name connection",
+    "client_name connection fiber coroutine",
     f="op operation f action method type command op_type cmd function kind name verb",
-    key="key k register object item obj resource var path lock account",
+    key="key k register object item obj resource var path lock account entity doc cell row record",
     input="input in arg value args argument val written request payload data new_value write_value",
     answer="output out result value response ret answer returned read_value res reply observed value_read",
     value="value val v data element",
@@ -38,9 +38,9 @@ FIELDS: Final = _split(
 """What fields are called, by what they mean."""
 
 HELD_FIELDS: Final = _split(
-    client="agent task fiber coroutine requester originator driver owner robot",
+    client="agent task strand minion requester originator driver owner robot",
     f="api rpc what verb_name activity instruction",
-    key="entity target doc cell row slot subject record",
+    key="thing target leaf box shelf slot subject unit",
     input="sent given stored submitted asked_for body",
     answer="got seen fetched came_back reply_value found_value",
     value="content datum figure",
@@ -113,17 +113,17 @@ FUNCTIONS: Final = _split(
 """What operations are called, by what they do."""
 HELD_FUNCTIONS: Final = _split(
     read="peek inspect show",
-    get="retrieve peek find",
-    write="assign overwrite save",
-    put="save upsert place",
-    delete="drop forget erase",
+    get="obtain peek find",
+    write="imprint rewrite save",
+    put="save stash place",
+    delete="drop forget wipe",
     cas="replace_if swap_if cond_write",
     inc="bump up tick",
     plus="raise_by grow plus",
     add="include join_in admit",
     decr="down lower_by shrink",
     enqueue="append_tail submit feed",
-    dequeue="take consume shift",
+    dequeue="take pull shift",
     acquire="grab enter_section take_lock",
     release="give_back leave_section drop_lock",
     transfer="wire remit shift_money",
@@ -139,12 +139,12 @@ OUTCOMES: Final = _split(
 )
 """How operations ended. The last three are for recorders that have a word for each kind of operation."""
 HELD_OUTCOMES: Final = _split(
-    ok="fine good served settled honoured",
-    fail="denied declined vetoed turned_down",
-    info="lost hung no_reply unsure vanished",
+    ok="fine sound served settled honoured",
+    fail="spurned bounced vetoed turned_down",
+    info="silent limbo adrift unsure vanished",
     read="present seen retrieved",
     nothing="absent missing vacant",
-    changed="persisted saved kept",
+    changed="landed lodged kept",
 )
 
 PHASES: Final = (

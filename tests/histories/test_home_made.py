@@ -225,9 +225,8 @@ def test_what_a_status_says_of_a_read(tmp_path: Path) -> None:
 def test_what_a_read_found_may_be_called_old(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     for found, code in ((2, 0), (1, 1)):
         text = f"op,old_value,new_value,start,end\nwrite,,1,0,5\nwrite,1,2,10,15\nread,{found},,20,25"
-        assert code_of(tmp_path, text) == 2
+        assert code_of(tmp_path, text) == code
         assert "output=old_value" in capsys.readouterr().out
-        assert code_of(tmp_path, text, "--fields", "output=old_value") == code
 
 
 def test_workers_with_equal_numbers_on_two_machines(tmp_path: Path) -> None:

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Sequence
 from itertools import chain, islice
+from operator import countOf
 from typing import Any, Final
 
 from ....errors import HistoryError
@@ -19,6 +20,7 @@ from ..vocabulary import (
     TAKEN,
     WRITING,
     is_blank,
+    is_negative,
     known_meaning,
     stems,
 )
@@ -240,11 +242,9 @@ class _Search(Answers):
             if kind in _TAKING and value != 1:
                 return ["null", "value"] if type(value) is int and not value else ["null"]
             is_odd = value == -1 or value is False or (value == 0 and value in self.placeholders)
-            return (
-                ["value", "null"]
-                if is_odd and kind in ("read", "get") and not self.counts and self.written
-                else ["value"]
-            )
+            if not (is_odd and kind in ("read", "get") and not self.counts and self.written):
+                return ["value"]
+            return ["null"] if self._is_habit(f, value) else ["value", "null"]
         if known in ("null", "absent") or value in self.placeholders or (kind in _TAKING and "empty" in value.lower()):
             return [nothing]
         if known in ("fail", "info") and len(value) > 2:
@@ -255,7 +255,15 @@ class _Search(Answers):
         shapes = {_shape(each) for each in islice(self.written, 1000)}
         if _shape(value) in shapes or value.lstrip("-").isdecimal():
             return ["value"] if re.search(r"\d", value) else ["value", nothing]
+        if self._is_habit(f, value):
+            return [nothing] if self.has_outcomes else [nothing, "info"]
         return ["value", nothing, "info"]
+
+    def _is_habit(self, f: str, value: Any) -> bool:
+        """Whether this is the only answer that nobody wrote, and it recurs. A fault of the system would be rare."""
+        strange = {each for each in self.said[f] - self.written if type(each) is not tuple}
+        answers = map(self.values.__getitem__, self.of(f, self.columns.output))
+        return strange == {value} and countOf(answers, value) > 1
 
     def _of_change(self, f: str, value: Any) -> Sequence[str]:
         """The meanings that this answer of a change may have, the likeliest first."""
@@ -316,9 +324,13 @@ class _Search(Answers):
             for name in plain
             if {each for each in self.said[name] if _known(each) not in ("fail", "info")} == {value}
         ]
-        if sum(len(self.rows(name)) for name in alike) > 1:
+        refusal = "false" if kind == "cas" else "fail"
+        if is_negative(value) and kind != "delete":
+            return ["info", refusal]
+        has_echoes = any(ECHO in self.draft.answers.get(name, ()) for name in alike)
+        if sum(len(self.rows(name)) for name in alike) > 1 and not has_echoes and value not in self.read:
             return ["ok"]  # the only answer that changes get
-        return ["info", "ok", "false" if kind == "cas" else "fail"]
+        return ["info", "ok", refusal]
 
 
 _SPECIAL: Final = frozenset((None, 0, 1, -1, ()))

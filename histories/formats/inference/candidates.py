@@ -52,7 +52,8 @@ class Candidates:
             is_alike = 2 * known >= len(said) > 1 and (known > 1 or not suggested(field))
             if (is_named or is_alike) and not (are_types and any(map(known_meaning, texts))):
                 is_official = is_named and stem(field) in OFFICIAL and texts
-                ranked.append((not is_official, -known, not texts, rank or 0, field))
+                may_be_types = len(said) == 2 and any(map(invokes, texts))  # `send` and `recv`
+                ranked.append((not is_official, not known, may_be_types, -known, not texts, rank or 0, field))
         if ranked:
             first, *others = (each[-1] for each in sorted(ranked))
             kin = [each for each in others if each.startswith(f"{first}.") or first.startswith(f"{each}.")]

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from functools import lru_cache
 from typing import Final
 
-from ..vocabulary import normal, words
+from ..vocabulary import normal, parts_of, words
 
 _MOMENTS: Final = "{}time {}at {}ts {}timestamp {}instant {}utc {}seq {}index {}idx {}tick t{} ts{} time{} timestamp{}"
 _MONOTONIC: Final = "{}mono {}monotonic {}monotime {}perf mono{} monotonic{} perf{}"
@@ -20,7 +20,7 @@ NAMES: Final[dict[str, str]] = {
     "f": "f op operation function func fn fun action method command cmd optype opname opkind operationtype "
     "verb type kind operationname isread iswrite call name",
     "client": "client process clientid processid proc worker workerid session sessionid thread threadid actor caller "
-    "user goroutine tid pid clientname who conn connection vu threadname",
+    "user goroutine tid pid clientname who conn connection vu threadname fiber coroutine",
     "key": "key k register reg object obj variable var item account lock lockname resource path keyname queue "
     "opkey operationkey url uri",
     "source": "from src source fromaccount sender payer debit debitaccount",
@@ -46,7 +46,7 @@ NAMES: Final[dict[str, str]] = {
     + " endtimeunix to ret response resp res",
     "duration": "duration dur latency elapsed took rtt",
     "expected": "expected expect old oldvalue prev previous compare cmp expectedvalue from",
-    "new": "new newvalue desired swap update replacement to",
+    "new": "new newvalue desired swap update replacement to next",
     "outcome": "outcome status ok success succeeded successful state completed result statuscode httpstatus "
     "httpcode grpcstatus responsecode code ack acked acknowledged response resp reply answer output out res ret retval "
     "returned",
@@ -92,9 +92,18 @@ MACHINES: Final = words("hostname machine machineid pod podname container contai
 HARMLESS: Final = words(
     "logger format timeout traceid spanid trace span link retries retry attempt attempts module metadata meta tags "
     "labels unnamed0 date leader isleader cached isretry requestid reqid opid latency duration elapsed took "
-    "clockoffsets debug via final generator context pure etag revision"
+    "clockoffsets debug via final generator context pure etag revision tries hops ttl"
 )
 """Fields that no verdict depends on, once the times of operations are known."""
+
+CIRCUMSTANCES: Final = words(
+    "region zone az dc datacenter rack site peer coordinator phase stage fault nemesis chaos severity consistency "
+    "bytes size len length"
+)
+"""Fields that say where and how an operation ran. They name no object."""
+
+MAYBE_KEYS: Final = words("entity doc document row cell record pk bucket location address addr znode file filename")
+"""Names of keys that may also name something else. They count if no other field is the key, and their values fit."""
 
 _INSIDE: Final[Mapping[str, Mapping[str, str]]] = {
     "client": {"id": "client"},
@@ -111,6 +120,12 @@ def stem(field: str) -> str:
     return normal(field.rpartition(".")[2])[0]
 
 
+def head(field: str) -> str:
+    """The stem without an ending that only says that the field identifies something: `row` of `row_id`."""
+    *parts, last = parts_of(field.rpartition(".")[2]) or [""]
+    return "".join(parts) if parts and last in ("id", "no", "nr", "num", "number", "name", "idx") else stem(field)
+
+
 @lru_cache(4096)
 def suggested(field: str) -> Mapping[str, int]:
     """The meanings that the name suggests, each with a rank. The lowest rank is the likeliest."""
@@ -118,5 +133,7 @@ def suggested(field: str) -> Mapping[str, int]:
     found = {meaning: ranks[name] + 100 * len(outer) for meaning, ranks in RANKS.items() if name in ranks}
     if not found and re.search("(?:error|exception|fail(?:ure)?)(?:reason|msg|message|text|type|kind)?$", name):
         found = {"error": 1000}
+    if not found and head(field) not in ("lock", "item", "user"):  # `lock_id` may name a request, `item_id` a value
+        found = {meaning: 1000 for meaning in ("client", "key", "node") if head(field) in RANKS[meaning]}
     inside = next((_INSIDE[each] for holder in reversed(outer) for each in _INSIDE if holder in RANKS[each]), {})
     return {inside.get(meaning, meaning): rank for meaning, rank in reversed(found.items())}

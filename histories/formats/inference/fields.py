@@ -1,8 +1,9 @@
 """Infers the meaning of each field that the layout leaves: by its name, its values, or as a question."""
 
 import re
-from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from bisect import bisect_left, bisect_right
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterator, Sequence
 from itertools import groupby, permutations
 from typing import Any, Final
 
@@ -13,7 +14,18 @@ from ..rows.table import Table
 from ..vocabulary import CHANGING, COUNTING, OPERATIONS, READING, WRITING, known_meaning, operation
 from .candidates import named, overlap
 from .draft import Draft
-from .field_names import HARMLESS, MACHINES, NUMBERED_SPACES, OFFICIAL, SPACES, stem, suggested
+from .field_names import (
+    CIRCUMSTANCES,
+    HARMLESS,
+    MACHINES,
+    MAYBE_KEYS,
+    NUMBERED_SPACES,
+    OFFICIAL,
+    SPACES,
+    head,
+    stem,
+    suggested,
+)
 from .sample import Sample, elements
 
 _FEW: Final = 8
@@ -41,7 +53,7 @@ def infer_fields(draft: Draft, table: Table) -> None:
     search.require_no_shared_locks()
     if not draft.having("key"):
         draft.give("key", *[each for each in search.named("key") if stem(each) in _THINGS][:1])
-    for field in search.free():
+    for field in sorted(search.free(), key=search.fit_as_answer, reverse=True):
         search.account(field)
     search.require_names()
 
@@ -78,7 +90,7 @@ class _Search(Sample):
         known = {*map(known_meaning, said)}
         if "output" not in suggested(field):
             is_weak = stem(field) in ("state", "type", "kind", "event", "msg", "message", "op", "action")
-            return tuple not in map(type, said) and (not is_weak or "ok" in known)
+            return tuple not in map(type, said) and (not is_weak or "ok" in known or self._is_surely_outcome(field))
         others = [each for each in self.free() if each != field]
         values = [each for each in others if suggested(each).keys() & {"input", "value", "new"}]
         if not said or (None in known and {*map(type, said)} != {str}) or said & self.inputs(values, CHANGING) - {True}:
@@ -261,7 +273,9 @@ class _Search(Sample):
             for meaning in meanings:
                 others = [each for each in fields if len({*self.column(each)}) > 1 or not self.inputs([each])]
                 if not draft.having(meaning):
-                    draft.give(meaning, *(named(meaning, own) or named(meaning, others))[:1])
+                    may_be_null = named(meaning, others) if meaning == "expected" else []  # as for a missing key
+                    shared = [each for each in named(meaning, others) if self.inputs([each], {kind})]
+                    draft.give(meaning, *(named(meaning, own) or shared or may_be_null)[:1])
             lacking = [meaning for meaning in meanings if not draft.having(meaning)]
             rest = [each for each in own if each not in draft.having(*meanings)][:4]
             choices = [dict(zip(lacking, each, strict=True)) for each in permutations(rest, len(lacking))]
@@ -275,9 +289,13 @@ class _Search(Sample):
 
     def swaps(self) -> None:
         """A field such as `value` holds the answers of compare-and-sets if it holds none of their inputs."""
+        values = self.inputs(self.draft.having("expected", "new")) | self.inputs(self.draft.having("value"), WRITING)
         for field in self.draft.having("value") if not self.draft.invocations else ():
             said = self.answers([field], {"cas"})
-            if said and said <= {False, True} and field not in self.draft.having("expected", "new"):
+            are_words = len(said) <= _FEW and {*map(type, said)} == {str} and said.isdisjoint(values)
+            is_free = self.draft.having("new") and not self.answers(self.draft.having("output", "swapped"), {"cas"})
+            are_answers = said and (said <= {False, True} or (are_words and is_free))
+            if are_answers and field not in self.draft.having("expected", "new"):
                 self.draft.give("swapped", field)
 
     def require_no_conditions(self) -> None:
@@ -311,6 +329,7 @@ class _Search(Sample):
             ]
             fields = [each for each in fields if stem(each) not in HARMLESS | {"logged", "level"}]
             fields = [each for each in fields if self.inputs([each], lacking) & self.read()] or fields
+            fields = [each for each in fields if self._carries_values(each, lacking)] or fields
             meanings = ["input" if self.read() or not self.answers([each], READING) else "value" for each in fields]
             choices = [{m: "+".join((*draft.having(m), f))} for m, f in zip(meanings, fields, strict=True)]
             draft.choose("which field holds the written values", choices)
@@ -319,32 +338,82 @@ class _Search(Sample):
             fields = [each for each in fields if elements(self.answers([each], READING)) & self.written()]
             draft.give("output", *fields[: len(fields) == 1])
 
+    def _carries_values(self, field: str, writes: Collection[str]) -> bool:
+        """Whether each write has another value in the field, and most reads answer one of these in some field."""
+        written = [str(each) for each, kind in zip(self.column(field), self.kinds, strict=True) if kind in writes]
+        if len({*written}) < max(len(written), 2) or field in self.draft.having("key"):
+            return False
+        for other in self.draft.having("output", "value") or self.free():
+            read = {*map(str, elements(self.answers([other], READING)))}
+            if read and len(read - {*written}) <= len(read) // 2 and stem(other) not in CIRCUMSTANCES:
+                return True
+        return False
+
+    def fit_as_answer(self, field: str) -> int:
+        """How many signs there are that the field holds the answers of reads, if no other field is known to."""
+        said = self.answers([field], READING)
+        if self.draft.having("output", "value") or not said:
+            return 0
+        if "transfer" in self.kinds or tuple in map(type, said):
+            return 2 * (tuple in map(type, said))
+        is_counter = not COUNTING.isdisjoint(self.kinds) or "add" in self.kinds
+        written = {*map(str, self.written())}
+        fitting = [each for each in map(str, said) if (each.isdecimal() if is_counter else each in written)]
+        if 2 * len(fitting) < len(said):
+            return 0
+        is_rich = len(fitting) > 2 and (len(fitting) == len(said)) and not is_counter
+        return 1 + is_rich + self.is_only_of(field, READING | COUNTING, answered=True) + self._is_late(field)
+
+    def _is_late(self, field: str) -> bool:
+        """Whether the field is empty for some operation that ended, or in all invocations."""
+        cells = zip(self.column(field, answered=True), self.completed, strict=True)
+        is_partial = any(each is None and end is not None for each, end in cells)
+        return is_partial or (bool(self.draft.invocations) and not self.inputs([field], READING))
+
     def account(self, field: str) -> None:
         """Find every meaning that a field may still have, and ask if there are several."""
         draft = self.draft
         is_harmless = stem(field) in HARMLESS or stem(field.partition(".")[0]) in ("debug", "context")
         found = [] if is_harmless else [*self._as_value(field), *self._as_outcome(field), *self._as_identity(field)]
         found = [each for each in found if not draft.is_given(each)]
-        said = self.answers([field])
-        known = {known_meaning(each) if type(each) is str and len(each) != 1 else None for each in said}
-        is_clear = "outcome" in found and {"ok"} < known <= {"ok", "fail", "info"}
-        is_clear &= {str(each).lower() for each in said}.isdisjoint(
-            ("no", "false", "running", "pending", "open", "crash")
-        )
         is_needed = found[:1] == ["output"] and not draft.having("output", "value") and self.answers([field], READING)
-        meanings = ["outcome"] if is_clear else [*found, "none"] if is_needed else ["none", *found]
+        if "outcome" in found and self._is_surely_outcome(field):
+            meanings = ["outcome"]
+        elif "key" in found and head(field) in MAYBE_KEYS and not draft.having("key") and "output" not in found:
+            meanings = ["key"]
+        elif is_needed:
+            fit, *others = (self.fit_as_answer(each) for each in (field, *self.free()))
+            is_sure = fit > 1 and others.count(fit) == 1  # and without it no read has an answer
+            meanings = [each for each in found if each in ("output", "value")] if is_sure else [*found, "none"]
+        else:
+            meanings = ["none", *found]
         kept = {each: [] if each in ("none", "client") else draft.having(each) for each in meanings}
         options = {"no meaning" if m == "none" else f"the {m}": field_option(m, field, *kept[m]) for m in meanings}
         draft.ask(f"what `{field}` is", options)
         is_node = meanings == ["none"] and self.named("node")[:1] == [field] and not draft.having("node")
         draft.give("node" if is_node else meanings[0], field)
 
+    def _is_surely_outcome(self, field: str) -> bool:
+        """Whether the field has words for failures, and one for success: a known one, or the one beside answers."""
+        said = self.answers([field])
+        if any(str(each).lower() in ("no", "false", "running", "pending", "open", "crash") for each in said):
+            return False
+        cells = zip(self.column(field, answered=True), self.proofs(), strict=True)
+        good = {each for each, answer in cells if answer}
+        known = {each: known_meaning(each) for each in said if type(each) is str and len(each) > 1}
+        failures = {each for each, meaning in known.items() if meaning in ("fail", "info")}
+        has_success = "ok" in known.values() or (len(good) == 1 and good <= known.keys() - failures)
+        return bool(failures) and has_success and known.keys() == said
+
     def _as_value(self, field: str) -> Iterator[str]:
         """A field may hold the answers or the inputs of operations that have none so far."""
         draft, kinds, cells = self.draft, {*self.kinds}, self.column(field, answered=True)
         outputs, read = draft.having("output", "value"), elements(self.answers([field], READING))
         is_varied = len({*cells}) > 1 and not suggested(field).keys() & {"remark", "id"}
-        is_partial = None in cells or (draft.invocations and not self.inputs([field]))
+        is_partial = self._is_late(field)
+        is_given = draft.invocations and self.inputs([field], READING) >= self.answers([field], READING) != set()
+        if not is_partial and (is_given or "remark" in suggested(field) or stem(field) in CIRCUMSTANCES):
+            return
         is_unread = self.read().isdisjoint(self.written())
         silent = {
             kind for kind in kinds - (WRITING - {"add"}) if not self.answers(draft.having("output", "swapped"), {kind})
@@ -377,7 +446,9 @@ class _Search(Sample):
         if self.draft.fields.get("outcome") == () or "remark" in suggested(field) or len(types) != 1:
             return
         known = {known_meaning(each) for each in said - {None} if len(str(each)) > 1 or said == {"Y", "N"}} - {None}
-        if suggested(field).keys() & {"input", "key", "client", "value"}:
+        if suggested(field).keys() & {"input", "key", "client", "value", "id"}:
+            return
+        if stem(field) in CIRCUMSTANCES and not known:
             return
         is_flag = types == {bool} or (types == {str} and len(said - {None}) == 2)
         if self.has_outcomes() and not (is_flag and self.is_only_of(field, CHANGING, answered=True)):
@@ -416,13 +487,16 @@ class _Search(Sample):
         repeats = len(said) < len(cells) or len(cells) <= 3
         has_client = len({*self.rows(draft.having("client"))}) > 1 or draft.invocations
         are_tied = not {*self.invoked}.isdisjoint(self.completed)
-        if repeats and not has_client and ("release" in self.kinds or are_tied) and not self._overlap([field]):
+        is_sequential = repeats and not has_client and not self._overlap([field])
+        if is_sequential and ("release" in self.kinds or are_tied):
             yield "client"
         keys = draft.having("key")
         repeats &= not all(type(each) is str and len(each) > 1 and known_meaning(each) for each in said)
         if not repeats or {"transfer", "txn"} & {*self.kinds} or self.determines(keys, field):
             return
         inside, across = self._flows(cells)
+        if stem(field) in CIRCUMSTANCES or (is_sequential and (across or not inside) and self._is_no_chance(len(said))):
+            return
         is_phase = len([*groupby(cells)]) == len(said)
         if any(stem(each) in OFFICIAL or len(self.inputs([each])) > 1 for each in keys):
             if inside and not across and not is_phase and (inside > 1 or int not in map(type, said)):
@@ -430,11 +504,18 @@ class _Search(Sample):
         elif across <= (0 if is_phase and int in map(type, said) else 1 + inside // 4):
             yield "key"
 
+    def _is_no_chance(self, groups: int) -> bool:
+        """Whether so many operations overlap that some would share a group, if groups were not clients."""
+        calls = sorted(self.invoked)
+        spans = [(call, end) for call, end in zip(self.invoked, self.completed, strict=True) if end is not None]
+        pairs = sum(max(bisect_left(calls, end) - bisect_right(calls, call), 0) for call, end in spans)
+        return (1 - 1 / groups) ** pairs < 1 / 1000
+
     def _flows(self, groups: Sequence[Any]) -> tuple[int, int]:
         """How many values were read in the group in which they were written, and how many only in another one."""
         homes = defaultdict(set)
         if COUNTING & {*self.kinds} or ("add" in self.kinds and tuple not in map(type, self.read(whole=True))):
-            return 0, 0
+            return 0, self._sums_across(groups)
         inputs = self.rows(self.draft.having("input", "value", "new"))
         for group, kind, row in zip(groups, self.kinds, inputs, strict=True):
             for value in elements(row) if kind in CHANGING else ():
@@ -442,6 +523,17 @@ class _Search(Sample):
         reads = {(group, v) for group, each in zip(groups, self.proofs(), strict=True) for v in elements([each])}
         found = [group in homes[value] for group, value in reads if value in homes]
         return found.count(True), found.count(False)
+
+    def _sums_across(self, groups: Sequence[Any]) -> int:
+        """How many answers of a counter are greater than all that was added in their group."""
+        if not {*self.kinds} <= {"inc", "add", "read", "get"} or len(self.kinds) < len(self.layout.asked):
+            return 0
+        added: Counter[Any] = Counter()
+        inputs = self.rows(self.draft.having("input", "value"))
+        for group, kind, row in zip(groups, self.kinds, inputs, strict=True):
+            added[group] += 0 if kind in READING else next((each for each in row if type(each) is int), 1)
+        sums = [(group, each) for group, each in zip(groups, self.proofs(), strict=True) if type(each) is int]
+        return sum(added[group] < each <= added.total() for group, each in sums)
 
     def require_names(self) -> None:
         """Raises `HistoryError` for a record that looks like an operation and has no name."""

@@ -74,12 +74,22 @@ class Intervals(Candidates):
             anchors = [("call", each) for each in calls[:1]] or [("return", each) for each in sure[:1]]
             anchors = anchors or [*product(("call", "return"), named("time", stamps))]
             choices = [{end: field, "duration": took} for end, field in anchors for took in durations if took != field]
+            choices = [each for each in choices if self._is_sequential(each, rows, clients)] or choices
         if not choices and calls == ["call"] and self.table.format == "paired" and not clocks[1:]:
             choices = [{"call": "call"}]
         draft.choose("which fields hold the times", choices)
         if choices:
             self.units(rows, clients)
         return bool(choices)
+
+    def _is_sequential(self, fields: dict[str, str], rows: Sequence[int], clients: Sequence[Any]) -> bool:
+        """Whether clients do one thing at a time, if a time is the call or the return."""
+        (clock, stamp), (_, took) = fields.items()
+        cells = zip(clients, *(picked(self.table.column(each), rows) for each in (stamp, took)), strict=True)
+        timed = [each for each in cells if not any(map(never_came, each[1:]))]
+        unit = normal(stamp)[1] or unit_of([each[1] for each in timed])
+        units = {clock: unit, "duration": normal(took)[1] or unit} | self.draft.units
+        return not timed or _load(timed, units, clock, tolerance=0) is not None
 
     def units(self, rows: Sequence[int], clients: Sequence[Any]) -> None:
         """Find the units of the times. Where a duration is added to a time, the verdict depends on them."""
@@ -112,7 +122,7 @@ class Intervals(Candidates):
         draft.units[doubtful] = likely[0]
 
 
-def _load(timed: Sequence[Any], units: dict[str, str], clock: str) -> float | None:
+def _load(timed: Sequence[Any], units: dict[str, str], clock: str, tolerance: float = 1 / 2) -> float | None:
     """How many operations are open on average with these units; None if clients cannot have worked like this."""
     try:
         durations = [span(took, UNITS[units["duration"]]) for _, _, took in timed]
@@ -122,6 +132,6 @@ def _load(timed: Sequence[Any], units: dict[str, str], clock: str) -> float | No
     calls = [time - took * (clock == "return") for time, took in zip(moments, durations, strict=True)]
     ends = [call + took // 2 for call, took in zip(calls, durations, strict=True)]  # half, because of rounding
     whole = max(max(moments) - min(moments), 1)
-    if overlap((each[0] for each in timed), calls, ends) > 1 / 2 or min(durations) > 20 * whole:
+    if overlap((each[0] for each in timed), calls, ends) > tolerance or min(durations) > 20 * whole:
         return None
     return sum(durations) / whole

@@ -10,7 +10,7 @@ from msgspec import Struct
 from ...reading import word
 from ..application.operations import Cells
 from ..rows.table import Table
-from ..vocabulary import CHANGING, READING, REFUSABLE, TAKEN, known_meaning, stems
+from ..vocabulary import CHANGING, READING, REFUSABLE, TAKEN, is_negative, known_meaning, stems
 from .draft import Draft
 from .field_names import stem
 from .sample import elements, proves_answer
@@ -98,11 +98,9 @@ def _meanings(draft: Draft, column: _Column, f: str, value: Any) -> Sequence[str
         and not draft.having("error")
     ):
         return ["info", "fail"]
-    if (
-        known
-        or is_proven
-        or (len(column.seen) > 1 and all(each == value for _, each in column.seen) and column.meaning == "outcome")
-    ):
+    rivals = {each for _, each in column.seen if known_meaning(each) not in ("fail", "info") and not is_negative(each)}
+    is_the_success = rivals == {value} and column.meaning == "outcome" and len(column.seen) > 1
+    if known or is_proven or is_the_success:
         return [known or "ok"]
     if column.meaning == "error" and column.unknown > _SENTENCES:
         return ["info"]
@@ -110,9 +108,9 @@ def _meanings(draft: Draft, column: _Column, f: str, value: Any) -> Sequence[str
     if kinds == {"acquire"} and stems(str(value))[0] in TAKEN - {"locked"}:
         return ["fail"]
     if kinds <= READING:
-        return ["info", "ok"]
+        return ["info", "absent" if column.meaning == "error" else "ok"]
     is_error = column.meaning == "error" and (
         None in column.proven or (not column.proven and "release" not in kinds and kinds <= REFUSABLE)
     )
-    is_error |= type(value) is int and 0 in column.proven
+    is_error |= is_negative(value) or (type(value) is int and 0 in column.proven)
     return ["info", "fail"] if is_error else ["info", "ok", "fail"]

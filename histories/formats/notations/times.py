@@ -16,7 +16,7 @@ SECOND: Final = 10**9
 
 _DATE: Final = re.compile(
     r"""(?:(\d{4}[-/]\d\d?[-/]\d\d?|\d\d?\.\d\d?\.\d{4})(?:T|,?\s+))? (\d\d?):(\d\d)(?::(\d\d))? (?:[.,](\d{1,9})\d*)?
-        \s*([AP]M)? \s*(Z|[+-]\d\d:?\d\d)? (?:\s.*)?""",
+        \s*([AP]M)? \s*(Z|[+-]\d\d(?::?\d\d)?)? (?:\s.*)?""",
     re.IGNORECASE | re.VERBOSE,
 )
 """A time of day, after a date with the year first, or with points, which has the day first."""
@@ -167,5 +167,5 @@ def _ahead(zone: str | None) -> int:
     """How many seconds the clocks of the zone are ahead."""
     if zone is None or zone in "zZ":
         return 0
-    minutes = int(zone[1:3]) * 60 + int(zone[-2:])
+    minutes = int(zone[1:3]) * 60 + int(zone[3:].lstrip(":") or 0)
     return -60 * minutes if zone[0] == "-" else 60 * minutes
