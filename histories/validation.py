@@ -4,13 +4,12 @@ from collections.abc import Iterable, Mapping, Sequence, Set
 from operator import attrgetter
 from typing import Any, Final
 
-import msgspec
 from msgspec.structs import replace
 
 from ..errors import HistoryError
 from .columns import NEVER, OUTCOMES
 from .event import Completion, Invocation, NemesisEvent
-from .formats.rows.moments import Moments
+from .formats.rows.moments import in_time_order
 from .operation import Operation
 from .value import ATOMS, require_key, to_value
 
@@ -135,25 +134,15 @@ def _have_positions(operations: Sequence[Operation]) -> bool:
     )
 
 
-class _Interval(msgspec.Struct, gc=False):
-    """An operation as what orders it."""
-
-    client: int
-    call: int
-    end: int | None
-
-
 def _with_positions(operations: Sequence[Operation]) -> tuple[tuple[Operation, ...], bool]:
     """The operations with positions for the times, or whatever it was that told their order."""
-    moments = Moments([_Interval(each.process, each.call, each.return_) for each in operations])
-    calls: dict[int, int] = {}
-    returns: dict[int, int] = {}
-    for position, (_, is_return, place) in enumerate(moments):
-        (returns if is_return else calls)[place] = position
-    if moments.coarse and any((each.call, each.return_) != (each.invoked, each.completed) for each in operations):
+    order, coarse = in_time_order(*([*map(attrgetter(name), operations)] for name in ("process", "call", "return_")))
+    calls = {event: position for position, event in enumerate(order) if event >= 0}
+    returns = {~event: position for position, event in enumerate(order) if event < 0}
+    if coarse and any((each.call, each.return_) != (each.invoked, each.completed) for each in operations):
         raise HistoryError(
             "several processes return and call again at one position: give each event a position of its own, "
             "or `call` and `return_` the times of `invoked` and `completed`"
         )
     placed = [replace(operations[place], call=call, return_=returns.get(place)) for place, call in calls.items()]
-    return tuple(placed), moments.coarse
+    return tuple(placed), coarse

@@ -1,4 +1,4 @@
-// Process numbers for the operations of foreign recorders: what formats/processes.py does.
+// Process numbers for the operations of foreign recorders: what formats/rows/numbering.py does.
 #pragma once
 
 #include <unordered_map>

@@ -2,6 +2,7 @@
 
 import re
 from contextlib import suppress
+from itertools import chain, islice
 from typing import TYPE_CHECKING, Final
 
 import msgspec
@@ -32,9 +33,20 @@ def records_in(path: str, data: bytes, format: str, options: Options) -> "Histor
         from .jepsen import history, log
 
         return (history.read if format == "jepsen" else log.read)(path, data, options)
-    from . import foreign
+    from .rows.known_formats import names_fields, read_natively
 
-    return foreign.read(path, data, options, format)
+    if not names_fields(options) and (plain := read_natively(data, format)):
+        return plain
+    from . import etcd
+    from .notations.records import Records
+    from .rows.table import Table
+
+    source = Records(path, data)
+    records = iter(source)
+    first = [*islice(records, 1)]
+    if format == "etcd" or any(map(etcd.is_request, first)):
+        return etcd.read(source)
+    return Table(source, chain(first, records), format)
 
 
 def detect(path: str, data: bytes) -> str:

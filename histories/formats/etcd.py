@@ -18,8 +18,12 @@ from itertools import accumulate, zip_longest
 from typing import Any, Final, TypeAlias
 
 from ...errors import HistoryError
+from ..history import History
 from ..operation import Outcome
+from .application.operations import operations_of
 from .notations.records import Record, Records
+from .rows.known_formats import constant
+from .rows.table import Table
 
 Step: TypeAlias = list[Any]
 """`["r", key, value]` or `["w", key, value]`."""
@@ -37,6 +41,13 @@ def is_request(record: Mapping[str, Any]) -> bool:
     """Whether the record is an operation of these tests."""
     given = record.get("Input")
     return isinstance(given, dict) and {"Type", "Txn", "Range", "LeaseGrant"} <= given.keys()
+
+
+def read(records: Records) -> History:
+    """The history in the records. Raises `HistoryError`."""
+    table = Table(records, Transactions(records))
+    reading = constant("etcd", len(table.lines))
+    return (operations_of(reading, table) if table.lines else History()).with_reading(reading)
 
 
 class Transactions:

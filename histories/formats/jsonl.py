@@ -16,6 +16,7 @@ from dataclasses import replace
 from typing import Final, TypeAlias
 
 import msgspec
+from msgspec.structs import asdict
 
 from ...errors import HistoryError
 from ..event import Completion, Event, Invocation, NemesisEvent
@@ -23,7 +24,7 @@ from ..history import History
 from ..operation import BY_KEY, Outcome, Value
 from ..value import ATOMS, to_value
 from .head import Head
-from .notations.lines import Int64, Lines, RawValue, Source, describe, history_of
+from .notations.lines import Int64, Lines, RawValue, Source, describe
 from .rows.plain import read_ours
 
 VERSIONS: Final = (1, 2)
@@ -103,11 +104,14 @@ def read(path: str, data: bytes) -> History:
         raise source.blame(f"version {header.version} of the format, but the newest known is {VERSIONS[-1]}: upgrade")
     if plain := read_ours(data, head.end):
         with suppress(msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-            nemesis = [_to_nemesis_event(_decode_nemesis(line)) for line in plain.others]
-            return History.from_columns(plain.columns, nemesis, header.warnings, initial=to_value(header.initial))
+            nemesis = [NemesisEvent(**asdict(_decode_nemesis(line))) for line in plain[1]]
+            return History.from_columns(plain[0], nemesis, header.warnings, initial=to_value(header.initial))
     lines = Lines(path, data, _decode, first=head.number + 1)
     lines.warnings.extend(header.warnings)
-    history = history_of(lines, map(_to_event, lines))
+    try:
+        history = History.from_events(map(_to_event, lines), lines.warnings)
+    except HistoryError as error:  # the event at fault is the one that was read last
+        raise (error if error.path else lines.blame(error.reason)) from None
     return history if header.initial is None else replace(history, initial=to_value(header.initial))
 
 
@@ -148,7 +152,7 @@ def _from_event(event: Event) -> _Line:
         output = event.output if type(event.output) in ATOMS else to_value(event.output)
         kind = _COMPLETIONS[event.outcome]
         return kind(event.operation, event.process, event.time, output, event.error)
-    return _Nemesis(event.what, event.time, event.unit, event.fault, event.targets, event.detail)
+    return _Nemesis(**asdict(event))
 
 
 def _to_event(line: _Line) -> Event:
@@ -163,7 +167,7 @@ def _to_event(line: _Line) -> Event:
             node=line.node,
         )
     if isinstance(line, _Nemesis):
-        return _to_nemesis_event(line)
+        return NemesisEvent(**asdict(line))
     return Completion(
         operation=line.operation,
         process=line.process,
@@ -171,15 +175,4 @@ def _to_event(line: _Line) -> Event:
         output=line.output,
         time=line.time,
         error=line.error,
-    )
-
-
-def _to_nemesis_event(line: _Nemesis) -> NemesisEvent:
-    return NemesisEvent(
-        what=line.what,
-        time=line.time,
-        unit=line.unit,
-        fault=line.fault,
-        targets=line.targets,
-        detail=line.detail,
     )

@@ -89,7 +89,7 @@ def test_a_form_has_the_line_on_which_it_begins() -> None:
     text = '; comment\n{:a\n "x\ny"}\n\n#a\n{} 1\n"\n" :b'
     assert [(line, form) for line, form in elements("f", text)] == [
         (2, {":a": "x\ny"}),
-        (7, Tagged("#a", {})),
+        (6, Tagged("#a", {})),
         (7, 1),
         (8, "\n"),
         (9, ":b"),

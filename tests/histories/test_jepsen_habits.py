@@ -177,7 +177,7 @@ def test_lines_in_another_order(loaded: Loaded) -> None:
     for field, text in (("index", by_index), ("time", by_time)):
         history = loaded("".join(text[2:] + text[:2]))
         assert [op.f for op in history] == ["write", "read"]
-        assert history.warnings == (f"the lines are not in the order of :{field}, and were sorted by it",)
+        assert history.warnings == (f"the lines are not in the order of the {field}, and were sorted by it",)
 
 
 def test_times_of_threads_that_race(loaded: Loaded) -> None:

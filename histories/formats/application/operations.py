@@ -14,11 +14,11 @@ from ..jepsen.forms import key_of, text_of, value_of
 from ..jepsen.nemesis import Nemesis
 from ..jepsen.value_conventions import MisreadError, understood
 from ..notations.lines import connect_errors
-from ..rows.pairing import in_columns
-from ..rows.processes import Processes
+from ..rows.moments import in_time_order
+from ..rows.numbering import in_columns
 from ..rows.table import Table, picked
-from ..vocabulary import COMPARING, CONNECT_ERROR, FAILURE, NEMESIS, OPERATIONS, READING, is_blank, normal
-from .layout import functions_of, in_time_order, layout_of
+from ..vocabulary import COMPARING, CONNECT_ERROR, FAILURE, OPERATIONS, READING, is_blank, normal
+from .layout import functions_of, layout_of
 
 PARTS: Final = {**dict.fromkeys(sorted(COMPARING), ("expected", "new")), "transfer": ("source", "target", "amount")}
 """Operations with several inputs, and the meaning of each."""
@@ -140,11 +140,10 @@ def _history(cells: Cells) -> History:
     }
     order, coarse = (layout.order, layout.coarse) if layout.order else in_time_order(clients, layout.invoked, completed)
     unconnected = [row for row, kind in enumerate(table.first(cells.fields("type"))) if kind == CONNECT_ERROR]
-    processes = Processes(
-        each for each in (*clients, *picked(everyone, unconnected)) if each != NEMESIS or not layout.order
+    columns, splits = in_columns(
+        table.source.path, given, order, picked(everyone, unconnected), table.format != "events"
     )
-    columns = in_columns(table.source.path, given, order, processes, gives_up=table.format != "events")
-    warnings = [*table.source.warnings, *layout.warnings, *processes.warnings(), *connect_errors(len(unconnected))]
+    warnings = [*table.source.warnings, *layout.warnings, *splits, *connect_errors(len(unconnected))]
     if reading.invocations and cells.fields("value"):
         has_keys = bool(cells.fields("key")) or table.format == "events"
         own = picked(cells.answered("output"), (each for each in order if each >= 0))

@@ -48,6 +48,11 @@ def key_of(value: Value) -> Value:
     return tuple(map(key_of, value)) if isinstance(value, tuple) else value
 
 
+def are_steps(value: Any) -> bool:
+    """Whether the value is a list of lists, as the steps of a transaction are. Their recorders may leave out `f`."""
+    return isinstance(value, list | tuple) and bool(value) and all(isinstance(each, list | tuple) for each in value)
+
+
 def _sorted(values: Iterable[Value]) -> tuple[Value, ...]:
     found = list(values)
     try:

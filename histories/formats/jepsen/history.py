@@ -25,7 +25,7 @@ from ..rows.known_formats import constant, is_complete, names_fields, read_nativ
 from ..rows.table import Table
 from ..vocabulary import NEMESIS, words
 from .forms import value_of
-from .ops import Ops, history, op
+from .ops import history, op
 
 _FIELDS: Final = words(":process :type :f :value :key :time :index :node :error :output :outcome")
 _TYPES: Final = (":invoke", ":ok", ":fail", ":info", None)
@@ -62,10 +62,7 @@ def read(path: str, data: bytes, options: Options = NO_OPTIONS) -> History | Tab
         is_jepsen or (not unused and any(each.get(":type") == ":invoke" for each in own))
     ):
         try:
-            ops: Ops = []
-            for source.number, fields in records:
-                ops.append((source.number, op(fields)))
-            found = history(source, ops)
+            found = history(source, [number for number, _ in records], [op(each) for source.number, each in records])
             if is_complete(found, "jepsen", unused):
                 return found.with_reading(constant("jepsen", len(records), unused))
         except HistoryError as error:

@@ -9,19 +9,20 @@ times.
 """
 
 import re
-from typing import Final, TypeAlias
+from contextlib import suppress
+from functools import lru_cache
+from typing import Final
 
 from ....errors import HistoryError, UsageError
 from ...history import History
 from ...reading import NO_OPTIONS, Options
 from ..notations import edn
-from ..notations.atoms import MAX_KNOWN
 from ..notations.lines import Source, left_out
 from ..rows.known_formats import constant, names_fields
 from ..vocabulary import NEMESIS
 from .forms import text_of, value_of
 from .history import decoded
-from .ops import Op, Ops, history, op
+from .ops import Op, history, op
 
 LINE: Final = re.compile(
     r"""(?:^|(?<=\s)) (?: (-?[0-9]{1,18}|:nemesis)\s+ | (:?[A-Za-z][\w.-]*|"[\w.-]+")\t )
@@ -43,77 +44,43 @@ def read(path: str, data: bytes, options: Options = NO_OPTIONS) -> History:
         raise UsageError("--fields is for records with names: a log of Jepsen has none")
     source = Source(path)
     *lines, last = decoded(path, data).split("\n")
-    ops: Ops = []
+    ops: dict[int, Op] = {}
     others: list[int] = []
-    known: Known = {}
     try:
-        for number, line in enumerate(lines, 1):
-            source.number = number
+        for source.number, line in enumerate(lines, 1):
             if found := LINE.search(line):
-                ops.append((number, _op(source, found, known)))
+                ops[source.number] = _op(*found.groups())
             elif _ALMOST.search(line):
                 raise HistoryError("an operation is `process :type :f value`")
             elif line.strip():
-                others.append(number)
-    except HistoryError as error:
-        raise (error if error.path else source.blame(error.reason)) from None
-    source.number = len(lines) + 1
-    if last.strip():
-        ops += _last(source, last, known)
+                others.append(source.number)
+    except HistoryError as error:  # `_op` knows no lines, so that its results can be kept
+        raise source.blame(error.reason.replace("line 0", f"line {source.number}")) from None
+    with suppress(HistoryError):
+        if (found := LINE.search(last)) and found[5]:
+            ops[len(lines) + 1] = _op(*found.groups())
+    if last.strip() and len(lines) + 1 not in ops:
+        source.warnings.append(f"line {len(lines) + 1}, the last, is torn and was left out")
+    elif _MAY_GO_ON.search(last):
+        source.warnings.append(f"line {len(lines) + 1}, the last, has no end: its value may have been cut off")
     if not ops:
         raise HistoryError("no line is an operation, `process :type :f value`", path)
     source.warnings += left_out(others)
-    return history(source, ops).with_reading(constant("jepsen-log", len(ops)))
+    return history(source, [*ops], [*ops.values()]).with_reading(constant("jepsen-log", len(ops)))
 
 
-Known: TypeAlias = dict[tuple[str, str, str | None], Op]
-"""An operation for each type, function and text that was read before: most lines of a log repeat another."""
-
-
-def _op(source: Source, found: re.Match[str], known: Known) -> Op:
-    process, name, kind, f, text = found.groups()
+@lru_cache(1 << 14)  # most lines of a log repeat another
+def _op(process: str, name: str | None, kind: str, f: str, text: str | None) -> Op:
+    """After the function stand a value in EDN, and whatever a client threw, as it printed that."""
     who = name.strip(':"') if name else NEMESIS if process == ":nemesis" else int(process)
-    like = known.get((kind, f, text))
-    if like is None:
-        value, error = _said(source, kind, text or "")
-        like = op({":process": who, ":type": kind, ":f": f, ":value": value, ":error": error})
-        if len(known) < MAX_KNOWN:
-            known[kind, f, text] = like
-    return Op(who, kind, None, None, like.f, None, like.value, None, like.error, False)
-
-
-def _said(source: Source, kind: str, text: str) -> tuple[edn.Form, str | None]:
-    """What follows the function: a value in EDN, and whatever a client threw, as it printed that."""
     try:
-        value, rest = edn.first(source.path, source.number, text)
+        value, rest = edn.first("", 0, text or "")
     except HistoryError:
         if kind in ("invoke", "ok"):
             raise
-        return None, text
-    return value, _error(rest.strip())
-
-
-def _error(text: str) -> str | None:
-    """The error in words, without the colon if it is a keyword."""
-    if not text:
-        return None
-    try:
-        form, rest = edn.first("", 1, text)
-        return text if rest.strip() else text_of(value_of(form))
-    except HistoryError:
-        return text
-
-
-def _last(source: Source, line: str, known: Known) -> Ops:
-    """The operation in a last line without its end, if it can be whole."""
-    found = LINE.search(line)
-    try:
-        if found and found[5]:
-            whole = _op(source, found, known)
-            if _MAY_GO_ON.search(line):
-                source.warnings.append(f"line {source.number}, the last, has no end: its value may have been cut off")
-            return [(source.number, whole)]
-    except HistoryError:
-        pass
-    source.warnings.append(f"line {source.number}, the last, is torn and was left out")
-    return []
+        value, rest = None, text or ""
+    if error := rest.strip() or None:
+        with suppress(HistoryError):
+            form, rest = edn.first("", 0, error)
+            error = error if rest.strip() else text_of(value_of(form))  # a keyword loses its colon
+    return op({":process": who, ":type": kind, ":f": f, ":value": value, ":error": error})

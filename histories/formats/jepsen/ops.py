@@ -11,10 +11,9 @@ Of our own, which Jepsen's tools pass over: `:key`, `:node`; `:outcome` and `:ou
 something else; and the fields of a `NemesisEvent`.
 """
 
-from collections.abc import Sequence
-from itertools import accumulate, pairwise
-from operator import attrgetter, sub
-from typing import Any, Final, TypeAlias
+from collections.abc import Iterable, Sequence
+from operator import attrgetter
+from typing import Any, Final
 
 import msgspec
 
@@ -23,14 +22,13 @@ from ...event import NemesisEvent
 from ...history import History
 from ...operation import Value
 from ...value import ATOMS
-from ..notations.atoms import shorten
 from ..notations.edn import Keyword
-from ..notations.lines import Source
-from ..rows.pairing import in_columns, pair
-from ..rows.processes import Processes
+from ..notations.lines import Source, shorten
+from ..rows.numbering import in_columns
+from ..rows.pairing import Events
 from ..vocabulary import NEMESIS
 from . import nemesis as jepsen_nemesis
-from .forms import key_of, text_of, value_of
+from .forms import are_steps, key_of, text_of, value_of
 from .value_conventions import TXN, MisreadError, understood
 
 
@@ -51,10 +49,6 @@ class Op(msgspec.Struct, gc=False):
     """The output, if that is not what the value says."""
     nemesis: NemesisEvent | None = None
     """What the nemesis did, if that is not to be guessed from `f`."""
-
-
-Ops: TypeAlias = list[tuple[int, Op]]
-"""The lines, each with its number (from 1)."""
 
 
 def op(fields: dict[str, Any]) -> Op:
@@ -82,7 +76,7 @@ def op(fields: dict[str, Any]) -> Op:
         error=None if error is None else text_of(value_of(error)),
         has_key=":key" in fields,
     )
-    if found.f is None and not isinstance(value, dict) and _is_transaction(found.value):
+    if found.f is None and not isinstance(value, dict) and are_steps(found.value):
         found.f = TXN
     if ":output" in fields:
         found.output = value_of(get(":output"))
@@ -91,82 +85,50 @@ def op(fields: dict[str, Any]) -> Op:
     return found
 
 
-def history(source: Source, ops: Ops) -> History:
-    """The history in these lines. Raises `HistoryError` with path, line and reason."""
-    ops = _in_order(source, ops)
-    if not all(op.time is not None for _, op in ops):
-        for position, (_, op) in enumerate(ops):
-            op.time = position
-    lines, events = [line for line, _ in ops], [each for _, each in ops]
-    own = [(row, e.process, e.type, e.f, e.key, None) for row, e in enumerate(events) if e.process != NEMESIS]
-    for row, _, kind, *_ in (each for each in own if each[2] not in ("invoke", "ok", "fail", "info")):
-        raise HistoryError(f"unknown type {kind!r}: use invoke, ok, fail or info", source.path, lines[row])
-    pairs = pair(source.path, lines, own)
-    asked = [events[row] for row in pairs.asked]
-    ended = [_UNANSWERED if row is None else events[row] for row in pairs.answered]
-    for first, last, call, end in zip(pairs.asked, pairs.answered, asked, ended, strict=True):
-        if last is not None and (end.time or 0) < (call.time or 0):
-            why = f"{end.type} of process {end.process} at {end.time} ns, before it invoked that on line {lines[first]}"
-            raise HistoryError(why, source.path, lines[last])
-    given = {name: [*map(attrgetter(field), asked)] for name, field in _ASKED.items()}
-    given |= {name: [*map(attrgetter(field), ended)] for name, field in _ENDED.items()}
-    given["line"] = [lines[row] for row in pairs.asked]
-    given["last line"] = [lines[row or 0] for row in pairs.answered]
-    outright = [each.output is not msgspec.UNSET for each in ended]
-    given["output"] = [
-        e.output if e.output is not msgspec.UNSET else e.value if e.type == "ok" else None for e in ended
-    ]
-    processes = Processes(given["process"])
-    columns = in_columns(source.path, given, pairs.order, processes)
-    has_keys = any(each.has_key for each in events if each.process != NEMESIS)
+def history(source: Source, lines: Sequence[int], ops: Sequence[Op]) -> History:
+    """The history in the lines of these numbers. Raises `HistoryError` with path, line and reason."""
+    own, others = ([row for row, each in enumerate(ops) if (each.process == NEMESIS) is it] for it in (False, True))
+    for row in (row for row in own if ops[row].type not in ("invoke", "ok", "fail", "info")):
+        raise HistoryError(f"unknown type {ops[row].type!r}: use invoke, ok, fail or info", source.path, lines[row])
+    named = {name: [*map(attrgetter(name), ops)] for name in Events.__struct_fields__[3:]}
+    layout = Events(source.path, "jepsen", lines, **named).layout(own, others)
+    asked, ended = (
+        [_UNANSWERED if row is None else ops[row] for row in each] for each in (layout.asked, layout.answered)
+    )
+    given: dict[str, Sequence[Any]] = {
+        **{name: [*map(attrgetter(name), asked)] for name in ("process", "f", "key", "node")},
+        "input": [each.value for each in asked],
+        "output": [e.output if e.output is not msgspec.UNSET else e.value if e.type == "ok" else None for e in ended],
+        "outcome": [each.type for each in ended],
+        "error": [each.error for each in ended],
+        "invoked": layout.invoked,
+        "completed": layout.completed,
+        "line": [lines[row] for row in layout.asked],
+        "last line": [lines[row or 0] for row in layout.answered],
+    }
+    columns, splits = in_columns(source.path, given, layout.order)
+    outright = [ended[each].output is not msgspec.UNSET for each in layout.order if each >= 0]
+    nemesis = faults((ops[row], time) for row, time in layout.faults)
+    warnings = [*source.warnings, *layout.warnings, *splits]
     try:
-        return understood(columns, outright, has_keys, faults(events), [*source.warnings, *processes.warnings()])
+        found = understood(columns, outright, any(ops[row].has_key for row in own), nemesis, warnings)
     except MisreadError as error:
-        raise HistoryError(error.reason, source.path, lines[own[error.rank][0]]) from None
+        raise HistoryError(error.reason, source.path, given["line"][layout.order[error.rank]]) from None
+    return History.from_columns(found.columns, nemesis, found.warnings, coarse=True) if layout.coarse else found
 
 
 _UNANSWERED: Final = Op(0, "info", None, None, None, None, None, None, None, False)
-_ASKED: Final = {"process": "process", "f": "f", "key": "key", "input": "value", "invoked": "time", "node": "node"}
-_ENDED: Final = {"outcome": "type", "completed": "time", "error": "error"}
 
 
-def faults(lines: Sequence[Op]) -> list[NemesisEvent]:
-    """The events of the nemesis in these lines."""
+def faults(lines: Iterable[tuple[Op, int]]) -> list[NemesisEvent]:
+    """The events in these lines of the nemesis, each of which comes with its time."""
     nemesis, found = jepsen_nemesis.Nemesis(), []
-    for each in lines:
-        if each.process == NEMESIS and each.nemesis is not None:
-            found.append(msgspec.structs.replace(each.nemesis, time=each.time or 0))
-        elif each.process == NEMESIS:
-            found += nemesis.events(each.f or each.type, each.value, each.time or 0)
+    for each, time in lines:
+        if each.nemesis is not None:
+            found.append(msgspec.structs.replace(each.nemesis, time=time))
+        else:
+            found += nemesis.events(each.f or each.type, each.value, time)
     return found
-
-
-SLACK: Final = 100
-"""Times may go back by a hundredth of the whole: threads that take the time race for their place in the file."""
-
-
-def _in_order(source: Source, ops: Ops) -> Ops:
-    """The lines in the order in which things happened: that of `:index`, or else of the times."""
-    operations = [op for _, op in ops if op.process != NEMESIS]
-    places = [op.index for op in operations if op.index is not None]
-    if places and len(places) == len(operations):
-        if all(earlier < later for earlier, later in pairwise(places)):
-            return ops
-        if len(set(places)) == len(places) and all(op.index is not None for _, op in ops):
-            source.warnings.append("the lines are not in the order of :index, and were sorted by it")
-            return sorted(ops, key=lambda line: line[1].index or 0)
-    times = [op.time for op in operations if op.time is not None]
-    if len(times) < len(operations) or not times or only_raced(times):
-        return ops
-    if any(op.time is None for _, op in ops):
-        return ops
-    source.warnings.append("the lines are not in the order of :time, and were sorted by it")
-    return sorted(ops, key=lambda line: line[1].time or 0)
-
-
-def only_raced(times: Sequence[int]) -> bool:
-    """Whether the times never go back by more than `SLACK` allows."""
-    return bool(max(map(sub, accumulate(times, max), times)) <= (max(times) - min(times)) // SLACK)
 
 
 def _name(field: str, form: Any) -> str:
@@ -183,8 +145,3 @@ def _integer(field: str, form: Any) -> int:
     if type(form) is int and -(2**63) <= form < 2**63:
         return form
     raise HistoryError(f"{field} is {shorten(text_of(value_of(form)))}: it must be an integer of at most 64 bits")
-
-
-def _is_transaction(value: Value) -> bool:
-    """Whether this is a list of micro-operations. Who records those often leaves out `:f`."""
-    return isinstance(value, tuple) and bool(value) and all(isinstance(each, tuple) for each in value)

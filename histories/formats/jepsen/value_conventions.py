@@ -8,7 +8,6 @@
 
 from array import array
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from itertools import count
 from typing import Any, Final, TypeGuard
 
@@ -73,18 +72,10 @@ def understood(
     return _on_every_key(history, everywhere) if everywhere else history
 
 
-@dataclass
-class _Values:
-    """The values of columns, with room for more."""
-
-    values: list[Value]
-
-    def number(self, value: Value) -> int:
-        """A number for the value."""
-        if value is None:
-            return 0
-        self.values.append(value)
-        return len(self.values) - 1
+def numbered(values: list[Value], value: Value) -> int:
+    """A number for the value, which is added to the values of some columns."""
+    values.append(value)
+    return 0 if value is None else len(values) - 1
 
 
 def _asked(said: Columns) -> Iterable[tuple[Value, Value]]:
@@ -97,15 +88,15 @@ def _with_keys(said: Columns) -> Columns:
     """With the keys taken out of inputs and answers, if they are there; else the very same."""
     if not _have_keys(said):
         return said
-    values = _Values(list(said.values))
+    values = [*said.values]
     keys: dict[Value, int] = {}
     key, rest = [0] * len(said.values), list(range(len(said.values)))
     for number in sorted({*said.input, *said.output}):
         value = said.values[number]
         if _is_pair(value):
             name = key_of(value[0])
-            key[number] = keys.get(name) or keys.setdefault(name, values.number(name))
-            rest[number] = values.number(value[1])
+            key[number] = keys.get(name) or keys.setdefault(name, numbered(values, name))
+            rest[number] = numbered(values, value[1])
     asked = {key[number] for number in said.input}
     owner = array("i", map(key.__getitem__, said.input))
     for row, answer in enumerate(said.output):
@@ -117,7 +108,7 @@ def _with_keys(said: Columns) -> Columns:
         key=owner,
         input=array("i", map(rest.__getitem__, said.input)),
         output=array("i", [rest[answer] if key[answer] == own else answer for own, answer in answers]),
-        values=values.values,
+        values=values,
     )
 
 
@@ -157,9 +148,9 @@ def _with_versions(said: Columns) -> tuple[Columns, bool]:
     answers = [values[number] for number in distinct(said.output) if number]
     if not all(_is_couple(value) and (value[0] is None or type(value[0]) is int) for value in answers):
         return said, False
-    more = _Values(list(values))
-    plain = {number: more.number(_part(values[number], 1)) for number in {*said.input, *said.output}}
-    version = {number: more.number(_part(values[number], 0)) for number in distinct(said.output)}
+    more = [*values]
+    plain = {number: numbered(more, _part(values[number], 1)) for number in {*said.input, *said.output}}
+    version = {number: numbered(more, _part(values[number], 0)) for number in distinct(said.output)}
     reads = {number for number in distinct(said.f) if values[number] in READS}
     rows = list(zip(said.f, said.output, strict=True))
     told = any(answer for f, answer in rows if f in reads) and any(
@@ -170,7 +161,7 @@ def _with_versions(said: Columns) -> tuple[Columns, bool]:
     else:
         output = array("i", map(plain.__getitem__, said.output))
     inputs = array("i", map(plain.__getitem__, said.input))
-    return replace(said, input=inputs, output=output, values=more.values), told
+    return replace(said, input=inputs, output=output, values=more), told
 
 
 def _with_transactions(said: Columns) -> Columns:
@@ -181,16 +172,16 @@ def _with_transactions(said: Columns) -> Columns:
             steps[str(f)] = False
     if not any(steps.values()):
         return said
-    values = _Values(list(said.values))
-    txn = values.number(TXN)
+    values = [*said.values]
+    txn = numbered(values, TXN)
     names = {number: txn if steps.get(str(said.values[number])) else number for number in distinct(said.f)}
-    return replace(said, f=array("i", map(names.__getitem__, said.f)), values=values.values)
+    return replace(said, f=array("i", map(names.__getitem__, said.f)), values=values)
 
 
 def _with_answers(said: Columns, outright: Sequence[int], names: Mapping[str, str]) -> Columns:
     """With outputs that are answers, in place of inputs that were written again; and with transfers as triples."""
-    values = _Values(list(said.values))
-    true, value = values.number(True), said.values
+    values = [*said.values]
+    true, value = numbered(values, True), said.values
     kinds = {f: names.get(str(value[f])) or operation(str(value[f])) for f in distinct(said.f)}
     repeating = {f for f, kind in kinds.items() if kind not in READING | {TXN, "exchange", "fetch-add"}}
     sums = {f for f, kind in kinds.items() if kind in COUNTING | {"add"}}
@@ -214,10 +205,10 @@ def _with_answers(said: Columns, outright: Sequence[int], names: Mapping[str, st
             each: value[each] for each in distinct(said.input) if _names(value[each]) == ["amount", "from", "to"]
         }
         triples = {
-            each: values.number((source[1], target[1], amount[1])) for each, (amount, source, target) in maps.items()
+            each: numbered(values, (source[1], target[1], amount[1])) for each, (amount, source, target) in maps.items()
         }
         said = replace(said, input=array("i", map(triples.get, said.input, said.input)))
-    return replace(said, output=picked(output, alike), values=values.values)
+    return replace(said, output=picked(output, alike), values=values)
 
 
 def _names(value: Value) -> list[Value]:

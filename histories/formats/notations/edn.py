@@ -16,22 +16,38 @@
 Source: the specification at github.com/edn-format/edn, and what Clojure's printer writes beyond it.
 """
 
+import math
 import re
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass
+from decimal import Decimal, InvalidOperation
+from fractions import Fraction
+from functools import lru_cache
 from typing import Any, Final, TypeAlias
 
 from ....errors import HistoryError
 from ...operation import Value
-from .atoms import Atoms, Keyword, MalformedError, Mark, NeverEndsError, Prefix, Symbol, shorten
-
-__all__ = ["CutOffError", "Form", "Keyword", "Symbol", "Tagged", "elements", "read", "write"]
+from .lines import shorten
 
 Form: TypeAlias = Any
 """What is on the right side of the table above."""
 
 MAX_DEPTH: Final = 200
-"""How deep forms may be nested."""
+MAX_DIGITS: Final = 4300
+"""How deep forms may be nested, and how long a number may be (Python's own limit)."""
+
+
+class Keyword(str):
+    """`:name`, with its colon."""
+
+    __slots__ = ()
+
+
+class Symbol(str):
+    """A name that stands for itself."""
+
+    __slots__ = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,11 +59,9 @@ class Tagged:
 
 
 class CutOffError(HistoryError):
-    """The text ends inside a form, which is in no other and begins on line `begun`."""
+    """The text ends inside a form. The outermost open form begins on line `begun`."""
 
-    def __init__(self, reason: str, path: str, line: int, begun: int) -> None:
-        self.begun = begun
-        super().__init__(reason, path, line)
+    begun = 0
 
 
 def elements(path: str, text: str) -> Iterator[tuple[int, Form]]:
@@ -56,20 +70,34 @@ def elements(path: str, text: str) -> Iterator[tuple[int, Form]]:
     If the first of them is a vector or a list, its elements stand in place of it, and nothing may follow. Raises
     `HistoryError` with path, line and reason; `CutOffError` if the text ends inside a form.
     """
-    return _Reader(path, 1, unwrap=True).read(text)
+    reader, is_first = _Reader(path, 1, text), True
+    for token in reader.tokens:
+        if is_first and token[0] in "([":
+            yield from reader.until(_CLOSES[token[0]])
+            for _ in reader.until(""):
+                raise reader.malformed("something follows the end of the operations")
+        else:
+            for each in reader.outermost(token):
+                is_first = False
+                yield each
 
 
 def read(path: str, line: int, text: str) -> list[Form]:
     """The forms of a text that stands on that line of the file. Raises `HistoryError`."""
-    return [form for _, form in _Reader(path, line, unwrap=False).read(text)]
+    return [form for _, form in _Reader(path, line, text).until("")]
 
 
 def first(path: str, line: int, text: str) -> tuple[Form, str]:
     """The first form of such a text, and what follows it; None of an empty text. Raises `HistoryError`."""
-    reader = _Reader(path, line, unwrap=False)
-    for _, form in reader.read(text):
-        return form, text[reader.past :]
-    return None, ""
+    reader = _Reader(path, line, text)
+    return next(((form, text[reader.token.end() :]) for _, form in reader.until("")), (None, ""))
+
+
+def untagged(form: Form) -> Form:
+    """The form without the tags before it."""
+    while isinstance(form, Tagged):
+        form = form.form
+    return form
 
 
 def write(value: Value) -> str:
@@ -86,8 +114,7 @@ def write(value: Value) -> str:
 
 
 _TOKENS: Final = re.compile(
-    r"""  \n                                                # for the number of the line
-        | "[^"\\]*+ (?: \\. [^"\\]*+ )*+ (?: " | \\?\Z )    # a string, perhaps one that never ends
+    r"""  "[^"\\]*+ (?: \\. [^"\\]*+ )*+ (?: " | \\?\Z )    # a string, perhaps one that never ends
         | ;[^\n]*                                           # a comment
         | \#[{_]                                            # begins a set; discards a form
         | [()\[\]{}]
@@ -99,8 +126,6 @@ _TOKENS: Final = re.compile(
 """What is between tokens is white space. Nothing is ever tried twice, so that hostile text takes no longer."""
 
 _CLOSES: Final = {"(": ")", "[": "]", "{": "}", "#{": "}"}
-_MARKS: Final = frozenset((Mark, Prefix))
-_ENDS: Final = frozenset(_CLOSES.values())
 _NAMES: Final = {"(": "list", "[": "vector", "{": "map", "#{": "set"}
 
 _UNPRINTABLE: Final = re.compile(r'["\\\x00-\x1f\x7f-\x9f\u2028\u2029]')
@@ -108,165 +133,113 @@ _ESCAPES: Final = {'"': '\\"', "\\": "\\\\", "\n": "\\n", "\t": "\\t", "\r": "\\
 
 
 class _Reader:
-    """Builds forms from tokens, without recursion."""
+    """Builds forms from the tokens of a text. `token` is the last one that was read."""
 
-    def __init__(self, path: str, line: int, unwrap: bool) -> None:
-        self.path = path
-        self.line = line
-        self.unwrap = unwrap
-        """Whether a vector or list that begins now is the one whose elements stand in place of it."""
-        self.wrapper: str | None = None
-        """The bracket that closes it, and once it is closed, an empty string."""
-        self.atoms = Atoms()
-        self.open: list[tuple[str, int, list[Form]]] = []
-        """Bracket and line of every form that is not closed, with the forms that stand before it in its parent."""
-        self.begun = line
-        """The line on which the form that was closed last begins."""
-        self.past = 0
-        """Where in the text it ends."""
-        self.prefixes: list[Prefix] = []
-        """Those before the next form that is in no other."""
-        self.nested_prefixes = False
-        """Whether any stands inside another form."""
+    token: re.Match[str]
 
-    def read(self, text: str) -> Iterator[tuple[int, Form]]:
+    def __init__(self, path: str, line: int, text: str) -> None:
+        self.path, self.text, self.tokens = path, text, _TOKENS.finditer(text)
+        self._line, self._counted, self._begun = line, 0, line
+
+    def line(self, place: int) -> int:
+        self._line += self.text.count("\n", self._counted, place) - self.text.count("\n", place, self._counted)
+        self._counted = place
+        return self._line
+
+    def malformed(self, why: object) -> HistoryError:
+        return HistoryError(f"not EDN: {why}", self.path, self.line(self.token.start()))
+
+    def cut_off(self, why: object, place: int) -> CutOffError:
+        error = CutOffError(f"cut off: {why}", self.path, self.line(place))
+        error.begun = self._begun
+        return error
+
+    def until(self, closing: str) -> Iterator[tuple[int, Form]]:
+        """The outermost forms up to this bracket, or to the end of the text."""
+        for token in self.tokens:
+            if token[0] == closing:
+                return
+            yield from self.outermost(token)
+        if closing:
+            self._begun = self.line(len(self.text))
+            raise self.cut_off("the end of the operations is missing", len(self.text))
+
+    def outermost(self, token: re.Match[str]) -> list[tuple[int, Form]]:
+        self._begun = self.line(token.start())
         try:
-            yield from self.forms(text)
-        except NeverEndsError as error:
-            begun = self.open[0][1] if self.open else self.number()
-            raise CutOffError(f"cut off: {error}", self.path, self.number(), begun) from None
-        except MalformedError as error:
-            raise HistoryError(f"not EDN: {error}", self.path, self.number()) from None
-        except RecursionError:  # of tags, which may stand in any number before a form
-            raise HistoryError("nested too deeply", self.path, self.number()) from None
+            return [(self._begun, form) for form in self.form(token, 0)]
+        except EOFError:
+            raise self.cut_off("a string never ends", self.token.start()) from None
+        except ValueError as error:
+            raise self.malformed(error) from None
 
-    def forms(self, text: str) -> Iterator[tuple[int, Form]]:
-        atoms, open_ = self.atoms, self.open
-        items: list[Form] = []
-        for match in _TOKENS.finditer(text):
-            atom = atoms[match[0]]
-            if type(atom) in _MARKS:  # twice as fast as isinstance here
-                items = self.take(atom, items)  # type: ignore[arg-type]  # mypy does not narrow by membership
-                if open_ or not items:
-                    continue
+    def form(self, token: re.Match[str], depth: int) -> list[Form]:
+        """The form that begins with the token; none if it is a comment, or discarded."""
+        text, self.token = token[0], token
+        if (atom := _atom(text)) is not _NO_ATOM:
+            return [atom]
+        if text[0] == ";":
+            return []
+        if depth == MAX_DEPTH:
+            raise ValueError(f"nested deeper than {MAX_DEPTH}")
+        if text in _CLOSES:
+            return [_form(text, self.inside(token, depth + 1))]
+        if text[0] != "#":
+            raise ValueError(f"{text} closes nothing")
+        for following in self.tokens:
+            if following[0] in ")]}":
+                raise ValueError(f"nothing follows {shorten(text)}")
+            for form in self.form(following, depth + 1):
+                return [] if text == "#_" else [_tagged(text, form)]
+        raise self.cut_off(f"nothing follows {shorten(text)}", len(self.text))
+
+    def inside(self, opening: re.Match[str], depth: int) -> list[Form]:
+        """The forms between this bracket and the one that closes it."""
+        found: list[Form] = []
+        closing = _CLOSES[opening[0]]
+        for token in self.tokens:
+            self.token = token
+            if (atom := _atom(token[0])) is not _NO_ATOM:
+                found.append(atom)
+            elif token[0] == closing:
+                return found
+            elif token[0] in ")]}":
+                raise ValueError(f"{token[0]} closes {self.named(opening)}")
             else:
-                items.append(atom)
-                if open_:
-                    continue
-                self.begun = self.number() - match[0].count("\n")
-            form = items.pop()
-            self.past = match.end()
-            if self.is_kept():
-                yield self.begun, self.tagged(form)
-        if open_:
-            bracket, line, _ = open_[-1]
-            raise NeverEndsError(f"the {_NAMES[bracket]} that begins on line {line} never ends")
-        if self.wrapper:
-            raise NeverEndsError("the end of the operations is missing")
-        if self.prefixes:
-            raise NeverEndsError(f"nothing follows {shorten(self.prefixes[-1])}")
+                found += self.form(token, depth)
+        raise self.cut_off(f"{self.named(opening)} never ends", len(self.text))
 
-    def number(self) -> int:
-        """The line that is being read."""
-        return self.line + self.atoms.newlines
-
-    def take(self, mark: Mark, items: list[Form]) -> list[Form]:
-        """The forms of the innermost open form after this mark, where `items` are those before it."""
-        if mark == "\n":
-            self.line += 1
-        elif mark in _CLOSES:
-            return self.begin(mark, items)
-        elif mark in _ENDS:
-            return self.end(mark, items)
-        elif isinstance(mark, Prefix):
-            (items if self.open else self.prefixes).append(mark)
-            self.nested_prefixes = bool(self.open) or self.nested_prefixes
-        return items
-
-    def begin(self, bracket: str, items: list[Form]) -> list[Form]:
-        if self.unwrap and bracket in "([" and not self.open and not self.prefixes:
-            self.unwrap, self.wrapper = False, _CLOSES[bracket]
-            return items
-        if len(self.open) == MAX_DEPTH:
-            raise MalformedError(f"nested deeper than {MAX_DEPTH}")
-        self.open.append((bracket, self.number(), items))
-        return []
-
-    def end(self, bracket: str, items: list[Form]) -> list[Form]:
-        if not self.open:
-            if bracket != self.wrapper:
-                raise MalformedError(f"{bracket} closes nothing")
-            self.wrapper = ""
-            return items
-        opened, self.begun, before = self.open.pop()
-        if _CLOSES[opened] != bracket:
-            raise MalformedError(f"{bracket} closes the {_NAMES[opened]} that begins on line {self.begun}")
-        if self.nested_prefixes:
-            items = _applied(items)
-        before.append(_form(opened, items))
-        return before
-
-    def is_kept(self) -> bool:
-        """Whether the form that just ended, and is in no other, is not discarded."""
-        if self.wrapper == "":
-            raise MalformedError("something follows the end of the operations")
-        if "#_" in self.prefixes:
-            while self.prefixes.pop() != "#_":
-                pass
-            return False
-        self.unwrap = False
-        return True
-
-    def tagged(self, form: Form) -> Form:
-        """The form with the tags that stand before it."""
-        while self.prefixes:
-            form = _tagged(self.prefixes.pop(), form)
-        return form
+    def named(self, opening: re.Match[str]) -> str:
+        return f"the {_NAMES[opening[0]]} that begins on line {self.line(opening.start())}"
 
 
 def _form(opened: str, items: list[Form]) -> Form:
     """The form that consists of these."""
     if opened == "{":
         if len(items) % 2:
-            raise MalformedError("a map has a key without a value")
+            raise ValueError("a map has a key without a value")
         keys, values = items[::2], items[1::2]
         try:
             form = dict(zip(keys, values, strict=True))
         except TypeError:
             form = dict(zip(map(_hashable, keys), values, strict=True))
         if len(form) != len(keys):
-            raise MalformedError("a map has two equal keys")
+            raise ValueError("a map has two equal keys")
         return form
     if opened == "#{":
         elements = frozenset(map(_hashable, items))
         if len(elements) != len(items):
-            raise MalformedError("a set has two equal elements")
+            raise ValueError("a set has two equal elements")
         return elements
     return tuple(items)
 
 
-def _applied(items: list[Form]) -> list[Form]:
-    """The forms without their prefixes: tagged, or left out."""
-    forms: list[Form] = []
-    for item in reversed(items):
-        if not isinstance(item, Prefix):
-            forms.append(item)
-        elif not forms:
-            raise MalformedError(f"nothing follows {shorten(item)}")
-        else:
-            form = forms.pop()
-            if item != "#_":
-                forms.append(_tagged(item, form))
-    forms.reverse()
-    return forms
-
-
-def _tagged(tag: Prefix, form: Form) -> Form:
+def _tagged(tag: str, form: Form) -> Form:
     """The form with that tag. `#:db{:id 1}` is the map whose keyword is `:db/id`."""
     if not tag.startswith("#:"):
         return Tagged(tag, form)
     if not isinstance(form, dict):
-        raise MalformedError(f"{shorten(tag)} is the namespace of a map, and no map follows")
+        raise ValueError(f"{shorten(tag)} is the namespace of a map, and no map follows")
     return {_within(tag[1:], key): value for key, value in form.items()}
 
 
@@ -290,12 +263,79 @@ def _hashable(form: Form) -> Form:
 
 
 def _escape(match: re.Match[str]) -> str:
-    character = match[0]
-    return _ESCAPES.get(character) or f"\\u{ord(character):04x}"
+    return _ESCAPES.get(match[0]) or f"\\u{ord(match[0]):04x}"
 
 
-def untagged(form: Form) -> Form:
-    """The form without the tags before it."""
-    while isinstance(form, Tagged):
-        form = form.form
-    return form
+_NO_ATOM: Final = object()
+_CONSTANTS: Final = {
+    "nil": None,
+    "true": True,
+    "false": False,
+    "##Inf": math.inf,
+    "##-Inf": -math.inf,
+    "##NaN": math.nan,
+}
+_CHARACTERS: Final = dict(
+    zip(("newline", "return", "space", "tab", "backspace", "formfeed"), "\n\r \t\b\f", strict=True)
+)
+_LETTERS: Final = dict(zip('trnbf\\"', '\t\r\n\b\f\\"', strict=True))
+_NUMBER: Final = re.compile(
+    r"[+-]?(?:(?P<integer>(?:0|[1-9][0-9]*)N?|0[xX][0-9a-fA-F]+)|(?P<ratio>[0-9]+/0*[1-9][0-9]*)"
+    r"|(?:0|[1-9][0-9]*)(?:\.[0-9]*)?(?:[eE][+-]?[0-9]+)?(?P<exact>M)?)"
+)
+_STRING: Final = re.compile(r'"[^"\\]*+(?:\\.[^"\\]*+)*+"', re.DOTALL)
+_ESCAPED: Final = re.compile(r"\\(?:u([0-9a-fA-F]{4})|([0-3]?[0-7]{1,2})|(.))", re.DOTALL)
+
+
+@lru_cache(1 << 14)
+def _atom(token: str) -> Form:
+    """What the token stands for. Raises `ValueError` if it is malformed, `EOFError` if it has no end."""
+    begin = token[0]
+    if "1" <= begin <= "9" and token.isdecimal() and token.isascii() and len(token) < MAX_DIGITS:
+        return int(token)  # as most are: times, which never come again
+    if begin.isdigit() or (begin in "+-" and token[1:2].isdigit()):
+        return _number(token)
+    if token in _CONSTANTS:
+        return _CONSTANTS[token]
+    if token == ":":
+        raise ValueError("a colon without a name")
+    if begin == '"':
+        if not _STRING.fullmatch(token):
+            raise EOFError
+        return _unescaped(token[1:-1]) if "\\" in token else token[1:-1]
+    if begin == "\\":
+        if not (token[1:] in _CHARACTERS or re.fullmatch(r"\S|u[0-9a-fA-F]{4}", token[1:])):
+            raise ValueError(f"\\{shorten(token[1:])} is no character")
+        return _CHARACTERS.get(token[1:]) or (_unescaped(token) if token[2:] else token[1])
+    if begin == "#" and not re.fullmatch(r"#(?:[{_]|[^\W\d_].*|:[^\W\d][^/:]*)", token):
+        raise ValueError(f"{shorten(token)} is no tag")
+    return _NO_ATOM if begin in "#;()[]{}" else Keyword(token) if begin == ":" else Symbol(token)
+
+
+def _number(token: str) -> Form:
+    if len(token) > MAX_DIGITS:
+        raise ValueError(f"a number has more than {MAX_DIGITS} digits: {shorten(token)}")
+    if not (number := _NUMBER.fullmatch(token)):
+        raise ValueError(f"{shorten(token)} is no number")
+    if number["integer"] or number["ratio"]:
+        return Fraction(token) if number["ratio"] else int(token.removesuffix("N"), 0)
+    with suppress(InvalidOperation):
+        found = Decimal(token[:-1]) if number["exact"] else float(token)
+        if found not in (math.inf, -math.inf):
+            return found
+    raise ValueError(f"{shorten(token)} is out of range")
+
+
+def _unescaped(text: str) -> str:
+    """The text without escapes. Pairs of surrogates, as Java has them, are joined to characters."""
+    try:
+        return _ESCAPED.sub(_unescape, text).encode("utf-16", "surrogatepass").decode("utf-16")
+    except UnicodeDecodeError:
+        raise ValueError("a string holds half of a surrogate pair, which is not text") from None
+
+
+def _unescape(escaped: re.Match[str]) -> str:
+    unicode, octal, letter = escaped.groups()
+    if letter and letter not in _LETTERS:
+        raise ValueError(f"a string has the unknown escape \\{shorten(letter)}")
+    return _LETTERS[letter] if letter else chr(int(unicode, 16) if unicode else int(octal, 8))

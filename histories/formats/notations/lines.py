@@ -1,13 +1,12 @@
 """JSON Lines, decoded one at a time, with the line number at hand for whoever finds a fault."""
 
-from collections.abc import Callable, Iterable, Iterator
+import re
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Annotated, Any, Generic, TypeAlias, TypeVar
 
 import msgspec
 
 from ....errors import HistoryError
-from ...event import Event
-from ...history import History
 from ...operation import Value
 
 Int64: TypeAlias = Annotated[int, msgspec.Meta(ge=-(2**63), le=2**63 - 1)]
@@ -76,17 +75,6 @@ class Lines(Source, Generic[Row]):
         return not (line.rstrip().endswith(b"}") and _is_text(line))
 
 
-def history_of(source: Source, events: Iterable[Event]) -> History:
-    """Make a history of events that are read from the source one by one.
-
-    Raises `HistoryError` with the line of the event that cannot have happened: it is the one that was read last.
-    """
-    try:
-        return History.from_events(events, source.warnings)
-    except HistoryError as error:
-        raise (error if error.path else source.blame(error.reason)) from None
-
-
 def left_out(lines: list[int]) -> list[str]:
     """The warning that these lines hold no operations, if there are any."""
     return [f"lines that are no operations were left out: {len(lines)}, the first is {each}" for each in lines[:1]]
@@ -97,10 +85,13 @@ def connect_errors(count: int) -> list[str]:
     return [f"{count} connect-error lines are no operations and were left out"] if count else []
 
 
+def shorten(token: str) -> str:
+    """The token as it may stand in a message: printable, and short."""
+    return token[:30].encode("unicode_escape").decode() + "…" * (len(token) > 30)
+
+
 def describe(error: Exception, data: bytes) -> str:
     """What is wrong with a line, in a few words, from its bytes and the decoder's error."""
-    from .torn import is_cut_off
-
     if isinstance(error, RecursionError):
         return "nested too deeply"
     if not data.strip(b"\0"):
@@ -115,6 +106,20 @@ def describe(error: Exception, data: bytes) -> str:
     if isinstance(error, msgspec.ValidationError):
         return f"field `{field}`: {sentence}" if field else sentence
     return "not JSON: " + sentence.removeprefix("JSON is malformed: ")
+
+
+def is_cut_off(text: str) -> bool:
+    """Whether this is the beginning of a JSON document, and more could follow that makes it whole."""
+    import json  # slow to load
+
+    try:
+        json.loads(text)
+    except json.JSONDecodeError as error:  # at most an open string or a part of a word may be left
+        left = r"""(?s)|"(?:[^"\\]|\\.)*\\?|t(ru?)?|f(a(ls?)?)?|n(ul?)?|-|\.|(\.\d+)?[eE][+-]?"""
+        return re.fullmatch(left, text[error.pos :].rstrip()) is not None
+    except (RecursionError, ValueError):  # nested too deeply, or a number of thousands of digits
+        pass
+    return False
 
 
 def _is_text(data: bytes) -> bool:

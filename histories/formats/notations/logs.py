@@ -101,7 +101,8 @@ def records_in(line: str) -> list[dict[str, Any]]:
         merged = {name: value for each in objects for name, value in each.items()}
         has_record = len(merged | fields) >= _FEWEST or _OBJECT.search(line)
         objects = [merged] if has_record else []
-    return [{"logged": _PAIR.sub("", rest)[:200], **fields, **each} for each in objects]
+    logged = {"logged": text[:200]} if (text := _PAIR.sub("", rest)).strip("[], \t\r") else {}
+    return [logged | fields | each for each in objects]
 
 
 _BEGIN: Final = re.compile(rf"""(?P<quoted>="(?:[^"\\]|\\.)*")|{_OBJECT.pattern}|[\[({{]\s*[A-Za-z_][\w-]*=(?![=>])""")

@@ -36,7 +36,7 @@ _OPEN: Final = re.compile(rf"[\w.]*\s*{BEGIN.pattern}[^\n]*[,\[({{]\s*\n")
 @lru_cache
 def _tokens(sign: str) -> re.Pattern[str]:
     """What records consist of that have this sign after the names of their fields."""
-    before, after = {"=": ("(?<!=)", "(?!=)"), ":": ("", "(?!:)")}.get(sign, ("", ""))
+    before, after = {"=": ("(?<!=)", "(?!=)"), ":": (r"(?<!\w:)", "(?!:)")}.get(sign, ("", ""))
     return re.compile(
         rf"""\s*(?P<comma>,\s*)?(?:
             (?P<close>[\]}})]|>>)
@@ -78,7 +78,7 @@ def records(source: Source, text: str) -> Iterator[dict[str, Any]]:
         before = text[max(at, text.rfind("\n", 0, begin.start()) + 1) : begin.start()]
         found, at = _inside(source, text, begin.start() + 1, _tokens(begin["sign"]), _DEEPEST)
         read.update(range(source.number, source.number + text.count("\n", counted, at) + 1))
-        yield {"logged": before, **found}
+        yield {"logged": before, **found} if before.strip("[]<>, \t") else found
     lines = enumerate(text.split("\n"), 1)
     source.warnings += left_out([number for number, line in lines if number not in read and re.search(r"\w", line)])
 

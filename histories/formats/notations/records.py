@@ -13,11 +13,9 @@ from ....errors import HistoryError
 from ..inference.field_names import RANKS, suggested
 from ..vocabulary import INVOKE, OPERATIONS, normal, operation
 from . import logs, printed
-from .atoms import shorten
-from .lines import Lines, Source, describe, left_out
-from .tables import rows
+from .lines import Lines, Source, describe, is_cut_off, left_out, shorten
+from .tables import rows, value_of
 from .times import is_time
-from .torn import is_cut_off
 from .variants import without_variants
 
 Record: TypeAlias = dict[str, Any]
@@ -26,6 +24,9 @@ _decode = msgspec.json.Decoder(dict[str, Any]).decode
 _document = json.JSONDecoder().raw_decode
 _JSON: Final = re.compile(rb"(?:\[\s*)?\{(?!\s*(?:['\w]|:\w+\s*=>|\"\w+\"\s*=>))|\[\s*(?:[\[\]\"]|$)")
 """How a file of JSON begins, and neither a log nor what programs print."""
+
+_YAML: Final = r"(?:\s*(?:#.*|---|[\w-]+:.*)\n)*?\s*- [\w-]+:(?: .*)?\n +[\w-]+:\s"
+"""How a list of maps begins in YAML."""
 
 _BLANK: Final = re.compile(r"[\s,]*")
 
@@ -68,7 +69,9 @@ class Records(Source):
         if not _JSON.match(data):
             text = self._text()
             joined = printed.are_joined(text)
-            if not joined and logs.has_records(text):
+            if re.match(_YAML, text):
+                yield from _of_yaml(self, text)
+            elif not joined and logs.has_records(text):
                 yield from logs.records(self, text)
             elif joined or printed.has_records(text):
                 yield from printed.records(self, text)
@@ -90,6 +93,31 @@ class Records(Source):
         except UnicodeDecodeError as error:
             self.number = self._data.count(b"\n", 0, error.start) + 1
             raise self.blame("not UTF-8 text: save it as UTF-8") from None
+
+
+def _of_yaml(source: Source, text: str) -> Iterator[Record]:
+    """The maps of a list in YAML, which may stand in a map. Plain scalars are typed as the cells of a table are."""
+    import yaml  # slow to load
+
+    def value(node: yaml.Node) -> Any:
+        if isinstance(node, yaml.MappingNode):
+            return {str(name.value): value(held) for name, held in node.value}
+        if isinstance(node, yaml.ScalarNode):
+            return node.value if node.style else None if node.value == "~" else value_of(node.value)
+        return [*map(value, node.value)]
+
+    try:
+        if re.search(r"(?m)(?:: |- )\*\w+$", text):
+            raise source.blame("YAML with aliases is not read: write each value out, or save the history as JSON")
+        document = yaml.compose(text, yaml.SafeLoader)
+    except yaml.YAMLError as error:
+        raise source.blame(f"not YAML: {' '.join(str(error).split())}") from None
+    whole = value(document)
+    yield from _beside(whole)
+    for node in [held for _, held in document.value] if isinstance(whole, dict) else [document]:
+        for each in node.value if _are_objects(value(node)) else ():
+            source.number = each.start_mark.line + 1
+            yield value(each)
 
 
 def _without_prose(source: Source, data: bytes) -> bytes:

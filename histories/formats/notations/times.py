@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Collection
-from datetime import UTC, datetime
+from datetime import date
 from decimal import Decimal
 from functools import lru_cache
 from itertools import pairwise
@@ -10,9 +10,8 @@ from math import inf
 from typing import Any, Final
 
 from ....errors import HistoryError
+from ...units import SECOND
 from ..vocabulary import UNITS, known_meaning
-
-SECOND: Final = 10**9
 
 _DATE: Final = re.compile(
     r"""(?:(\d{4}[-/]\d\d?[-/]\d\d?|\d\d?\.\d\d?\.\d{4})(?:T|,?\s+))? (\d\d?):(\d\d)(?::(\d\d))? (?:[.,](\d{1,9})\d*)?
@@ -142,30 +141,19 @@ def _of_date(text: str) -> int:
     parts = _DATE.fullmatch(text)
     if parts is None:
         raise HistoryError(f"{text!r} is no time")
-    day, hour, minute, second, fraction, half, zone = parts.groups()
-    hours = int(hour) if half is None else int(hour) % 12 + 12 * (half.upper() == "PM")
-    if hours >= _HOURS or minute >= "60" or (second or "") > "60":
+    day, hour, minute, second, fraction, half, zone = parts.groups(default="")
+    hours = int(hour) % 12 + 12 * (half.upper() == "PM") if half else int(hour)
+    if hours >= _HOURS or minute >= "60" or second > "60":
         raise HistoryError(f"{text!r} is no time: a day has 24 hours")
-    seconds = _day(day) + hours * 3600 + int(minute) * 60 + int(second or 0) - _ahead(zone)
-    return seconds * SECOND + int((fraction or "0").ljust(9, "0"))
+    ahead = int(zone[:3]) * 60 + int(zone[0] + (zone[3:].lstrip(":") or "0")) if zone[1:] else 0
+    minutes = ((_days(day) if day else 0) * _HOURS + hours) * 60 + int(minute) - ahead
+    return (minutes * 60 + int(second or 0)) * SECOND + int(fraction.ljust(9, "0"))
 
 
 @lru_cache(1024)
-def _day(day: str | None) -> int:
-    """How many seconds after the beginning of 1970 the day begins; no day is the first."""
-    if day is None:
-        return 0
-    year, month, date = (int(part) for part in (reversed(day.split(".")) if "." in day else re.split("[-/]", day)))
+def _days(day: str) -> int:
+    """How many days after the beginning of 1970 the day begins."""
     try:
-        found = datetime(year, month, date, tzinfo=UTC)
+        return (date(*map(int, day.split(".")[::-1] if "." in day else re.split("[-/]", day))) - date(1970, 1, 1)).days
     except ValueError as error:
         raise HistoryError(f"{day!r} is no time: {error}") from None
-    return (found - datetime(1970, 1, 1, tzinfo=UTC)).days * 86400
-
-
-def _ahead(zone: str | None) -> int:
-    """How many seconds the clocks of the zone are ahead."""
-    if zone is None or zone in "zZ":
-        return 0
-    minutes = int(zone[1:3]) * 60 + int(zone[3:].lstrip(":") or 0)
-    return -60 * minutes if zone[0] == "-" else 60 * minutes

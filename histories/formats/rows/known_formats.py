@@ -1,5 +1,9 @@
 """Reads plain files of other recorders with native code, if their fields are exactly those of a known format.
 
+paired  {"client": 5, "op": "cas", "key": "x", "in": [1, 4], "out": false, "call": 7741, "return": 7748}
+events  {"process": 5, "type": "invoke", "f": "cas", "key": "x", "value": [1, 5], "t": 1273, "node": 3}
+elle    {"process": 5, "type": "invoke", "f": "cas", "value": [1, 5], "time": 1273, "index": 0}
+
 Any other file is read record by record. So errors are reported in one place, with and without native code.
 """
 
@@ -25,7 +29,7 @@ from ..inference.field_names import HARMLESS, NUMBERED_SPACES, SPACES, stem, sug
 from ..notations.lines import connect_errors
 from ..vocabulary import READING, UNITS, operation
 from . import plain
-from .processes import split_warnings
+from .numbering import split_warnings
 
 with suppress(ImportError):  # then plain.NATIVE is false
     from ..._native import _reader
@@ -171,12 +175,12 @@ def _of_jepsen(found: Any, data: bytes, format: str) -> History | None:
     places, lines = plain.to_array("q", raw[-2]), []
     for begin, end, position in zip(places[::3], places[1::3], places[2::3], strict=True):
         if format == "elle":
-            lines.append(op({f":{name}": value for name, value in msgspec.json.decode(data[begin:end]).items()}))
+            line = op({f":{name}": value for name, value in msgspec.json.decode(data[begin:end]).items()})
         else:
-            lines.append(op(edn.read("", 1, data[begin:end].decode())[0]))
-        if has_times and lines[-1].time is None:
+            line = op(edn.read("", 1, data[begin:end].decode())[0])
+        if has_times and line.time is None:
             return None
-        lines[-1].time = lines[-1].time if has_times else position
+        lines.append((line, line.time or 0 if has_times else position))
     records = 2 * len(columns) - columns.completed.count(NO_TIME) + len(lines)
     history = understood(columns, outright, has_keys, faults(lines), split_warnings(after_unknown, while_open))
     return history.with_reading(constant(format, records, (name.lstrip(":") for name in others.split())))
@@ -200,15 +204,13 @@ def _with_texts(columns: Columns) -> Columns:
     if texts <= {str} and plain.are_keys(columns):
         return columns
     from ..jepsen.forms import key_of, text_of
+    from ..jepsen.value_conventions import numbered
 
     values = list(columns.values)
 
     def converted(column: "array[int]", convert: Callable[[Value], Value]) -> "array[int]":
-        changed: dict[int, int] = {}
-        for number in distinct(column) - {0}:
-            if (value := convert(values[number])) is not values[number]:
-                changed[number] = len(values)
-                values.append(value)
+        new = {number: convert(values[number]) for number in distinct(column) - {0}}
+        changed = {number: numbered(values, value) for number, value in new.items() if value is not values[number]}
         return array("i", map(changed.get, column, column)) if changed else column
 
     node, error = (converted(column, text_of) for column in (columns.node, columns.error))

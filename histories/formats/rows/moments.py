@@ -1,78 +1,42 @@
 """The order of calls and returns that are known by their times alone."""
 
-from collections.abc import Iterable, Iterator, Sequence
-from functools import partial
+from collections import defaultdict
+from collections.abc import Sequence
 from itertools import groupby
 from operator import itemgetter
-from typing import Protocol, TypeAlias
-
-Moment: TypeAlias = tuple[int, bool, int]
-"""Time, whether it is a return, and the position of the operation."""
+from typing import Any
 
 
-class Interval(Protocol):
-    """When an operation was called and returned; one without an end may have returned at any time, or never."""
-
-    @property
-    def client(self) -> int | str:
-        """Who did it."""
-
-    @property
-    def call(self) -> int:
-        """When it began."""
-
-    @property
-    def end(self) -> int | None:
-        """When it ended."""
-
-
-class Moments:
-    """Calls and returns in an order that their times allow.
+def in_time_order(clients: Sequence[Any], calls: Sequence[int], ends: Sequence[int | None]) -> tuple[list[int], bool]:
+    """The events in an order that their times allow (`n` is the call of operation n, `~n` its return), and `coarse`.
 
     What one client does at one time is in sequence. Else calls come before returns at equal times: two operations of
     which one ends when the other begins count as concurrent, since the clock cannot tell which came first. Where
-    several clients return and call again at one time, no order of events says only that: then `coarse` is true after
-    iterating, and one of these clients comes after the other.
+    several clients return and call again at one time, no order of events says only that. Then the order is coarse, and
+    one of these clients comes after the other.
     """
 
-    def __init__(self, operations: Sequence[Interval]) -> None:
-        self.operations = operations
-        self.coarse = False
+    def step(event: int) -> tuple[int, int, bool]:
+        """One client first returns from earlier calls, then does what takes no time, and then calls."""
+        number = max(event, ~event)
+        return 1 if calls[number] == ends[number] else 0 if event < 0 else 2, number, event < 0
 
-    def __iter__(self) -> Iterator[Moment]:
-        moments = [(each.call, False, position) for position, each in enumerate(self.operations)]
-        moments += [(each.end, True, position) for position, each in enumerate(self.operations) if each.end is not None]
-        moments.sort()
-        for _, group in groupby(moments, key=itemgetter(0)):
-            tied = list(group)
-            yield from tied if len(tied) == 1 else self._untied(tied)
-
-    def _untied(self, tied: Iterable[Moment]) -> Iterator[Moment]:
-        by_client: dict[int | str, list[Moment]] = {}
-        for moment in tied:
-            by_client.setdefault(self.operations[moment[2]].client, []).append(moment)
-        calls: list[Moment] = []
-        returns: list[Moment] = []
-        again: list[list[Moment]] = []
-        for own in by_client.values():
-            own.sort(key=partial(_step, self.operations))
-            first = next((place for place, moment in enumerate(own) if moment[1]), len(own))
-            last = next((place for place in range(len(own), 0, -1) if not own[place - 1][1]), 0)
-            calls += own[:first]
-            returns += own[max(first, last) :]
-            if first < last:
-                again.append(own[first:last])
-        self.coarse |= len(again) > 1
-        yield from sorted(calls)
-        for own in again:
-            yield from own
-        yield from sorted(returns)
-
-
-def _step(operations: Sequence[Interval], moment: Moment) -> tuple[int, int, bool]:
-    """Sorts one client's moments of one time: returns of earlier calls, then what is called and returns, then calls."""
-    _, is_return, position = moment
-    operation = operations[position]
-    if operation.call == operation.end:
-        return 1, position, is_return
-    return (0 if is_return else 2), position, is_return
+    moments = [(time, False, number) for number, time in enumerate(calls)]
+    moments += [(time, True, number) for number, time in enumerate(ends) if time is not None]
+    order, coarse = [], False
+    for _, group in groupby(sorted(moments), key=itemgetter(0)):
+        tied = [~number if is_return else number for _, is_return, number in group]
+        if len(tied) > 1 and tied[0] >= 0 > tied[-1]:
+            by_client, again = defaultdict(list), []
+            for event in tied:
+                by_client[clients[max(event, ~event)]].append(event)
+            for own in (sorted(each, key=step) for each in by_client.values()):
+                first = next((place for place, event in enumerate(own) if event < 0), len(own))
+                last = next((place for place in range(len(own), 0, -1) if own[place - 1] >= 0), 0)
+                again += [own[first:last]] if first < last else []
+            coarse |= len(again) > 1
+            middle = dict.fromkeys(event for own in again for event in own)
+            rest = [event for event in tied if event not in middle]
+            tied = [*(each for each in rest if each >= 0), *middle, *(each for each in rest if each < 0)]
+        order += tied
+    return order, coarse

@@ -1,138 +1,130 @@
-"""Pairs invocations with completions, and puts the operations into columns."""
+"""Puts recorded invocations and completions in order, and pairs them."""
 
-from array import array
-from collections.abc import Iterable, Mapping, Sequence
-from itertools import count
+from collections.abc import Sequence
+from itertools import accumulate, pairwise
+from operator import sub
 from typing import Any, Final
 
 from msgspec import Struct
 
 from ....errors import HistoryError
-from ...columns import NEVER, NO_TIME, OUTCOMES, Columns
 from ...operation import Value
-from ...value import to_value
-from .processes import Processes
+from .moments import in_time_order
 
 MAX_OPEN: Final = 1000
 """How many operations one process may have open. Each completion looks at all of them."""
 
+SLACK: Final = 100
+"""Jepsen's times may go back by a hundredth of the whole, because its threads race for their place in the file."""
 
-class Pairs(Struct):
-    """For each operation, the rows of its invocation and its completion.
 
-    `order` has the events in real-time order: `n` for the call of operation n, and `~n` for its return.
+class Layout(Struct):
+    """For each operation, the rows and the times (nanoseconds) of its invocation and its completion.
+
+    `order` and `coarse` are those of `in_time_order`. `faults` has the row and the time of each record of the nemesis.
     """
 
     asked: list[int] = []
     answered: list[int | None] = []
     order: list[int] = []
+    invoked: list[int] = []
+    completed: list[int | None] = []
+    faults: list[tuple[int, int]] = []
+    warnings: list[str] = []
+    coarse: bool = False
 
 
-def pair(path: str, lines: Sequence[int], events: Iterable[tuple[Any, ...]], *, sequential: bool = True) -> Pairs:
-    """Pair events, each given as row, process, type, f, key and value. Raises `HistoryError` if one has no partner.
+class Events(Struct):
+    """The events in a file of this format, as columns. The `type` of an invocation is `invoke`."""
 
-    A `sequential` process that invokes again has given up its open operation. Other processes may have several open,
-    and a completion belongs to the one that it repeats.
-    """
-    found = Pairs()
-    open_: dict[Any, list[tuple[Any, ...]]] = {}
-    for row, process, kind, f, key, value in events:
-        waiting = open_.get(process)
-        if kind == "invoke":
-            if waiting is None or sequential:
-                waiting = open_[process] = []
-            if f is None or len(waiting) == MAX_OPEN:
-                why = f"process {process} has {MAX_OPEN} operations open: give each a process of its own"
-                raise HistoryError("an invocation without field `f`" if f is None else why, path, lines[row])
-            waiting.append((len(found.asked), f, key, value, lines[row]))
-            found.order.append(len(found.asked))
-            found.asked.append(row)
-            found.answered.append(None)
-            continue
-        if waiting and len(waiting) == 1 and waiting[0][1:3] == (f, key):  # as nearly always
-            number = waiting.pop()[0]
+    path: str
+    format: str
+    line: Sequence[int]
+    process: Sequence[Any]
+    type: Sequence[Any]
+    f: Sequence[Any]
+    key: Sequence[Any]
+    value: Sequence[Any]
+    time: Sequence[Any]
+    index: Sequence[Any]
+
+    def layout(self, rows: list[int], faults: list[int]) -> Layout:
+        """The operations in these rows. Unless every row has a time, positions stand in. Raises `HistoryError`."""
+        rows, by = self._sorted(rows)
+        times: Any = self.time
+        if None in map(times.__getitem__, (*rows, *faults)):
+            times = {row: place for place, row in enumerate([*rows, *faults] if by else sorted((*rows, *faults)))}
+        found = self._paired(rows)
+        found.faults = sorted(((row, times[row]) for row in faults), key=lambda each: each[bool(by)])
+        found.invoked = [times[row] for row in found.asked]
+        found.completed = [None if row is None else times[row] for row in found.answered]
+        for row, call, end in zip(found.asked, found.invoked, found.completed, strict=True):
+            if end is not None and end < call:
+                raise self._blame(row, f"it ended at {end}, before it began at {call}")
+        if by == "time":
+            clients = [self.process[row] for row in found.asked]
+            found.order, found.coarse = in_time_order(clients, found.invoked, found.completed)
+        found.warnings = [f"the lines are not in the order of the {by}, and were sorted by it"] if by else []
+        return found
+
+    def _sorted(self, rows: list[int]) -> tuple[list[int], str]:
+        """The events in the order of their indexes, or else of their times; and which of the two changed the order."""
+        if len({self.index[row] for row in rows if type(self.index[row]) is int}) == len(rows):
+            found = sorted(rows, key=self.index.__getitem__)
+            return found, "index" * (found != rows)
+        times = [self.time[row] for row in rows]
+        slack = (max(times) - min(times)) // SLACK if self.format == "jepsen" and None not in times else 0
+        if None in times or max(map(sub, accumulate(times, max), times)) <= slack:
+            return rows, ""
+        if self.type[rows[-1]] == "invoke" and all(earlier >= later for earlier, later in pairwise(times)):
+            return rows[::-1], "time"  # the newest line is the first
+        last: dict[Any, int] = {}
+        for row in rows:
+            who = self.process[row]
+            before, last[who] = last.get(who, row), row
+            if self.time[before] > self.time[row]:
+                why = ", and ".join(f"at {self.time[each]} ns on line {self.line[each]}" for each in (before, row))
+                raise self._blame(row, f"process {who} was {why}: sort the lines, and say --fields time= to go by them")
+        return sorted(rows, key=self.time.__getitem__), "time"
+
+    def _paired(self, rows: list[int]) -> Layout:
+        """A process that invokes again has given up its open operation, except in the format `events`.
+
+        There it may have several open, and a completion belongs to the one that it repeats.
+        """
+        found, open_ = Layout(), dict[Any, dict[int, int]]()
+        for row in rows:
+            process, f, key = self.process[row], self.f[row], self.key[row]
+            waiting = open_.setdefault(process, {})
+            if self.type[row] == "invoke":
+                if f is None or len(waiting) == MAX_OPEN:
+                    why = f"process {process} has {MAX_OPEN} operations open: give each a process of its own"
+                    raise self._blame(row, "an invocation without field `f`" if f is None else why)
+                if self.format != "events":
+                    waiting.clear()
+                waiting[row] = len(found.asked)
+                found.order.append(len(found.asked))
+                found.asked.append(row)
+                found.answered.append(None)
+                continue
+            fitting = [each for each in waiting if f is None or (f == self.f[each] and key in (None, self.key[each]))]
+            if len(fitting) > 1:
+                fitting = [each for each in fitting if self.value[each] == self.value[row]] or fitting
+            if len(fitting) != 1:
+                raise self._blame(row, f"{self.type[row]} of process {process}{self._why(f, key, [*waiting], fitting)}")
+            number = waiting.pop(fitting[0])
             found.answered[number] = row
             found.order.append(~number)
-            continue
-        fitting = [each for each in waiting or () if f is None or (f == each[1] and key in (None, each[2]))]
-        if len(fitting) > 1:
-            fitting = [each for each in fitting if each[3] == value] or fitting
-        if not waiting or len(fitting) != 1:
-            raise HistoryError(f"{kind} of process {process}{_mismatch(f, key, waiting, fitting)}", path, lines[row])
-        waiting.remove(fitting[0])
-        found.answered[fitting[0][0]] = row
-        found.order.append(~fitting[0][0])
-    return found
+        return found
 
+    def _why(self, f: str, key: Value, waiting: list[int], fitting: list[int]) -> str:
+        if not waiting:
+            return ", which has no operation open"
+        if not fitting:
+            row = waiting[-1]
+            return f" for {f} on {key!r}, but it invoked {self.f[row]} on {self.key[row]!r} on line {self.line[row]}"
+        lines = " and ".join(str(self.line[row]) for row in fitting)
+        return f" fits not exactly one of its open operations, of lines {lines}: give each a process of its own"
 
-def _mismatch(f: str, key: Value, waiting: Sequence[Any] | None, fitting: Sequence[Any]) -> str:
-    if not waiting:
-        return ", which has no operation open"
-    if not fitting:
-        return " for {0} on {1!r}, but it invoked {3} on {4!r} on line {6}".format(f, key, *waiting[-1])
-    lines = " and ".join(str(each[4]) for each in fitting)
-    return f" fits not exactly one of its open operations, of lines {lines}: give each a process of its own"
-
-
-def in_columns(
-    path: str, given: Mapping[str, Sequence[Any]], order: Sequence[int], processes: Processes, *, gives_up: bool = True
-) -> Columns:
-    """Put operations into columns, in the `order` of `Pairs`. Raises `HistoryError` for anything that is no value.
-
-    `given` has a list for each field of `Operation` but the positions, and for `line`. If a client `gives_up`, its
-    operation without a completion does not count as open.
-    """
-    client, f, outcome, ended, line = (given[name] for name in ("process", "f", "outcome", "completed", "line"))
-    process, call, return_ = [0] * len(f), [0] * len(f), [NEVER] * len(f)
-    for position, each in enumerate(order):
-        if each >= 0:
-            process[each], call[each] = processes.take(client[each], line[each]), position
-            if ended[each] is None and gives_up:
-                processes.leave(client[each], process[each], f[each])
-        elif outcome[~each] == "info":
-            processes.leave(client[~each], process[~each], f[~each])
-        else:
-            processes.give_back(client[~each], process[~each])
-            return_[~each] = position
-    rows = [each for each in order if each >= 0]
-    values: list[Value] = [None]
-    numbers: dict[Value, int] = {None: 0}
-    objects: dict[int, int] = {}
-
-    def added(value: Any, line: int) -> int:
-        if id(value) in objects:
-            return objects[id(value)]
-        objects[id(value)] = len(values)
-        if type(value) in (int, str):  # values of other types may be equal without being the same
-            numbers[value] = len(values)
-        try:
-            values.append(to_value(value))
-        except HistoryError as error:
-            raise HistoryError(error.reason, path, line) from None
-        return len(values) - 1
-
-    def numbered(name: str) -> "array[int]":
-        cells, lines = [*map(given[name].__getitem__, rows)], given.get("last line", line) if name == "output" else line
-        if _SIMPLE.issuperset(map(type, cells)):
-            new = [each for each in dict.fromkeys(cells) if each not in numbers]
-            numbers.update(zip(new, count(len(values))))
-            values.extend(new)
-            return array("i", map(numbers.__getitem__, cells))
-        both = zip(cells, rows, strict=True)
-        return array(
-            "i", [numbers[v] if type(v) in _SIMPLE and v in numbers else added(v, lines[row]) for v, row in both]
-        )
-
-    return Columns(
-        process=array("q", map(process.__getitem__, rows)),
-        **{name: numbered(name) for name in ("f", "key", "input", "output", "node", "error")},
-        outcome=array("B", [OUTCOMES.index(outcome[row]) for row in rows]),
-        call=array("i", map(call.__getitem__, rows)),
-        return_=array("i", map(return_.__getitem__, rows)),
-        invoked=array("q", map(given["invoked"].__getitem__, rows)),
-        completed=array("q", [NO_TIME if ended[row] is None else ended[row] for row in rows]),
-        values=values,
-    )
-
-
-_SIMPLE: Final = frozenset((int, str, type(None)))
+    def _blame(self, row: int, reason: str) -> HistoryError:
+        return HistoryError(reason, self.path, self.line[row])

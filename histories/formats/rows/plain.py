@@ -10,7 +10,6 @@ from collections.abc import Sequence
 from typing import Any, Final
 
 import msgspec
-from msgspec import Struct
 
 from ....errors import HistoryError
 from ..._native import NATIVE as NATIVE
@@ -24,20 +23,8 @@ if NATIVE:
     from ..._native import _reader
 
 
-class Plain(Struct, frozen=True):
-    """What is in a file: its operations, the lines that are about something else, and what had to be rearranged.
-
-    `coarse`: see `History`.
-    """
-
-    columns: Columns
-    others: Sequence[bytes]
-    warnings: Sequence[str] = ()
-    coarse: bool = False
-
-
-def read_ours(data: bytes, begin: int) -> Plain | None:
-    """The events in the lines from that place on, in our own format; None if not all are plain."""
+def read_ours(data: bytes, begin: int) -> tuple[Columns, list[bytes]] | None:
+    """The operations and the other lines from that place on, in our own format; None if not all are plain."""
     found = _reader.read_ours(data, begin) if NATIVE else ()
     values = to_values(found[-1]) if found else None
     if values is None:
@@ -47,7 +34,7 @@ def read_ours(data: bytes, begin: int) -> Plain | None:
     texts = {type(values[number]) for column in (columns.node, columns.error) for number in distinct(column)}
     if not (names <= {str} and texts <= {str, type(None)} and are_keys(columns)):
         return None
-    return Plain(columns, others(data, found))
+    return columns, others(data, found)
 
 
 _TYPES: Final = "qiiiiBiiqqii"

@@ -1,0 +1,97 @@
+"""Gives numbers to the processes and the values of recorded operations, and so puts these into columns."""
+
+from array import array
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import count
+from typing import Any, Final
+
+from ....errors import HistoryError
+from ...columns import NEVER, NO_TIME, OUTCOMES, Columns
+from ...operation import Value, is_of_lock
+from ...value import to_value
+
+_SIMPLE: Final = frozenset((int, str, type(None)))
+
+
+def split_warnings(after_unknown: Sequence[Any], while_open: Sequence[Any]) -> list[str]:
+    """The warnings that operations got new process numbers. Each reason has a count, a first line and its process."""
+    both = {"after one of unknown outcome": after_unknown, "while their process had another one open": while_open}
+    text = "operations invoked {} went onto fresh processes: {}, the first on line {}, of process {}"
+    return [text.format(reason, *split) for reason, split in both.items() if split[0]]
+
+
+def in_columns(
+    path: str, given: Mapping[str, Sequence[Any]], order: Sequence[int], idle: Iterable[Any] = (), gives_up: bool = True
+) -> tuple[Columns, list[str]]:
+    """The operations in the `order` of a `Layout`, and warnings. Raises `HistoryError` for anything that is no value.
+
+    `given` has a list for each field of `Operation` but the positions, and for `line`. `idle` clients did nothing. If a
+    client `gives_up`, its operation without a completion does not count as open.
+
+    A client keeps its number if it is an integer; names get the numbers after the largest. An operation that is invoked
+    while the last one is open, or after one of unknown outcome, goes onto a fresh process. That never adds an order
+    between operations. The holder of a lock stays who it is.
+    """
+    client, f, outcome, ended, line = (given[name] for name in ("process", "f", "outcome", "completed", "line"))
+    names = dict.fromkeys((*client, *idle))
+    last = max((name for name in names if isinstance(name, int)), default=-1)
+    fresh = (number for number in count(last + 1 if last < 2**62 else 0) if number not in names)  # within 64 bits
+    free = {name: [name if isinstance(name, int) else next(fresh)] for name in names}
+    open_, splits = Counter[Any](), ([0], [0])
+    process, call, return_ = [0] * len(f), [0] * len(f), [NEVER] * len(f)
+    for position, event in enumerate(order):
+        each = event if event >= 0 else ~event
+        name = client[each]
+        if event >= 0:
+            if not free[name]:
+                split = splits[open_[name] > 0]
+                split[:] = split[0] + 1, *(split[1:] or (line[each], name))
+            process[each], call[each] = free[name].pop() if free[name] else next(fresh), position
+            open_[name] += 1
+        elif outcome[each] != "info":
+            return_[each] = position
+        if event < 0 or (ended[each] is None and gives_up):
+            open_[name] -= 1
+            if return_[each] != NEVER or is_of_lock(f[each]):
+                free[name].append(process[each])
+    rows = [each for each in order if each >= 0]
+    values: list[Value] = [None]
+    numbers: dict[Value, int] = {None: 0}
+    objects: dict[int, int] = {}
+
+    def added(value: Any, line: int) -> int:
+        if id(value) in objects:
+            return objects[id(value)]
+        objects[id(value)] = len(values)
+        if type(value) in (int, str):  # values of other types may be equal without being the same
+            numbers[value] = len(values)
+        try:
+            values.append(to_value(value))
+        except HistoryError as error:
+            raise HistoryError(error.reason, path, line) from None
+        return len(values) - 1
+
+    def numbered(name: str) -> "array[int]":
+        cells, lines = [*map(given[name].__getitem__, rows)], given.get("last line", line) if name == "output" else line
+        if _SIMPLE.issuperset(map(type, cells)):
+            new = [each for each in dict.fromkeys(cells) if each not in numbers]
+            numbers.update(zip(new, count(len(values))))
+            values.extend(new)
+            return array("i", map(numbers.__getitem__, cells))
+        both = zip(cells, rows, strict=True)
+        return array(
+            "i", [numbers[v] if type(v) in _SIMPLE and v in numbers else added(v, lines[row]) for v, row in both]
+        )
+
+    columns = Columns(
+        process=array("q", map(process.__getitem__, rows)),
+        **{name: numbered(name) for name in ("f", "key", "input", "output", "node", "error")},
+        outcome=array("B", [OUTCOMES.index(outcome[row]) for row in rows]),
+        call=array("i", map(call.__getitem__, rows)),
+        return_=array("i", map(return_.__getitem__, rows)),
+        invoked=array("q", map(given["invoked"].__getitem__, rows)),
+        completed=array("q", [NO_TIME if ended[row] is None else ended[row] for row in rows]),
+        values=values,
+    )
+    return columns, split_warnings(*splits)
