@@ -67,6 +67,8 @@ class Reading(Struct, frozen=True):
     """The name that models have for each recorded name of an operation."""
     questions: tuple[Question, ...] = ()
     records: int = 0
+    doubted: tuple[str, ...] = ()
+    """Operations whose names allow several meanings. Their options are shown even where the name stays."""
 
     @property
     def options(self) -> Options:
@@ -91,7 +93,7 @@ class Reading(Struct, frozen=True):
                     found["answers", f"{word(f)}:{said}"] = meaning
                 elif said != meaning:
                     found["answers", said] = meaning
-        return found | {("f", f): ours for f, ours in self.names.items() if f != ours}
+        return found | {("f", f): ours for f, ours in self.names.items() if f != ours or f in self.doubted}
 
     def __str__(self) -> str:
         return command_line(self.options)

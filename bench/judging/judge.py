@@ -175,11 +175,13 @@ def _read_for(model: Model, history: History) -> History:
 
 def _stages(given: History, asked: Asked, budget: Budget, name: str, run: "Path | None") -> Iterator[Checked]:
     """Judge one reading of a history."""
+    reading = given.reading
     if run is None and asked.workload is None:
         known = asked.chosen.functions if isinstance(asked.chosen, Model) else frozenset()
         history = with_usual_names(given, asked.names, known)
     else:
         history = renamed(given, asked.names)
+        reading = reading and replace(reading, names=asked.names)  # a workload has its own names
     record = None
     if run is not None:
         from ..directories.directory import read_record
@@ -195,10 +197,10 @@ def _stages(given: History, asked: Asked, budget: Budget, name: str, run: "Path 
             by = judges_of_run(history, run, asked.engine)
     except NoModelError as why:
         by = Judges(history, ())
-        yield Checked(name, history, by, Judged((_undecided(str(why)),)), budget, record, given.reading)
+        yield Checked(name, history, by, Judged((_undecided(str(why)),)), budget, record, reading)
         return
     for judged in _judged(by, budget):
-        yield Checked(name, history, by, judged, budget, record, given.reading)
+        yield Checked(name, history, by, judged, budget, record, reading)
 
 
 def _judged(by: Judges, budget: Budget) -> Iterator[Judged]:

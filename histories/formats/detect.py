@@ -66,8 +66,10 @@ def detect(path: str, data: bytes) -> str:
     if head.is_edn:
         return "jepsen"
     from .jepsen.log import LINE
-    from .notations.records import Records, beginning
+    from .notations.records import Records, beginning, is_yaml
 
+    if is_yaml(head.text):
+        return "records"
     if (
         not names
         and ":" in head.text

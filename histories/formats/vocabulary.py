@@ -18,7 +18,7 @@ CONNECT_ERROR: Final = "connect-error"
 
 OPERATIONS: Final = {
     "read": "r rd smembers members load fetch query lookup select retrieve balances",
-    "write": "w wr set store update upsert assign overwrite",
+    "write": "w wr set store update upsert overwrite",
     "delete": "del remove erase",
     "cas": "compareandset compareandswap compareandexchange compareexchange cmpxchg",
     "exchange": "getset getandset getandput xchg",
@@ -32,8 +32,8 @@ OPERATIONS: Final = {
     "release": RELEASES,
     "txn": "transaction tx",
     "transfer": "move pay",
-    "get": "getnowait",
-    "put": "putnowait",
+    "get": "getnowait hget",
+    "put": "putnowait hset",
     **dict.fromkeys(("append", "drain", "generate", "push", "pop", "insert", "compare-exchange"), ""),
 }
 """For each operation of our models, other names for it."""
@@ -67,13 +67,14 @@ _WORDS: Final = {
     "ok": "ok okay success succeeded successful return returned returns ret response resp reply complete completed "
     "completion done end ended finish finished ack acked acknowledged committed commit applied stop stopped exit "
     "exited executed accepted stored swapped true yes y found hit created updated written deleted acquired granted "
-    "released noerror noerr good passed fulfilled confirmed persisted saved",
+    "released unlocked removed noerror noerr good passed fulfilled confirmed persisted saved",
     "fail": "rejected reject refused aborted abort notapplied notstored rollback rolledback fail failed failure "
     "conflict mismatch preconditionfailed invalidargument failedprecondition alreadyexists permissiondenied "
     "unauthenticated outofrange version versionmismatch versionconflict wrongversion staleversion badversion "
     "insufficientfunds casfailed casmismatch denied declined",
     "info": "info unknown indeterminate ambiguous maybe pending open crash crashed lost err errored cancelled canceled "
-    "disconnected interrupted notfinished inflight running false no n deadlineexceeded eof",
+    "disconnected interrupted notfinished inflight running false no n deadlineexceeded eof uncertain indoubt "
+    "unresolved hung",
     "absent": "nokey notfound keynotfound nosuchkey keydoesnotexist missingkey keymissing keyerror empty queueempty "
     "emptyqueue miss missing absent novalue noentry norows nonode enoent nosuchelement",
     "null": "nil null none undefined nothing na nan",

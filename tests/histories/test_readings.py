@@ -71,7 +71,7 @@ def test_python_has_the_reading_and_the_question(tmp_path: Path) -> None:
         ("op,arg,result put,5, put,6,5 put,7,5", "put=put", "put=exchange"),
         ("op,value push,1 push,2 pop,1", "pop=dequeue", "pop=pop"),
         ("op,lock,node acquire,a,n1 release,a,n2", "none=node", "client=node"),
-        ("op,value,a,b,result write,1,,, cas,,1,2,true", "expected=a,new=b", "expected=b,new=a"),
+        ("op,value,a,b,result write,1,,, write,2,,, cas,,2,1,true", "expected=a,new=b", "expected=b,new=a"),
         ("op,key,zork,value write,k,a,1 write,k,b,2 read,k,a,1 read,k,b,2", "key=zork+key", "none=zork"),
         ('op,value,status,zork write,1,ok, cas,"[1,2]",ok,false read,2,ok,', "none=zork", "output=zork"),
     ],

@@ -81,6 +81,7 @@ class _Search(Answers):
 
     def rename(self, f: str, *kinds: str) -> None:
         """Take the operation for the first kind, and ask about the others."""
+        self.draft.doubted += (f,) * (len(kinds) > 1 or ("f", f) in self.draft.options)
         if ("f", f) not in self.draft.options:
             self.draft.ask(f"what `{f}` does", {kind: {("f", f): kind} for kind in kinds})
             self.draft.names[f] = kinds[0]
@@ -99,6 +100,9 @@ class _Search(Answers):
                 f,
                 *(["pop", "dequeue"] if "push" in self.kinds else ["dequeue"] if "enqueue" in self.kinds else ["pop"]),
             )
+        for f, kind in self.names.items():
+            if kind.lower() == "take" and self.kinds & {"put", "enqueue"}:
+                self.rename(f, "dequeue")
         for f, kind in self.names.items():
             if kind in ("push", "put", "add") and "dequeue" in self.names.values():
                 self.rename(f, "enqueue")
@@ -242,14 +246,15 @@ class _Search(Answers):
             if kind in _TAKING and value != 1:
                 return ["null", "value"] if type(value) is int and not value else ["null"]
             is_odd = value == -1 or value is False or (value == 0 and value in self.placeholders)
-            if not (is_odd and kind in ("read", "get") and not self.counts and self.written):
+            if not (is_odd and kind in ("read", "get") and not self.counts and self.kinds & CHANGING):
                 return ["value"]
             return ["null"] if self._is_habit(f, value) else ["value", "null"]
         if known in ("null", "absent") or value in self.placeholders or (kind in _TAKING and "empty" in value.lower()):
             return [nothing]
         if known in ("fail", "info") and len(value) > 2:
             is_error = " " not in value or re.search(FAILURE, value.split()[0]) or re.match(FAILURE, value)
-            return ["info"] if is_error else ["info", "value"]
+            ended = known if kind in _TAKING else "info"  # a refused dequeue has taken nothing
+            return [ended] if is_error else [ended, "value"]
         if ALL in self.draft.answers.get(f, ()) and self.decoded(value) != value:
             return ["value"]
         shapes = {_shape(each) for each in islice(self.written, 1000)}

@@ -18,13 +18,14 @@ class Draft:
         self.outcomes: dict[str, dict[str, str]] = {}
         self.answers: dict[str, dict[str, str]] = {}
         self.names: dict[str, str] = {}
+        self.doubted: tuple[str, ...] = ()
         self.questions: dict[str, Question] = {}
 
     def reading(self) -> Reading:
         """The reading so far."""
         fields = {meaning: names for meaning, names in self.fields.items() if names or self.is_given(meaning)}
         words = self.invocations, self.outcomes, self.answers, self.names
-        return Reading(self.format, fields, self.units, *words, tuple(self.questions.values()), self.records)
+        return Reading(self.format, fields, self.units, *words, (*self.questions.values(),), self.records, self.doubted)
 
     def is_given(self, meaning: str) -> bool:
         """Whether the user has said which field has this meaning."""

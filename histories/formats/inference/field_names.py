@@ -44,25 +44,25 @@ NAMES: Final[dict[str, str]] = {
         "stopped response resp res reply done ack acked responded replied exit exited commit committed",
     )
     + " endtimeunix to ret response resp res",
-    "duration": "duration dur latency elapsed took rtt",
+    "duration": "duration dur latency elapsed took rtt responsetime",
     "expected": "expected expect old oldvalue prev previous compare cmp expectedvalue from",
     "new": "new newvalue desired swap update replacement to next",
     "outcome": "outcome status ok success succeeded successful state completed result statuscode httpstatus "
     "httpcode grpcstatus responsecode code ack acked acknowledged response resp reply answer output out res ret retval "
     "returned",
     "input": "in input inputs arg args argument arguments param params request req invalue inputvalue argvalue written "
-    "wrote opval inval argval sentvalue writevalue valuewritten valuein writtenvalue payload body "
-    "amount delta by step new newvalue",
+    "wrote opval inval argval sentvalue writevalue valuewritten valuein writtenvalue reqvalue requestvalue "
+    "payload body amount delta by step new newvalue",
     "output": "out output outputs result results answer returnvalue retval ret return response resp res reply returned "
-    "outvalue outval outputvalue read readvalue valueread valueout receivedvalue observed actual got granted acquired "
-    "gotlock lockacquired lockgranted obtained "
+    "outvalue outval outputvalue read readvalue valueread valueout respvalue responsevalue resultvalue "
+    "receivedvalue observed actual got granted acquired gotlock lockacquired lockgranted obtained "
     "locked members elements balances previous",
     "value": "value val v values data element elem item opvalue operationvalue",
     "error": "error err exception exc errormessage errmsg reason cause failure "
     "threw thrown raised errno rc exit exitcode errcode errorcode",
     "remark": "msg message level logged note comment comments remark",
     "found": "found exists present hit",
-    "swapped": "swapped exchanged applied",
+    "swapped": "swapped exchanged applied matched replaced",
     "unknown": "unknown timedout timeout indeterminate ambiguous crashed",
     "version": "version ver tversion",
     "versionfound": "versionfound",
@@ -130,6 +130,7 @@ def head(field: str) -> str:
 def suggested(field: str) -> Mapping[str, int]:
     """The meanings that the name suggests, each with a rank. The lowest rank is the likeliest."""
     *outer, name = (normal(part)[0] for part in field.split("."))
+    name = re.sub("^(?:is|was|has)(?=ok$|succe|found|present|swapped|applied|error|time)", "", name)
     found = {meaning: ranks[name] + 100 * len(outer) for meaning, ranks in RANKS.items() if name in ranks}
     if not found and re.search("(?:error|exception|fail(?:ure)?)(?:reason|msg|message|text|type|kind)?$", name):
         found = {"error": 1000}

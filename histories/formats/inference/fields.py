@@ -11,7 +11,17 @@ from ....errors import HistoryError
 from ...reading import field_option
 from ..application.operations import PARTS, failure_in
 from ..rows.table import Table
-from ..vocabulary import CHANGING, COUNTING, OPERATIONS, READING, WRITING, known_meaning, operation
+from ..vocabulary import (
+    CHANGING,
+    COUNTING,
+    FAILURE,
+    OPERATIONS,
+    READING,
+    WRITING,
+    is_negative,
+    known_meaning,
+    operation,
+)
 from .candidates import named, overlap
 from .draft import Draft
 from .field_names import (
@@ -32,6 +42,14 @@ _FEW: Final = 8
 """The most words that a field of unknown name has if it holds outcomes."""
 
 _LISTS: Final = ("args", "arguments", "params", "parameters", "argv")
+_ARGUMENTS: Final = {
+    **dict.fromkeys(("read", "get", "dequeue", "pop", "peek", "take", "drain", "delete", "acquire", "release"), (0,)),
+    **dict.fromkeys(WRITING, (1,)),
+    **dict.fromkeys(COUNTING, (0, 1)),
+    "cas": (1, 2),
+}
+"""How many arguments operations have beside the key."""
+
 _THINGS: Final = ("item", "object", "obj")
 """Names of keys that are also names of the values in a queue."""
 
@@ -41,6 +59,7 @@ def infer_fields(draft: Draft, table: Table) -> None:
     initial = [each for each in named("initial", draft.free(table.raw)) if len({*table.column(each)} - {None}) == 1]
     draft.give("initial", *initial[:1])
     search = _Search(draft, table)
+    search.argument_lists()
     search.outcomes()
     search.identities()
     search.values()
@@ -64,6 +83,33 @@ class _Search(Sample):
 
     def named(self, meaning: str) -> list[str]:
         return [] if self.draft.is_given(meaning) else named(meaning, self.free())
+
+    def argument_lists(self) -> None:
+        """Find a field with all arguments by the lengths of its lists: `[]` for a read, `[3]` for a write."""
+        draft, kinds = self.draft, {*self.kinds}
+        if any(map(draft.is_given, ("input", "value"))) or not kinds <= _ARGUMENTS.keys() or kinds <= WRITING:
+            return
+        has_reads = not kinds.isdisjoint(("read", "get", "dequeue", "pop"))
+        for field in self.free() if has_reads or self.table.format == "records" else ():
+            cells = [*zip(self.column(field), self.kinds, strict=True)]
+            if dict in self.table.types[field] or any(type(each) is not tuple for each, _ in cells):
+                continue
+            for keys in (0, 1) if "output" not in suggested(field) else ():
+                fits = all(len(each) - keys in _ARGUMENTS[kind] for each, kind in cells)
+                if fits and kinds - READING and not (keys and any(type(each[0]) is tuple for each, _ in cells)):
+                    self._split(field, bool(keys), self.answers([field], READING) - self.inputs([field], READING))
+                    return
+
+    def _split(self, field: str, keyed: bool, has_answers: object) -> None:
+        """Take the elements of a list for the key and the inputs."""
+        draft = self.draft
+        if keyed and not (draft.having("key") and self.determines(draft.having("key"), f"{field}.0")):
+            draft.give("key", f"{field}.0")
+        draft.fields["input"] = (f"{field}.{keyed:d}",)
+        self.leaves = [each for each in self.leaves if each != field]
+        draft.give("output", *[field] * bool(has_answers))
+        if any(len(each) == 2 + keyed for each in self.inputs([field], PARTS)):
+            draft.choose("", [{"expected": f"{field}.{keyed:d}", "new": f"{field}.{keyed + 1}"}])
 
     def outcomes(self) -> None:
         """The fields that say how operations ended."""
@@ -96,6 +142,8 @@ class _Search(Sample):
         if not said or (None in known and {*map(type, said)} != {str}) or said & self.inputs(values, CHANGING) - {True}:
             return False
         read = self.answers([field], READING)
+        if any(type(each) is int and each == 1 for each in read):  # a set takes it for true
+            return False
         rivals = [each for each in others if suggested(each).keys() & {"output", "value"}]
         if None in known:
             return bool(read and self.answers(rivals, READING) - read) and len(read) <= 3
@@ -109,7 +157,7 @@ class _Search(Sample):
     def identities(self) -> None:
         """The client, the key and the server."""
         draft = self.draft
-        for meaning in ("key",) if draft.invocations else ("client", "key"):
+        for meaning in [each for each in ("client", "key")[bool(draft.invocations) :] if not draft.having(each)]:
             fields = [each for each in self.named(meaning) if stem(each) not in _THINGS and self._names_objects(each)]
             fields.sort(
                 key=lambda each: (
@@ -163,6 +211,7 @@ class _Search(Sample):
             if meaning == "input":
                 fields = [f for f in fields if self.inputs([f], simple) or not suggested(f).keys() & {"new", "amount"}]
                 fields = [each for each in fields if not self._counts_requests(each)]
+                fields = [f for f in fields if stem(f) != "step" or not simple.isdisjoint(COUNTING | {"add"})]
             taken: list[str] = []
             for field in fields:
                 rows = self.rows([field, *taken], answered=meaning != "input")
@@ -189,8 +238,9 @@ class _Search(Sample):
     def _counts_requests(self, field: str) -> bool:
         """Whether the field has a number beside every read, although the answers are elsewhere."""
         cells = [each for each, kind in zip(self.column(field), self.kinds, strict=True) if kind in READING]
+        are_ids = len({*self.column(field)}) == len(self.kinds) and bool(cells)
         is_weak = stem(field) in ("req", "request", "step", "by") and (
-            self.draft.having("output", "value") or self.draft.invocations
+            self.draft.having("output", "value") or self.draft.invocations or are_ids
         )
         return (
             bool(is_weak)
@@ -204,7 +254,10 @@ class _Search(Sample):
         draft = self.draft
         said, inputs = self.inputs(values, CHANGING), draft.having("input")
         as_answer = {"output": "+".join((*draft.having("output"), *values)), "value": ""}
-        are_words = all(type(each) is bool or (type(each) is str and known_meaning(each)) for each in said)
+        are_words = all(type(w) is bool or (type(w) is str and (known_meaning(w) or is_negative(w))) for w in said)
+        if {*map(type, said)} == {str} and {*self.kinds} <= COUNTING | READING | {"acquire", "release"}:
+            is_name = all(self.is_filled(each, {"acquire"}) for each in values) and "acquire" in self.kinds
+            are_words |= not is_name and not any(each.lstrip("-").isdecimal() for each in said)
         has_inputs = all(self.inputs(inputs, {kind}) for kind in {*self.kinds} & WRITING)
         has_parts = PARTS.keys().isdisjoint(self.kinds) or self.inputs(inputs, PARTS)
         confirms = said and are_words and said.isdisjoint(self.read(whole=True))
@@ -243,14 +296,7 @@ class _Search(Sample):
             is_listed and sizes <= {0, 1} and ("add" in self.kinds or not written & self.read(whole=True))
         ):
             return
-        if keyed and not (draft.having("key") and self.determines(draft.having("key"), f"{field}.0")):
-            draft.give("key", f"{field}.0")
-        draft.fields["input"] = (f"{field}.{keyed:d}",)
-        self.leaves = [each for each in self.leaves if each != field]
-        if is_shared:
-            draft.give("output", *draft.fields.pop("value"))
-        if any(len(each) == 2 + keyed for each in self.inputs(fields, PARTS)):
-            draft.choose("", [{"expected": f"{field}.{keyed:d}", "new": f"{field}.{keyed + 1}"}])
+        self._split(field, keyed, is_shared and draft.fields.pop("value"))
 
     def parts(self, *, is_last: bool = False) -> None:
         """The fields of a compare-and-set or a transfer, unless its input is a list."""
@@ -281,6 +327,10 @@ class _Search(Sample):
             choices = [dict(zip(lacking, each, strict=True)) for each in permutations(rest, len(lacking))]
             if "amount" in lacking:
                 choices = [each for each in choices if {*map(type, self.inputs([each["amount"]], {kind}))} == {int}]
+            if kind == "cas" and len(lacking) == 2:  # a cas expects the values of writes, and brings its own
+                written = self.inputs(inputs, WRITING)
+                were = [[bool(self.inputs([f], {kind}) & written) for f in each.values()] for each in choices]
+                choices = [each for each, s in zip(choices, were, strict=True) if s == [True, False]] or choices
             draft.choose(f"which field of a {kind} is which", choices)
             if not choices and is_last:
                 option = ",".join(f"{meaning}=NAME" for meaning in meanings)
@@ -328,13 +378,17 @@ class _Search(Sample):
                 if self.is_only_of(f, CHANGING) or not self.read() or self.inputs([f], lacking) >= self.read()
             ]
             fields = [each for each in fields if stem(each) not in HARMLESS | {"logged", "level"}]
+            own = [each for each in fields if self.is_only_of(each, CHANGING) and self._is_late(each)]
             fields = [each for each in fields if self.inputs([each], lacking) & self.read()] or fields
             fields = [each for each in fields if self._carries_values(each, lacking)] or fields
+            if {*fields}.isdisjoint(own) and not self.read():  # small numbers agree by chance
+                fields += own
             meanings = ["input" if self.read() or not self.answers([each], READING) else "value" for each in fields]
             choices = [{m: "+".join((*draft.having(m), f))} for m, f in zip(meanings, fields, strict=True)]
             draft.choose("which field holds the written values", choices)
-        if not self.read():
-            fields = [f for f in self.free() if self.is_only_of(f, READING | COUNTING, answered=True)]
+        if not self.read() and COUNTING.isdisjoint(self.kinds) and not {*self.kinds} <= {"add", "read", "get"}:
+            fields = [f for f in self.free() if self.is_only_of(f, READING, answered=True)]
+            fields = [f for f in fields if self._is_late(f) or int not in map(type, self.answers([f]))]
             fields = [each for each in fields if elements(self.answers([each], READING)) & self.written()]
             draft.give("output", *fields[: len(fields) == 1])
 
@@ -352,7 +406,7 @@ class _Search(Sample):
     def fit_as_answer(self, field: str) -> int:
         """How many signs there are that the field holds the answers of reads, if no other field is known to."""
         said = self.answers([field], READING)
-        if self.draft.having("output", "value") or not said:
+        if not (said and self._lacks_answers()):
             return 0
         if "transfer" in self.kinds or tuple in map(type, said):
             return 2 * (tuple in map(type, said))
@@ -361,8 +415,14 @@ class _Search(Sample):
         fitting = [each for each in map(str, said) if (each.isdecimal() if is_counter else each in written)]
         if 2 * len(fitting) < len(said):
             return 0
-        is_rich = len(fitting) > 2 and (len(fitting) == len(said)) and not is_counter
+        is_rich = len(fitting) > 2 and not is_counter
         return 1 + is_rich + self.is_only_of(field, READING | COUNTING, answered=True) + self._is_late(field)
+
+    def _lacks_answers(self) -> bool:
+        """Whether no field is known to hold answers. Counters, sets and banks never answer null, as registers may."""
+        outputs = self.draft.having("output", "value")
+        may_be_null = COUNTING.union(("add", "transfer")).isdisjoint(self.kinds)
+        return not outputs or not (may_be_null or self.answers(outputs, READING))
 
     def _is_late(self, field: str) -> bool:
         """Whether the field is empty for some operation that ended, or in all invocations."""
@@ -376,14 +436,18 @@ class _Search(Sample):
         is_harmless = stem(field) in HARMLESS or stem(field.partition(".")[0]) in ("debug", "context")
         found = [] if is_harmless else [*self._as_value(field), *self._as_outcome(field), *self._as_identity(field)]
         found = [each for each in found if not draft.is_given(each)]
-        is_needed = found[:1] == ["output"] and not draft.having("output", "value") and self.answers([field], READING)
+        is_needed = found[:1] == ["output"] and self._lacks_answers() and self.answers([field], READING)
         if "outcome" in found and self._is_surely_outcome(field):
             meanings = ["outcome"]
+        elif "error" in found and self._is_surely_error(field):
+            meanings = ["error"]
         elif "key" in found and head(field) in MAYBE_KEYS and not draft.having("key") and "output" not in found:
             meanings = ["key"]
         elif is_needed:
             fit, *others = (self.fit_as_answer(each) for each in (field, *self.free()))
-            is_sure = fit > 1 and others.count(fit) == 1  # and without it no read has an answer
+            is_sure = (
+                fit > 1 and sum(each > 0 and each >= fit - 1 for each in others) == 1
+            )  # and without it no read has an answer
             meanings = [each for each in found if each in ("output", "value")] if is_sure else [*found, "none"]
         else:
             meanings = ["none", *found]
@@ -403,7 +467,13 @@ class _Search(Sample):
         known = {each: known_meaning(each) for each in said if type(each) is str and len(each) > 1}
         failures = {each for each, meaning in known.items() if meaning in ("fail", "info")}
         has_success = "ok" in known.values() or (len(good) == 1 and good <= known.keys() - failures)
-        return bool(failures) and has_success and known.keys() == said
+        return bool(failures) and has_success and known.keys() == said and said.isdisjoint(self.written())
+
+    def _is_surely_error(self, field: str) -> bool:
+        """Whether the field has nothing but reports of failures, and one of them is beside a read without an answer."""
+        said = self.answers([field])
+        are_failures = all(type(each) is str and (re.search(FAILURE, each) or is_negative(each)) for each in said)
+        return are_failures and bool(self.answers([field], READING)) and stem(field) not in CIRCUMSTANCES
 
     def _as_value(self, field: str) -> Iterator[str]:
         """A field may hold the answers or the inputs of operations that have none so far."""
@@ -423,11 +493,11 @@ class _Search(Sample):
         is_answer = own and (is_partial or bool in map(type, own))
         is_read = is_unread and read & self.written() and (is_partial or read <= self.written())
         is_the_only = (
-            not outputs
+            self._lacks_answers()
             and read
             and (is_partial or WRITING.isdisjoint(kinds - {"add"}) or self.is_only_of(field, READING, answered=True))
         )
-        if is_answer or (is_varied and (is_read or is_the_only)):
+        if is_answer or (is_varied and (is_read or is_the_only or self.fit_as_answer(field))):
             yield "output"
         are_amounts = {*map(type, self.inputs([field], COUNTING))} == {int} and not self.inputs(
             draft.having("input"), COUNTING
@@ -451,7 +521,8 @@ class _Search(Sample):
         if stem(field) in CIRCUMSTANCES and not known:
             return
         is_flag = types == {bool} or (types == {str} and len(said - {None}) == 2)
-        if self.has_outcomes() and not (is_flag and self.is_only_of(field, CHANGING, answered=True)):
+        is_reason = None in said and "fail" in known
+        if self.has_outcomes() and not (is_reason or (is_flag and self.is_only_of(field, CHANGING, answered=True))):
             return
         if len(said) == 1 and not (types == {str} and known & {"fail", "info"}):
             return

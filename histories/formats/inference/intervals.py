@@ -7,9 +7,9 @@ from typing import Any
 
 from ....errors import HistoryError
 from ...reading import field_option
-from ..notations.times import is_since_1970, is_time, nanoseconds, never_came, span, unit_of
+from ..notations.times import is_recent, is_since_1970, is_time, nanoseconds, never_came, span, unit_of
 from ..rows.table import picked
-from ..vocabulary import UNITS, normal
+from ..vocabulary import UNITS, known_meaning, normal
 from .candidates import Candidates, named, overlap
 from .field_names import HARMLESS, OFFICIAL, stem, suggested
 
@@ -47,10 +47,15 @@ class Intervals(Candidates):
 
         def lasts(field: str) -> bool:
             is_named = "duration" in suggested(field) or (normal(field)[1] and is_clock(field) and not suggested(field))
-            return bool(is_named) and any(map(is_time, values[field]))
+            is_end = "return" in suggested(field) and any(follows(call, field, strictly=False) for call in calls)
+            return bool(is_named) and any(map(is_time, values[field])) and not is_end
+
+        def are_codes(field: str) -> bool:
+            said = {*values[field]} - {None}
+            return len(said) < len(rows) / 2 and 200 in said and all(map(known_meaning, said))
 
         free = draft.free(self.columns)
-        calls, ends = self.candidates("call", begins), self.candidates("return", bool)
+        calls, ends = self.candidates("call", begins), self.candidates("return", lambda each: not are_codes(each))
         durations = draft.having("duration") or sorted(filter(lasts, free), key=lambda each: not suggested(each))
         sure = [end for end in ends if draft.is_given("return") or is_certain(end)]
         sure = [end for end in sure if times[end] or any(map(is_time, values[end]))]
@@ -64,10 +69,14 @@ class Intervals(Candidates):
         if by_name and not calls and not draft.having("return"):
             return False
         clocks = [each for each in free if is_clock(each)]
+        if pairs and not any(follows(*each) or stem(each[0]) in OFFICIAL for each in pairs):  # a name may mislead
+            pairs += [each for each in product(filter(begins, clocks), sure) if follows(*each)]
         if not pairs and not draft.having("duration"):
             known = named("duration", durations)
             others = [each for each in clocks if not (known and "time" in suggested(each))]
             pairs = [each for each in product(calls or filter(begins, others), sure or others) if follows(*each)]
+            if known and (calls or named("time", clocks)):
+                pairs = [(a, b) for a, b in pairs if _measure(times[a], times[b], values[known[0]])]
         choices = [{"call": call, "return": end} for call, end in pairs]
         if not choices:
             stamps = [each for each in clocks if begins(each) and (len({*values[each]}) > 1 or len(rows) == 1)]
@@ -117,9 +126,18 @@ class Intervals(Candidates):
         possible = [unit for unit, share in load.items() if share is not None]
         busy = [unit for unit in possible if (load[unit] or 0) > 1 / 50]
         likely = [usual] if usual in busy else [*busy, *{usual} & {*possible}] if busy else possible or [usual]
+        if doubtful == clock:  # the clock may count from 1970
+            likely += [unit for unit in possible if unit not in likely and is_recent(timed[0][1], unit)]
         choices = {unit: field_option(doubtful, fields[doubtful], unit=unit) for unit in likely}
         draft.ask(f"the unit of `{fields[doubtful]}`", choices)
         draft.units[doubtful] = likely[0]
+
+
+def _measure(calls: Sequence[Any], ends: Sequence[Any], durations: Sequence[Any]) -> bool:
+    """Whether two fields differ by the recorded durations, in any unit. Else they are no times of the operations."""
+    rows = [row for row in zip(calls, ends, durations, strict=True) if all(map(is_time, row))]
+    ratios = sorted((end - call) / max(span(took, 1000), 1) for call, end, took in rows)
+    return bool(ratios) and 0 < ratios[-1 - len(ratios) // 10] < 1.5 * ratios[len(ratios) // 10]
 
 
 def _load(timed: Sequence[Any], units: dict[str, str], clock: str, tolerance: float = 1 / 2) -> float | None:

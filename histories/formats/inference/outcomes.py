@@ -10,7 +10,18 @@ from msgspec import Struct
 from ...reading import word
 from ..application.operations import Cells
 from ..rows.table import Table
-from ..vocabulary import CHANGING, READING, REFUSABLE, TAKEN, is_negative, known_meaning, stems
+from ..vocabulary import (
+    CHANGING,
+    READING,
+    REFUSABLE,
+    TAKEN,
+    WRITING,
+    is_negative,
+    known_meaning,
+    operation,
+    parts_of,
+    stems,
+)
 from .draft import Draft
 from .field_names import stem
 from .sample import elements, proves_answer
@@ -28,6 +39,8 @@ class _Column(Struct, frozen=True):
     unknown: int
     timed_out: Set[Any]
     """The words beside an error that leaves the outcome open."""
+    visible: Set[Any]
+    """The words beside a change whose value was read."""
 
 
 def infer_outcomes(draft: Draft, table: Table) -> None:
@@ -39,13 +52,16 @@ def infer_outcomes(draft: Draft, table: Table) -> None:
     written = elements({*compress(cells.inputs(), map(CHANGING.__contains__, cells.kinds))})
     outputs = cells.outputs()
     proofs = [kind in READING and proves_answer(each, written) for kind, each in zip(cells.kinds, outputs, strict=True)]
+    read = elements({*compress(outputs, proofs)})
+    were_read = [kind in WRITING and each in read for kind, each in zip(cells.kinds, cells.inputs(), strict=True)]
     ended = [end is not None for end in cells.layout.completed]
     doubts = [known_meaning(each) == "info" for each in dict(endings).get("error", ())]
     for meaning, values in endings:
         rows = zip(cells.f, values, ended, strict=True)
         seen = {(f, each) for f, each, has_ended in rows if each is not None or (has_ended and meaning == "outcome")}
         unknown = sum(known_meaning(each) is None for each in {each for _, each in seen})
-        column = _Column(meaning, seen, {*compress(values, proofs)}, unknown, {*compress(values, doubts)})
+        proven, timed_out, visible = ({*compress(values, each)} for each in (proofs, doubts, were_read))
+        column = _Column(meaning, seen, proven, unknown, timed_out, visible)
         for f, value in sorted(seen, key=repr):
             said, found = word(value), draft.outcomes.setdefault(f, {})
             if said not in found:
@@ -55,6 +71,21 @@ def infer_outcomes(draft: Draft, table: Table) -> None:
         is_queue = meaning == "error" and any("empty" in str(each).lower() and known_meaning(each) for _, each in seen)
         if is_queue and {*draft.names.values()} == {"put", "get"} and not draft.having("key"):  # as in Python
             draft.names = {f: "enqueue" if kind == "put" else "dequeue" for f, kind in draft.names.items()}
+
+
+def _is_success(column: _Column, f: str, value: Any) -> bool:
+    """Whether an unknown outcome is the only one that can say done: in the file, or for an operation that it names."""
+    bad = {each for _, each in column.seen if (known_meaning(each) or is_negative(each)) in ("fail", "info", True)}
+    hopeful = {(name, each) for name, each in column.seen if each not in bad}
+    if {each for _, each in hopeful} == {value} and len(column.seen) > 1:
+        return True
+    parts = parts_of(str(value))
+    is_named = (
+        "ok" in parts
+        or operation(str(value)) == operation(f)
+        or (len(parts) == 1 and parts[0].endswith("ed") and parts[0].startswith(f.lower()[:3]))
+    )
+    return {each for name, each in hopeful if name == f} == {value} and (is_named or value in column.visible)
 
 
 def _meanings(draft: Draft, column: _Column, f: str, value: Any) -> Sequence[str]:
@@ -79,7 +110,11 @@ def _meanings(draft: Draft, column: _Column, f: str, value: Any) -> Sequence[str
             return ["info", "absent"]  # as Go's `value, ok := …`
     if known == "fail" and column.meaning != "error" and value in column.timed_out and kind not in READING:
         return ["fail", "info"]
-    if known == "info" and kind in CHANGING and re.search("(?i)condition|conflict|mismatch|abort|reject", str(value)):
+    if (
+        known == "info"
+        and kind in CHANGING
+        and re.search("(?i)condition|conflict|mismatch|abort|reject|refus", str(value))
+    ):
         return ["info", "fail"]
     if known == "absent":
         return (
@@ -98,9 +133,7 @@ def _meanings(draft: Draft, column: _Column, f: str, value: Any) -> Sequence[str
         and not draft.having("error")
     ):
         return ["info", "fail"]
-    rivals = {each for _, each in column.seen if known_meaning(each) not in ("fail", "info") and not is_negative(each)}
-    is_the_success = rivals == {value} and column.meaning == "outcome" and len(column.seen) > 1
-    if known or is_proven or is_the_success:
+    if known or is_proven or (column.meaning == "outcome" and _is_success(column, f, value)):
         return [known or "ok"]
     if column.meaning == "error" and column.unknown > _SENTENCES:
         return ["info"]

@@ -22,7 +22,7 @@ from .tables import header_of, value_of
 LOOKED_AT: Final = 1 << 16
 """How many letters show whether there are such records."""
 
-_NAME: Final = r"""(?P<name>[A-Za-z_][\w-]*|:\w+(?=\s*=>)|'[\w .-]+'|\d+(?=: |=)|"\w+"(?=\s*=>))\s*"""
+_NAME: Final = r"""(?P<name>[A-Za-z_][\w-]*|:\w+(?=\s*=>)|'[\w .-]+'|\d+(?=:(?!\d\d:\d\d)|=)|"\w+"(?=\s*=>))\s*"""
 BEGIN: Final = re.compile(rf"""[\[({{]\s*(?!\d){_NAME}(?P<sign>=>|\|->|=(?!=)|:(?!:))""")
 """How a record begins, and what it has after the names of its fields.
 
@@ -42,8 +42,8 @@ def _tokens(sign: str) -> re.Pattern[str]:
             (?P<close>[\]}})]|>>)
             | {before}{_NAME}{re.escape(sign)}{after}
             | (?P<text>"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*')
-            | (?P<open>&?(?P<kind>[A-Za-z_][\w.:]*)?\s*(?!\(nil\))(?:[\[{{(]|<<))
-            | (?P<word>\(nil\)|(?:(?!>>)[^\s,\[\]{{}}()])+)
+            | (?P<open>&?(?P<kind>[A-Za-z_][\w.:]*)?\s*(?!(?<![\w.])\([A-Za-z]+\))(?:[\[{{(]|<<))
+            | (?P<word>\([A-Za-z]+\)|(?:(?!>>)[^\s,\[\]{{}}()])+)
         )""",
         re.VERBOSE,
     )
@@ -130,6 +130,8 @@ def _value(source: Source, text: str, token: re.Match[str], depth: int) -> tuple
     if not token["open"]:
         return token["text"][1:-1] if token["text"] else value_of(token["word"]), token.end()
     inner = BEGIN.match(text, token.end() - 1)
+    if inner and inner["sign"] == ":" and token["open"] == "[":  # a list such as `[user:1, 5]`
+        inner = None
     value, at = _inside(source, text, token.end(), _tokens(inner["sign"]) if inner else token.re, depth - 1)
     kind = token["kind"]
     if kind in _COLLECTIONS:

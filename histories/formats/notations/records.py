@@ -25,9 +25,6 @@ _document = json.JSONDecoder().raw_decode
 _JSON: Final = re.compile(rb"(?:\[\s*)?\{(?!\s*(?:['\w]|:\w+\s*=>|\"\w+\"\s*=>))|\[\s*(?:[\[\]\"]|$)")
 """How a file of JSON begins, and neither a log nor what programs print."""
 
-_YAML: Final = r"(?:\s*(?:#.*|---|[\w-]+:.*)\n)*?\s*- [\w-]+:(?: .*)?\n +[\w-]+:\s"
-"""How a list of maps begins in YAML."""
-
 _BLANK: Final = re.compile(r"[\s,]*")
 
 BEGINNING: Final = 50
@@ -69,7 +66,7 @@ class Records(Source):
         if not _JSON.match(data):
             text = self._text()
             joined = printed.are_joined(text)
-            if re.match(_YAML, text):
+            if is_yaml(text):
                 yield from _of_yaml(self, text)
             elif not joined and logs.has_records(text):
                 yield from logs.records(self, text)
@@ -109,7 +106,7 @@ def _of_yaml(source: Source, text: str) -> Iterator[Record]:
     try:
         if re.search(r"(?m)(?:: |- )\*\w+$", text):
             raise source.blame("YAML with aliases is not read: write each value out, or save the history as JSON")
-        document = yaml.compose(text, yaml.SafeLoader)
+        document: Any = yaml.compose(text, yaml.SafeLoader)
     except yaml.YAMLError as error:
         raise source.blame(f"not YAML: {' '.join(str(error).split())}") from None
     whole = value(document)
@@ -206,6 +203,12 @@ def are_lines(data: bytes) -> bool:
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         return bool(rest.strip()) and rest.lstrip()[:1] == b"{" and line.rstrip()[-1:] == b"}"
     return bool(rest.strip()) or not _is_around(record)
+
+
+def is_yaml(text: str) -> bool:
+    """Whether the text begins like a list of maps in YAML."""
+    begins = r"(?:(?:#.*+|---|[\w-]++:.*+|)\r?\n)*+ *- [\w-]+:(?: .*+)?\r?\n +[\w-]+:\s"
+    return re.match(begins, text) is not None
 
 
 def beginning(data: bytes) -> list[Record]:

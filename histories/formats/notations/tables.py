@@ -37,7 +37,7 @@ def header_of(text: str) -> tuple[str, int] | None:
     """
     beginning = text.splitlines()[:20]
     lines = ["" if _COMMENT.match(line) else line for line in beginning]
-    bare = [re.sub(r'"[^"]*"|\[.*?\]|\{.*?\}', "", line) for line in lines]
+    bare = [re.sub(r'"[^"]*"|\[[^][]*\]|\{[^{}]*\}', "", line) for line in lines]
     for delimiter in sorted(DELIMITERS, key=lambda each: -max((line.count(each) for line in bare), default=0)):
         for number, line in enumerate(lines):
             cells = [cell for cell in line.split(delimiter) if cell.strip()]

@@ -38,7 +38,9 @@ def without_variants(record: dict[str, Any]) -> dict[str, Any]:
                 changed[name] = {"op": f, "args": [*map(value_of, rest)]}
         elif isinstance(value, list) and len(value) == _PAIR and normal(name)[0] in _INTERVAL:
             changed[name] = {"start": value[0], "end": value[1]}
-        elif isinstance(value, list) and len(value) == _PAIR and normal(name)[0] in _TIMES:  # as Node's hrtime
+        elif (
+            isinstance(value, list) and [*map(type, value)] == [int, int] and normal(name)[0] in _TIMES
+        ):  # as Node's hrtime
             changed[name] = _without_type({"sec": value[0], "nsec": value[1]})
         elif isinstance(value, dict) and (plain := _without_type(value)) is not value:
             changed[name] = plain

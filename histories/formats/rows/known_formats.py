@@ -66,11 +66,11 @@ def is_complete(history: History, format: str, unused: Iterable[str]) -> bool:
         if format != "jepsen" or is_named or not (has_keys and any(columns.input) and any(columns.output)):
             return False
     for f, kind in kinds.items():
-        if kind in ("cas", "transfer", "read", "get", "dequeue"):
+        if kind in ("cas", "transfer", "read", "get", "dequeue", "pop"):
             rows = rows_with(columns.f, {f})
             inputs = [values[each] for each in distinct(picked(columns.input, rows)) if each]
             if kind in READING:
-                are_keys = all(len(each) == 1 if type(each) is tuple else each and type(each) is str for each in inputs)
+                are_keys = all(len(each) <= 1 if type(each) is tuple else each and type(each) is str for each in inputs)
                 are_accounts = "transfer" in kinds.values() and len(inputs) == 1 and any(picked(columns.output, rows))
                 may_be_answers = format == "paired" and inputs != [""] and not are_accounts
                 if inputs and format != "jepsen" and (are_keys or may_be_answers):
