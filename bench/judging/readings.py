@@ -86,6 +86,8 @@ def compare(history: History, judge: "Callable[[History, Budget], Checked]", bud
         for place, question in enumerate(parent.questions):
             taken, *labels = question.choices
             others = {label: judged({**parent.answering(place), **question.choices[label]}) for label in labels}
+            for label in [label for label in labels if place and not others[label].grade]:
+                others[label] = judged({**parent.options, **question.choices[label]})  # an earlier answer may not fit
             count += len(others)
             fork = origin or _Fork(question.subject, {taken: parent, **others})
             for each in others.values():

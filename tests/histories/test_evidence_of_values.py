@@ -127,6 +127,12 @@ def test_a_reading_that_is_given_back_settles_what_pop_does(tmp_path: Path) -> N
     assert run(["check", str(tmp_path / "h"), *str(load(tmp_path / "h").reading).split()]) == 0
 
 
+def test_naming_the_client_leaves_the_other_fields_as_they_were(tmp_path: Path) -> None:
+    events = ["a,pre,write,1,calm", "a,post,write,,calm", "b,pre,read,,calm", "b,post,read,1,storm"]
+    (tmp_path / "h").write_text("\n".join(["zzz,edge,op,value,phase", *events]))
+    assert str(load(tmp_path / "h", fields="client=zzz").reading) == str(load(tmp_path / "h").reading)
+
+
 def test_errors_in_yaml(tmp_path: Path) -> None:
     (tmp_path / "h").write_text("- op: write\n  value: 1\n  start: 1\n  end: 2\n- op: read\n  start: 5\n  end: 4\n")
     with pytest.raises(HistoryError, match="h:5: it ended at 4, before it began at 5"):

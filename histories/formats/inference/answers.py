@@ -236,6 +236,7 @@ class _Search(Answers):
         nothing = (
             "[]" if is_set else "0" if is_counter and (self.kinds & COUNTING or int in self.read_types) else "null"
         )
+        nothing = "info" if "transfer" in self.kinds else nothing  # a bank always has balances
         if value is None:
             return ["value"] if nothing == "null" or self.draft.format.startswith("jepsen") else [nothing]
         if value == "" and (
@@ -261,7 +262,7 @@ class _Search(Answers):
         if _shape(value) in shapes or value.lstrip("-").isdecimal():
             return ["value"] if re.search(r"\d", value) else ["value", nothing]
         if self._is_habit(f, value):
-            return [nothing] if self.has_outcomes else [nothing, "info"]
+            return [nothing] if self.has_outcomes and not is_negative(value) else [nothing, "info"]
         return ["value", nothing, "info"]
 
     def _is_habit(self, f: str, value: Any) -> bool:

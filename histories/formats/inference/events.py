@@ -94,6 +94,8 @@ class Events(Intervals):
             ]
             is_known = known and (count(known[0]) > 1 or not others)
             clients = known[:1] if is_known and (is_sure or ids) else others
+        if not is_sure and draft.having("client") and not pairs("+".join(draft.having("client"))) and not ids:
+            return False  # the user has named the client, but another field must tell its events apart
         if not clients and not ids and not draft.having("client"):
             if is_sure:
                 raise self.missing("who did what", "client=NAME")
