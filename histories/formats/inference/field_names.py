@@ -29,13 +29,13 @@ NAMES: Final[dict[str, str]] = {
     "time": "t time timestamp ts at when clock eventtime timens",
     "call": _named(_MONOTONIC, "call invoke start begin")
     + " call called invoke invoked invocation start started begin began begun t0 issued sent inv "
-    "enter entered request from "
+    "enter entered "
     + _named(
         _MOMENTS,
         "call called invoke invoked invocation start started begin began begun issue issued sent request req "
         "submit submitted inv requested enter entered",
     )
-    + " sendtime sendts starttimeunix",
+    + " sendtime sendts starttimeunix request from",
     "return": _named(_MONOTONIC, "return response end finish complete")
     + " return returned end ended complete completed completion finish finished t1 received stop exit exited acked "
     + _named(

@@ -378,6 +378,8 @@ class _Search(Sample):
                 if self.is_only_of(f, CHANGING) or not self.read() or self.inputs([f], lacking) >= self.read()
             ]
             fields = [each for each in fields if stem(each) not in HARMLESS | {"logged", "level"}]
+            others = [f for f in fields if suggested(f).keys() & {"id", "index"} or head(f) != stem(f)]
+            fields = [each for each in fields if each not in others or self.is_only_of(each, CHANGING)] or fields
             own = [each for each in fields if self.is_only_of(each, CHANGING) and self._is_late(each)]
             fields = [each for each in fields if self.inputs([each], lacking) & self.read()] or fields
             fields = [each for each in fields if self._carries_values(each, lacking)] or fields
