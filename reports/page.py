@@ -26,7 +26,7 @@ from .server_record import LogLine, ServerRecord
 from .story.outline import outline
 from .templating import render_template
 from .timeline import Axis, timeline
-from .violation import Violation
+from .violation import HANDOUT, Violation
 from .words import Clock
 
 MOST_OPERATIONS, MOST_EVIDENCE, MOST_LOG_LINES = 500, 50, 400
@@ -166,6 +166,8 @@ def _remark(run: JudgedRun, violation: Violation, shown: Explanation | None) -> 
     if shown is not None:
         first = f"{run.record.sentence[:1].upper()}{run.record.sentence[1:]}." if shown.steps else violation.expected
         return f"{first} {usual_causes(shown.anomaly)}"
+    if violation.found_by == HANDOUT:
+        return "The solution does not meet a demand of the handout."
     if violation.kind == "checker":
         return "This checker judges the answers that clients got."
     wrong = [verdict.checker for verdict in run.verdicts if verdict.validity is Validity.INVALID]

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from ..nemesis.family import KILLS
 from .faults import Span
 from .story.story import Mark, Sentence, Story
-from .violation import Violation
+from .violation import HANDOUT, Violation
 from .words import clipped, either
 
 HEIGHT, ROW, LINE, PADDING = 620, 28, 19, 11
@@ -175,6 +175,8 @@ def _content(mark: Mark) -> str:
 def _claim(violation: Violation) -> str:
     if violation.allowed and len(either(violation.allowed)) <= 30:
         return f"it had to be {either(violation.allowed)}"
+    if violation.found_by == HANDOUT:
+        return "then the case fails"
     claims = {"invariant": "the invariant breaks", "crash": "the node crashes", "liveness": "no success follows"}
     return claims.get(violation.kind, "this answer does not fit")
 

@@ -69,7 +69,7 @@ def _environment() -> Environment:
 def _with_answer(text: str, answered: str | None) -> Markup:
     """The sentence with the wrong answer in red, if the sentence gives it."""
     text = plain(text, 2_000)
-    before = r"\b(?:answers|was answered|(?:read|got)(?: \S+ =)?)"
+    before = r"\b(?:answers|was answered|result:|(?:read|got)(?: \S+ =)?)"
     found = re.search(rf"{before} ({re.escape(answered)})(?!\w|\.\d)", text) if answered else None
     if found is None:
         return Markup.escape(text)

@@ -15,6 +15,9 @@ from .record import RunRecord
 from .story.suspects import named_operations
 from .words import answer, clipped, either, keyed_request, name, plain
 
+HANDOUT: Final = "handout"
+"""The name of the invariant under which a run records a demand of a lab case that was not met."""
+
 _TIMES: Final = re.compile(r'("(?:[^"\\]|\\.)*")| \(at [\d.]+ s, at [\d.]+ s\)| at [\d.]+ s\b')
 
 
@@ -49,6 +52,8 @@ class Violation(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def heading(self) -> str:
         """The kind, with the name of the invariant or checker where the kind alone says little."""
+        if self.found_by == HANDOUT:
+            return "failed lab case"
         return f"{self.kind} {self.found_by}" if self.kind in ("invariant", "checker") else self.kind
 
 

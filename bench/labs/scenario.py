@@ -13,6 +13,7 @@ from ...histories.units import MILLISECOND
 from ...nemesis.family import Family
 from ...nemesis.fault import Fault, Trigger, Unit
 from ...nemesis.topology import split
+from ...reports.violation import HANDOUT
 from ...reports.words import counted
 from ...systems.streams import stream
 from ..actions import Action, Arm, Completed, Inject, InvariantBroken, Invoke, Undo
@@ -26,8 +27,6 @@ PATIENCE: Final = 10_000
 """The milliseconds within which an operation must be answered, unless a case says otherwise."""
 SLICE: Final = 5
 """The milliseconds between two looks at the nodes."""
-HANDOUT: Final = "handout"
-"""The name under which a run records a demand that was not met."""
 
 
 class _CaseFailedError(Exception):

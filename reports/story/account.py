@@ -13,12 +13,13 @@ from ...checkers.verdict import Evidence
 from ...histories.event import Invocation
 from ...histories.operation import Operation, Value
 from ..implied_values import shown
-from ..words import answer, show
+from ..words import answer, clipped, show
 from .duplicates import moved_twice, repeated, took_effect, written_again
 from .event_sentences import (
     ASKS,
     GIVES,
     MOVES,
+    SHOWN,
     acknowledges,
     asks,
     denied,
@@ -34,6 +35,7 @@ from .leaders import leaders
 from .lost import went_back
 from .missed_messages import Fates
 from .replies import in_words, messages_about, replied
+from .state_changes import describe
 from .steps import ABSENT, Step
 from .story import Sentence, shortened, told_at
 from .trace import Trace, Turn, mentions
@@ -121,11 +123,25 @@ class Account:
         if not route:
             text = f"{begun.node} {asks(operation)}, {self._unanswered(operation)}"
             return replace(told_at(begun, text), aside=True, operation=operation.index)
+        if told := self._by_quorum(operation, begun):
+            return told
         last = route[-1]
         sends, when = self._spread(operation, begun, last)
         text = f"{self._asked_at(operation, begun, route)} {sends}{acknowledges(operation)}{when}"
         came = last if denied(operation) else self._trace.request(operation) or last
         return replace(told_at(came, text), node=last.node, operation=operation.index)
+
+    def _by_quorum(self, operation: Operation, begun: Step) -> Sentence | None:
+        """The sentence on an operation whose result no single server gave; None for other operations."""
+        replies = self._trace.quorum(operation)
+        if not replies:
+            return None
+        senders: dict[str, list[str]] = {}
+        for step in replies:
+            senders.setdefault(kind(step.subject) + clipped(describe(step.subject), SHOWN), []).append(step.src)
+        got = listed([f"{what} from {listed(nodes)}" for what, nodes in senders.items()])
+        text = f"{begun.node} {asks(operation)}, gets {got}, and has the result: {clipped(answer(operation), SHOWN)}"
+        return replace(told_at(replies[-1], text), operation=operation.index)
 
     def _unanswered(self, operation: Operation) -> str:
         """How an operation ended that no message of a server completed."""
@@ -147,6 +163,8 @@ class Account:
             return None
         if not route:
             return self._operation(operation)
+        if told := self._by_quorum(operation, begun):
+            return replace(told, aside=True)
         text = f"{self._asked_at(operation, begun, route)} {acknowledges(operation)}"
         came = self._trace.request(operation) or route[-1]
         return replace(told_at(came, text), aside=True, operation=operation.index)
@@ -229,6 +247,8 @@ class Account:
     def _answer(self, culprit: Operation, missing: Sequence[Operation], route: Sequence[Step]) -> Sentence:
         begun, last = self._trace.invoked(culprit), route[-1]
         assert begun is not None
+        if told := self._by_quorum(culprit, begun):
+            return told
         lacking = [each for each in missing if not mentions(culprit.output, written(each))]
         heard = [each for each in missing[-1:] if each in lacking and self._has_received(each, last)]
         though = self._although(heard[-1], last) if heard else ""

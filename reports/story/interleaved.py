@@ -129,7 +129,17 @@ def in_vain(trace: Trace, operation: Operation) -> tuple[Sentence, ...]:
         if fields_of(latest[what]):
             reaction += f"{', the last time with' * (times > 1)} {clipped(describe(latest[what]), 2 * SHOWN)}"
         told.append(told_at(since[what], f"{node} gets {asked} from {begun.node} {often}, and {reaction}"))
-    return shortened(told)
+    return shortened([*told, *_lost(trace, begun)])
+
+
+def _lost(trace: Trace, begun: Step) -> Iterator[Sentence]:
+    """The most frequent losses of messages from or to a client, since it invoked an operation."""
+    lost: dict[str, list[Step]] = {}
+    for step in trace.steps[begun.position :]:
+        if step.kind == "drop" and begun.node in (step.src, step.node):
+            lost.setdefault(f"{kind(step.subject)} from {step.src} to {step.node} is lost", []).append(step)
+    for text, steps in sorted(lost.items(), key=lambda each: -len(each[1]))[:2]:
+        yield told_at(steps[0], text + f" {len(steps)} times" * (len(steps) > 1))
 
 
 def _visits(trace: Trace) -> Iterator[Visit]:

@@ -64,10 +64,13 @@ def _of_operation(narrator: Narrator, operation: Operation) -> Iterator[Mark]:
         yield replace(_note(narrator, begun, asked), operation=operation.index)
     else:
         yield replace(_arrow(narrator, request, asked), operation=operation.index, invoked=begun.time)
+    yield from (_arrow(narrator, step) for step in trace.quorum(operation)[:-1])
     if messages and messages[-1].node == begun.node:
         between = [step for step in messages[:-1] if request is None or step.position > request.position]
         yield from (replace(_arrow(narrator, step), minor=True) for step in between[-BETWEEN:])
-        yield replace(_arrow(narrator, messages[-1], clipped(answer(operation, 200), 40)), operation=operation.index)
+        result = clipped(answer(operation, 200), 40)
+        label = f"{kind(messages[-1].subject)}; result: {result}" if trace.quorum(operation) else result
+        yield replace(_arrow(narrator, messages[-1], label), operation=operation.index)
 
 
 def _of_step(narrator: Narrator, step: Step, sentence: str) -> Iterator[Mark]:

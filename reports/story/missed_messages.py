@@ -111,7 +111,10 @@ class Fates:
         """
         begun = self._trace.invoked(operation)
         first = 0 if begun is None else begun.position
-        steps = (step for node in self._trace.servers for step in self._trace.of(node, first, last.position))
+        client = [begun.node] if begun and self._trace.quorum(operation) else []  # It replicates the value itself.
+        steps = (
+            step for node in (*self._trace.servers, *client) for step in self._trace.of(node, first, last.position)
+        )
         for step in sorted(steps, key=lambda step: step.position):
             yield from (
                 (step, message)

@@ -77,6 +77,19 @@ class Trace:
             step = None if step.caused_by is None else self.steps[step.caused_by]
         return tuple(reversed(found))
 
+    def quorum(self, operation: Operation) -> Sequence[Step]:
+        """The replies from which a client made the result, if it asked several servers at once and several replied."""
+        begun, done = self.invoked(operation), self._answered.get(operation.index)
+        if begun is None or done is None or done.kind != "deliver":
+            return ()
+        replies: dict[str, Step] = {}
+        for step in self.of(begun.node, begun.position, done.position):
+            if step.kind == "deliver" and type(step.subject) is type(done.subject):
+                asking = next((each for each in self.causes(step) if each is not step and each.node == step.node), None)
+                if asking and asking.position >= begun.position and len({dst for dst, _ in asking.sends}) > 1:
+                    replies[step.src] = step
+        return sorted(replies.values(), key=lambda step: step.position) if len(replies) > 1 else ()
+
     def requests(self, operation: Operation) -> Sequence[Step]:
         """The steps in which a server received a message that the client sent during the operation."""
         return self._requests.get(operation.index, ())

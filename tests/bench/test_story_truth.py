@@ -8,6 +8,9 @@ import pytest
 from failing_runs import EVERY_SYSTEM, failing_run
 
 from splitbrain import Test, run
+from splitbrain.bench.exploring.exploration import Plan, explore
+from splitbrain.bench.exploring.problem import Problem
+from splitbrain.bench.exploring.traces import as_test
 from splitbrain.bench.preparation import prepare
 from splitbrain.bench.run import RunResult
 from splitbrain.bench.shrinking.smallest import keep_smallest
@@ -98,6 +101,19 @@ def test_the_story_of_the_smallest_run_is_true(
     assert_true(smallest)
     assert told in "\n".join(smallest.record.story.lines())
     assert {*re.findall(r'"(s\d)"', smallest.record.sentence)} <= {f"s{n + 1}" for n in range(smallest.test.servers)}
+
+
+def test_the_result_of_a_quorum_is_not_credited_to_its_last_server(tmp_path: Path) -> None:
+    problem = Problem(Test(system="quorum_register:system", seed=0, clients=2, keys=1), kinds=["read", "write"])
+    failed = explore(problem, Plan(breadth=False, walks=500)).failed
+    assert failed is not None
+    result = run(as_test(failed), tmp_path / "run")
+    assert_true(result)
+    assert result.record.story is not None
+    reads = [each.text for each in result.record.story.sentences if " reads " in each.text]
+    assert len(reads) == 2
+    for text in reads:
+        assert re.fullmatch(r"c\d reads x, gets Got.* from s\d and .*s\d, and has the result: \w+", text)
 
 
 def repeated(test: Test) -> list[str]:

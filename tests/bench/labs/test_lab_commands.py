@@ -2,6 +2,7 @@
 
 import csv
 import json
+import re
 import shlex
 import shutil
 import socket
@@ -172,6 +173,15 @@ def test_search_refuses_the_reference_as_check_does(
 def test_a_server_that_never_syncs_gets_no_points_for_kills_during_syncs() -> None:
     case = next(each for each in cases_of("exactly_once") if each.name == "kills_during_syncs")
     assert failure(run(case.test("lab_references:exactly_once", 1, "answers-unlogged")))
+
+
+def test_the_page_of_an_unanswered_operation_shows_the_lost_message() -> None:
+    folder = write_solution("ping_pong", Path("mine"), "Client.on_timer_retry = lambda *_: None")
+    failed = next(each for number in range(1, 7) if (each := marked(folder, number)).reason)
+    page = Path(failed.page).read_text()
+    assert re.search(r"P[io]ng from \w+ to \w+ is lost\.</p>", page)
+    assert "Failed lab case." in page
+    assert "invariant breaks" not in page
 
 
 def test_the_handouts_state_the_limits_of_the_sandbox() -> None:
