@@ -13,9 +13,8 @@ def own_loop() -> Iterator[None]:
         return
     import asyncio
 
-    try:
-        outer = asyncio.get_running_loop()
-    except RuntimeError:
+    outer = asyncio._get_running_loop()
+    if outer is None:
         yield
         return
     task = asyncio.current_task(outer)
