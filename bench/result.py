@@ -10,6 +10,7 @@ from ..nemesis.fault import Effect, Fault
 from ..reports.clients import client_names, renamed
 from ..reports.fault_phase import PARTS, served
 from ..reports.record import Crash, Finding, Grade, Liveness, RunRecord
+from ..reports.words import counted
 from ..systems.system import Deployment, System
 from .command import again, command, facts
 from .driver import Played
@@ -146,4 +147,5 @@ def _without_effect(effects: Sequence[Effect]) -> tuple[str, ...]:
     idle = [str(effect.unit) for effect in effects if not effect.count]
     more = f" and {len(idle) - MOST_NAMED:,} more" if len(idle) > MOST_NAMED else ""
     named = ", ".join(idle[:MOST_NAMED])
-    return (f"{len(idle):,} of {len(effects):,} faults had no effect: {named}{more}",) if idle else ()
+    which = f"{'fault' if len(idle) == 1 else 'faults'} {named}{more}"
+    return (f"{len(idle):,} of {counted(len(effects), 'fault')} had no effect ({which})",) if idle else ()
