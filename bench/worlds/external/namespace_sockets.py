@@ -38,6 +38,8 @@ _thread: Final = _Thread()
 _servers: Final[Counter[str]] = Counter()
 """For each address of a server, how many threads are in its network."""
 _NEW: Final = socket.socket.__init__
+_MAPPED: Final = "::ffff:"
+"""What a socket of IPv6 writes before an address of IPv4."""
 _lock: Final = threading.Lock()
 
 
@@ -74,8 +76,9 @@ def _guard(servers: tuple[str, ...], more: int) -> None:
         kind: Any = socket.socket
         if _servers and not before:
             kind.connect, kind.connect_ex, kind.__init__ = _connect, _connect_ex, _new
+            kind.sendto, kind.sendmsg = _sendto, _sendmsg
         elif before and not _servers:
-            del kind.connect, kind.connect_ex
+            del kind.connect, kind.connect_ex, kind.sendto, kind.sendmsg
             kind.__init__ = _NEW
 
 
@@ -99,8 +102,27 @@ def _connect_ex(end: socket.socket, address: Any) -> int:
     return super(socket.socket, end).connect_ex(address)
 
 
+def _sendto(end: socket.socket, *arguments: Any) -> int:
+    _refuse_ipv6(arguments[-1] if arguments else None)
+    return super(socket.socket, end).sendto(*arguments)
+
+
+def _sendmsg(end: socket.socket, *arguments: Any) -> int:
+    _refuse_ipv6(arguments[3] if len(arguments) > 3 else None)
+    return super(socket.socket, end).sendmsg(*arguments)
+
+
+def _refuse_ipv6(address: Any) -> None:
+    """Raises OSError for the address of a server in the form of IPv6. Such a socket is not in the client's network."""
+    host = str(address[0]).lower() if isinstance(address, tuple) and address else ""
+    if host.startswith(_MAPPED) and host.removeprefix(_MAPPED) in _servers:
+        what = "clients reach servers in namespaces by IPv4 only: use a socket of AF_INET, or --network loopback"
+        raise OSError(EHOSTUNREACH, what, host)
+
+
 def _move(end: socket.socket, address: Any) -> None:
     """Put a socket that is to be connected to a server where this thread is. Raises OSError if that is nowhere."""
+    _refuse_ipv6(address)
     if _thread.dials or not isinstance(address, tuple) or address[0] not in _servers:
         return
     inside = _inside.get()

@@ -55,3 +55,16 @@ def test_threads_that_are_nowhere_in_the_network_do_not_connect(port: int) -> No
         thread.join()
     assert len(said) == 1
     assert "use site.connect(port), or --network loopback" in said[0]
+
+
+def test_a_socket_of_ipv6_sends_nothing_to_the_address_of_a_server() -> None:
+    """It would leave by the machine's own network, where the address may be that of another machine."""
+    try:
+        end = socket.socket(socket.AF_INET6, socket.SOCK_DGRAM)
+    except OSError:
+        pytest.skip("this machine has no IPv6")
+    place = (f"::ffff:{SERVER}", 9)
+    with end, being(Inside(lambda kind: socket.socket(socket.AF_INET, kind), (SERVER,))):
+        for send, arguments in ((end.connect, ()), (end.sendto, (b"x",)), (end.sendmsg, ([b"x"], [], 0))):
+            with pytest.raises(OSError, match="by IPv4 only"):
+                send(*arguments, place)  # type: ignore[operator]
