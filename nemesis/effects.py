@@ -48,7 +48,8 @@ def detail(unit: Unit) -> str:
     if fault.family == "partition":
         return f"{cut(unit.grudge)} ({fault.shape or 'one way'})"
     links = "all" if fault.on == "all" else len(unit.grudge)
-    which = f" of {' '.join(filter(None, (fault.type, fault.shape)))}" if fault.type or fault.shape else ""
+    shape = "messages between servers" if fault.shape == "servers" else fault.shape
+    which = f" of {' '.join(filter(None, (fault.type, shape)))}" if fault.type or shape else ""
     if fault.bandwidth:
         return f"{fault.bandwidth / 1000:,.1f} kB/s{which} on {links} links"
     if fault.jitter:

@@ -60,6 +60,10 @@ class Disk:
             self._chosen[self._last] = keys
         return self._last
 
+    def written_after(self, mark: int) -> tuple[str, ...]:
+        """The keys that were written after a sync began, so that it does not make their last values durable."""
+        return tuple(key for number, (key, _) in self._unsynced.items() if number > mark)
+
     def finish(self, mark: int) -> None:
         """A sync is done: the writes before its mark are durable."""
         keys = self._chosen.pop(mark, None)

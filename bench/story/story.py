@@ -106,7 +106,8 @@ class Inquiry:
             return None
         found = self._with_repeat(found, trace)
         if minimal:
-            found = replace(found, needs=tuple(each.unit for each in world.effects), note=_all_needed(world.effects))
+            causes = self._in_time(world.effects, evidence)
+            found = replace(found, needs=tuple(each.unit for each in causes), note=_all_needed(causes))
         is_steered = prepared.test.trace or prepared.workload.script
         if tried and not is_steered and (self._verdicts or self._record.findings or self._record.crashes):
             found = self._confirmed(found, world, minimal)
@@ -120,6 +121,16 @@ class Inquiry:
         if ends or (waiting := self._unserved()) is None:
             return 0, max(ends, default=inf) + AFTER
         return (0 if waiting.invoked < LONG else waiting.invoked - AFTER), waiting.invoked + AFTER
+
+    def _in_time(self, effects: Sequence[Effect], evidence: Sequence[Operation]) -> Sequence[Effect]:
+        """The faults that began before the evidence was complete.
+
+        Shrinking keeps a later fault if the failure gets another name without it, but that fault is no cause.
+        """
+        if self._culprit is None:
+            return effects
+        end = max(each.completed or each.invoked for each in (self._culprit, *evidence))
+        return [each for each in effects if each.started is not None and each.started <= end]
 
     def _wait(self) -> None:
         if monotonic() > self._until or process_time() > self._most:

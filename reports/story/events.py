@@ -179,13 +179,18 @@ def _stored(step: Step) -> Sequence[Change]:
 
 
 def _disk(step: Step) -> Iterator[str]:
-    if written := _stored(step):
-        places = (
-            f"{place(each)} {'+=' if each.added else '='} {clipped(describe(each.after), 40)}" for each in written
-        )
-        yield f"writes to disk ({clipped(', '.join(places), FULL)}) {'and syncs' if step.synced else 'without a sync'}"
+    late = [each for each in _stored(step) if each.path[0] in step.after_sync]
+    if written := [each for each in _stored(step) if each not in late]:
+        yield f"writes to disk ({_writes(written)}) {'and syncs' if step.synced else 'without a sync'}"
     elif step.synced:
         yield "syncs its disk"
+    if late:
+        yield f"writes to disk ({_writes(late)}) only after the sync"
+
+
+def _writes(changes: Sequence[Change]) -> str:
+    places = (f"{place(each)} {'+=' if each.added else '='} {clipped(describe(each.after), 40)}" for each in changes)
+    return clipped(", ".join(places), FULL)
 
 
 def _state_change(change: Change) -> StateChange:

@@ -76,6 +76,8 @@ class Step:
     answers: bool = False
     synced: bool = False
     handler: str = ""
+    after_sync: tuple[str, ...] = ()
+    """The keys that the handler wrote to disk after its sync."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,14 +1,18 @@
 """Why a run went wrong is told in sentences that are true of it, and only where there is something to tell."""
 
+import re
 from pathlib import Path
 
 import pytest
 from late_replicas import system as late_replicas
 
-from splitbrain import Test, run
+from splitbrain import Context, Test, run
 from splitbrain.bench.run import RunResult
+from splitbrain.bench.shrinking.smallest import keep_smallest
 from splitbrain.bench.story.story import Inquiry
 from splitbrain.reports.story.story import Story
+from splitbrain.systems.exactly_once.bugs import VolatileTable
+from splitbrain.systems.key_value import Command
 
 
 def told(result: RunResult) -> Story:
@@ -52,6 +56,32 @@ def test_a_broken_invariant_is_walked_back_from(tmp_path: Path) -> None:
     texts = [sentence.text for sentence in told(run(test, tmp_path / "run")).sentences]
     assert "c3 adds 4" in texts
     assert texts[-1].startswith("s4 gets Ask (add 4) from c3")
+
+
+def test_a_write_after_the_sync_is_not_called_synced(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    execute = VolatileTable.execute
+
+    def and_a_late_write(self: VolatileTable, ctx: Context, command: Command) -> None:
+        execute(self, ctx, command)
+        ctx.storage.put("last", command[1])
+
+    monkeypatch.setattr(VolatileTable, "execute", and_a_late_write)
+    result = run(Test(system="exactly_once", workload="kv", bug="volatile-table", seed=2), tmp_path / "run")
+    texts = [event.text for event in told(result).events if "last = " in event.text]
+    assert texts
+    assert all(re.search(r"and syncs; writes to disk \(last = \d+\) only after the sync", text) for text in texts)
+
+
+@pytest.mark.slow
+def test_a_fault_after_the_failure_is_not_called_needed(tmp_path: Path) -> None:
+    result = run(Test(system="sharded_raft", bug="reads-locally", seed=2), tmp_path / "run", trials=False)
+    smallest, _ = keep_smallest(result, tmp_path / "run", 100, lambda _: None)
+    assert smallest is not None
+    story = told(smallest)
+    late = {each.unit for each in smallest.record.effects if (each.started or 0) > story.sentences[-1].time}
+    assert late
+    assert story.needs
+    assert late.isdisjoint(story.needs)
 
 
 def test_nothing_is_looked_for_where_nothing_is_wrong(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

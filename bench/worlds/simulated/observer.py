@@ -30,6 +30,7 @@ class Observation(msgspec.Struct, frozen=True, gc=False):
     outputs: tuple[tuple[Any, ...], ...]
     synced: bool
     handler: str = ""
+    after_sync: tuple[str, ...] = ()
 
 
 NOTHING: Final = Observation("", (), (), False)
@@ -80,6 +81,7 @@ class ObservedSimulator(Simulator):
             before.outputs + tuple(host.outputs),
             before.synced or host.mark is not None,
             "" if self._platform or found is None else _handler(host, event),
+            before.after_sync if host.mark is None else host.disk.written_after(host.mark),
         )
 
     def _changes(self, host: Host) -> tuple[Change, ...] | None:
@@ -158,6 +160,7 @@ def steps_of(records: Sequence[Record], observations: Mapping[int, Observation])
                 answers=any(output[0] == ANSWER for output in outputs),
                 synced=seen is not None and seen.synced,
                 handler="" if seen is None else seen.handler,
+                after_sync=() if seen is None else seen.after_sync,
             )
         )
     return tuple(steps)
