@@ -13,7 +13,7 @@ from ..nemesis.handwritten import is_plan, load_schedule, require_sense
 from ..nemesis.schedule import plan, upgrades
 from ..nemesis.selection import parse
 from ..systems.database import programs_of
-from ..systems.streams import stream
+from ..systems.random_streams import stream
 from ..systems.system import Deployment, System
 from . import registry
 from .directories.directory import Recorded

@@ -12,11 +12,11 @@ from ..reports.fault_phase import PARTS, served
 from ..reports.record import Crash, Finding, Grade, Liveness, RunRecord
 from ..reports.words import counted
 from ..systems.system import Deployment, System
-from .command import again, command, facts
 from .driver import Played
 from .judging.grades import beyond, grade_broken, grade_history
 from .judging.live_check import Watch
 from .judging.stages import Judged
+from .replay_command import again, command, facts
 from .test import Test
 
 MOST_NAMED = 20

@@ -29,7 +29,7 @@ from .driver import Played, Record, drive, event_log_of
 from .driver import Progress as Progress
 from .exits import of_grade
 from .interrupts import PRESSES
-from .judging.guarded import Guarded
+from .judging.guarded_checker import Guarded
 from .judging.live_check import Watch
 from .judging.stages import Judged, judging
 from .preparation import Prepared, prepare, recorded_now

@@ -32,7 +32,7 @@ from ..nemesis.effects import begin
 from ..nemesis.fault import Fault, Unit
 from ..reports.record import Crash, Finding, Liveness
 from ..reports.words import encodable
-from ..systems.streams import stream
+from ..systems.random_streams import stream
 from ..systems.system import System
 from .actions import (
     Action,

@@ -28,8 +28,8 @@ from cases import CASES, Case
 from msgspec.structs import replace
 
 from splitbrain.bench import registry
-from splitbrain.bench.command import command
 from splitbrain.bench.directories.directory import place, read_recorded
+from splitbrain.bench.replay_command import command
 from splitbrain.bench.run import RunResult, run
 from splitbrain.bench.test import Test
 from splitbrain.bench.worlds.external.programs import find

@@ -36,7 +36,7 @@ from splitbrain.bench.test import Test
 from splitbrain.bench.worlds.simulated import Simulation
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.journal import MemoryJournal
-from splitbrain.systems.streams import stream
+from splitbrain.systems.random_streams import stream
 
 OPERATIONS = 100
 CLIENTS = 5

@@ -24,7 +24,7 @@ from ...errors import RunDirectoryError, UsageError
 from ...systems.temporary import root
 from ..directories.provenance import Provenance
 from ..event_files import as_json
-from .code import changes, code_of
+from .code_version import changes, code_of
 from .job import Job, without_result
 from .loop import work_off
 from .pool import Limits, Pool

@@ -7,8 +7,8 @@ import msgspec
 
 from ...checkers.checker import Budget
 from ...errors import ContractError
-from ..command import command
 from ..crash import line_of
+from ..replay_command import command
 from ..run import Progress, RunResult, run
 from ..test import Test
 from .cause import alike, cause

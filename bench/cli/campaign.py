@@ -23,7 +23,7 @@ from ...reports.words import printable
 from ...systems.running.names import public
 from .. import registry
 from ..campaign import words
-from ..campaign.code import changes, code_of
+from ..campaign.code_version import changes, code_of
 from ..campaign.examples import missing, place_of, put_in_place, remove_others
 from ..campaign.job import Job
 from ..campaign.junit import junit as junit_of

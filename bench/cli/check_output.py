@@ -12,9 +12,9 @@ from ...histories import output_file
 from ...histories.reading import Reading, command_line
 from ...reports.summary import TONES, Line
 from ...reports.words import printable
+from ..judging.checker_choice import assumed
 from ..judging.grades import beyond
 from ..judging.judge import Checked
-from ..judging.judges import assumed
 
 
 def headline(checked: Checked) -> Line:

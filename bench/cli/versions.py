@@ -14,10 +14,10 @@ from ...errors import ContractError, UsageError
 from ...reports.summary import Line
 from ...reports.words import printable
 from ...systems.database import programs_of
-from ..command import command as command_of
 from ..directories.directory import find_run, place, read_checkers, read_plan, read_record, read_recorded
 from ..exits import INVALID, NOT_A_PASS, VALID
 from ..preparation import resolve
+from ..replay_command import command as command_of
 from ..run import Recording, run
 from ..test import Test
 from ..versions import Tally, comparisons

@@ -11,7 +11,7 @@ from msgspec import structs
 from ...errors import UsageError
 from ...histories.garbage_collection import rare_collections
 from ...histories.units import MILLISECOND
-from ...systems.streams import stream
+from ...systems.random_streams import stream
 from ..worlds.nodes.guard import Guard
 from ..worlds.simulated.shared_state import Shared
 from .breadth_first import EXHAUSTED, FAILED, NATIVE, REACHED, STOPPED, Searched, follow, search

@@ -9,7 +9,7 @@ from ...checkers.models.model import Model
 from ...errors import UsageError
 from ...histories.value import to_key, to_value
 from ...systems.node import Node
-from ...systems.streams import stream
+from ...systems.random_streams import stream
 from ..generators import Context, Request
 from ..preparation import deploy, resolve
 from ..test import Test

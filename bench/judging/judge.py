@@ -19,8 +19,8 @@ from ...errors import ContractError, HistoryError
 from ...histories.history import History
 from ...histories.reading import Options, Reading, parse, word
 from ..directories.names import HISTORY
+from .checker_choice import Judges, judges, judges_of_run, judges_of_workload, run_of
 from .grades import grade_broken, grade_history
-from .judges import Judges, judges, judges_of_run, judges_of_workload, run_of
 from .stages import Judged, judging
 
 if TYPE_CHECKING:

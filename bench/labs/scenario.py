@@ -15,7 +15,7 @@ from ...nemesis.fault import Fault, Trigger, Unit
 from ...nemesis.topology import split
 from ...reports.violation import HANDOUT
 from ...reports.words import counted
-from ...systems.streams import stream
+from ...systems.random_streams import stream
 from ..actions import Action, Arm, Completed, Inject, InvariantBroken, Invoke, Undo
 from ..generators import Request
 from ..runner import Runner

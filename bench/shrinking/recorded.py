@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from ...histories.operation import Operation
 from ...histories.units import MILLISECOND
 from ...nemesis.fault import Effect, Fault
-from ...systems.streams import stream
+from ...systems.random_streams import stream
 from ..generators import Request
 from ..preparation import resolve
 from ..run import RunResult

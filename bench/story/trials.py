@@ -11,7 +11,7 @@ from ...histories.history import History
 from ...histories.operation import Operation, Value
 from ...nemesis.fault import Effect, Fault
 from ...reports.record import RunRecord
-from ..judging.guarded import Guarded
+from ..judging.guarded_checker import Guarded
 from ..preparation import Prepared
 from .rerun import Noise, varied
 

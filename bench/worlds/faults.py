@@ -17,7 +17,7 @@ from ...nemesis.family import CLOCKS, KILLS, PROCESSES, Family
 from ...nemesis.fault import Effect, Fault, Moment, Trigger, Unit
 from ...nemesis.resolve import resolve
 from ...nemesis.selection import tolerates
-from ...systems.streams import stream
+from ...systems.random_streams import stream
 from ...systems.system import FaultModel
 from ..actions import Injected, Report, Undone
 

@@ -11,7 +11,7 @@ import pytest
 
 from splitbrain import Test
 from splitbrain.bench.cli.handler_watchdog import code_of, handler_of
-from splitbrain.bench.command import again
+from splitbrain.bench.replay_command import again
 
 SHOWS = """
 import os

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.bench.command import command
 from splitbrain.bench.hosts import Host, Remote, parse_host, read_hosts
+from splitbrain.bench.replay_command import command
 from splitbrain.bench.run import run
 from splitbrain.bench.test import Test, run_id
 from splitbrain.errors import UsageError

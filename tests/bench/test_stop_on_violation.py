@@ -3,7 +3,7 @@
 import msgspec
 import pytest
 
-from splitbrain.bench.command import command
+from splitbrain.bench.replay_command import command
 from splitbrain.bench.run import run
 from splitbrain.bench.test import Test, run_id
 from splitbrain.errors import UsageError

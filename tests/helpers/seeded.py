@@ -11,7 +11,7 @@ from splitbrain.bench.test import Test
 from splitbrain.bench.worlds.simulated import Simulation
 from splitbrain.histories.journal import MemoryJournal
 from splitbrain.nemesis.schedule import plan
-from splitbrain.systems.streams import stream
+from splitbrain.systems.random_streams import stream
 
 FAMILIES = "partition,kill,pause,messages.loss,messages.duplicate,messages.delay"
 SYSTEMS = {"ping_pong": "ping", "exactly_once": "kv", "primary_backup": "kv"}

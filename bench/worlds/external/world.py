@@ -18,7 +18,7 @@ from ....nemesis.family import CLOCKS, DISKS, Family
 from ....reports.record import Finding
 from ....reports.server_record import ServerRecord
 from ....systems.database import Refused, Site, Unknown, programs_of
-from ....systems.streams import derive
+from ....systems.random_streams import derive
 from ....systems.system import Deployment, System
 from ...actions import Healed, Lost, Report
 from ...crash import ending, tail_of

@@ -18,7 +18,7 @@ from ....histories.units import SECOND
 from ....reports.server_record import ServerRecord, role_spans
 from ....systems.codec import Codec
 from ....systems.node import Node
-from ....systems.streams import derive
+from ....systems.random_streams import derive
 from ....systems.system import Deployment, FaultModel
 from ...actions import Action, Arm, Healed, Report
 from ...interrupts import PRESSES

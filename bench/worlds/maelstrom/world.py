@@ -13,7 +13,7 @@ from ....histories.units import SECOND
 from ....reports.record import Finding
 from ....reports.server_record import ServerRecord
 from ....systems.maelstrom import OPTIONS, nanoseconds
-from ....systems.streams import derive, stream
+from ....systems.random_streams import derive, stream
 from ....systems.system import Deployment, FaultModel
 from ...actions import Healed, Report
 from ...crash import cause_of

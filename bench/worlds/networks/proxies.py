@@ -18,7 +18,7 @@ from typing import Final
 
 from ....histories.units import MILLISECOND, SECOND
 from ....nemesis.fault import Fault
-from ....systems.streams import stream
+from ....systems.random_streams import stream
 from .helper_process import obey, opened
 from .packets import Rule
 from .valve import Valve

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from ....nemesis.fault import Fault
-from ....systems.streams import stream
+from ....systems.random_streams import stream
 from .backlog import Backlog
 from .channel import LARGEST
 from .helper_process import obey, opened

@@ -16,8 +16,8 @@ from ....histories.operation import Outcome, Value
 from ....reports.words import encodable
 from ....systems.codec import check_value, handlers_of
 from ....systems.node import Context, Message, Node
+from ....systems.random_streams import stream
 from ....systems.storage import Disk, NodeStorage
-from ....systems.streams import stream
 from .clock import Clock, WrongClock
 from .guard import check_code
 from .links import Link

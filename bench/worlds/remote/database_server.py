@@ -15,7 +15,7 @@ from ..external.host import Answer, LinkRequest, Setup
 from ..external.namespace_sockets import Inside
 from ..external.server import LOOK, Server
 from ..processes.workspace import Process
-from .agent_line import LONGEST, RemoteAgent
+from .agent_connection import LONGEST, RemoteAgent
 
 PATIENCE: Final = 180.0
 """Seconds that a host has for a request. The longest one creates the database's files."""

@@ -19,7 +19,7 @@ from ..external.namespace_sockets import Inside
 from ..external.server import Server
 from ..external.world import ExternalWorld
 from ..networks.network import Network
-from .agent_line import RemoteAgent
+from .agent_connection import RemoteAgent
 from .database_server import HostLine, RemoteServer
 from .firewalls import Between, Firewalls, firewall_problems
 from .host_proxies import HostProxies

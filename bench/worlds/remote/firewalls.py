@@ -8,7 +8,7 @@ from ....nemesis.family import Family
 from ....nemesis.fault import Fault
 from ..networks.channel import LostError
 from ..networks.wires import Place, new_socket
-from .agent_line import RemoteAgent
+from .agent_connection import RemoteAgent
 
 _ANSWER = dict[str, int | str] | None
 

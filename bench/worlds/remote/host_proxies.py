@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from ....nemesis.fault import Fault
 from ..external.host import Answer, LinkRequest
 from ..networks.names import CARRIED
-from .agent_line import RemoteAgent
+from .agent_connection import RemoteAgent
 from .firewalls import Between
 
 

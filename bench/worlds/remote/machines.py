@@ -13,7 +13,7 @@ from ...hosts import Host, Remote, parse_host
 from ..local.machines import PROGRAM, log_name
 from ..networks.channel import End, LostError
 from ..networks.network import Network
-from .agent_line import RemoteAgent
+from .agent_connection import RemoteAgent
 from .firewalls import Between, Firewalls, firewall_problems
 from .upload import archive
 

@@ -16,13 +16,13 @@ from ....nemesis.effects import begin
 from ....nemesis.fault import Effect, Fault, Moment, Trigger, Unit
 from ....nemesis.resolve import resolve
 from ....reports.record import Grade
+from ....systems.random_streams import stream
 from ....systems.running.cluster import RunningCluster
-from ....systems.streams import stream
 from ....systems.system import FaultModel
 from ...actions import FaultsOver, Injected, Lost, Report, Undone
 from ...probe import Probe
 from ...test import Test
-from .guardian_line import GuardianLine
+from .guardian_connection import GuardianLine
 from .ledger import Step
 from .observers import CALM, SILENT, Observers, Symptom
 from .shell import shown

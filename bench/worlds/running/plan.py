@@ -10,9 +10,9 @@ from ....nemesis.family import Family
 from ....nemesis.fault import Fault, Trigger
 from ....nemesis.partitions import SHAPES
 from ....nemesis.selection import NONE, SWARM
+from ....systems.random_streams import stream
 from ....systems.running.cluster import RunningCluster
 from ....systems.running.recipes import UNDO, names_link
-from ....systems.streams import stream
 from ...test import Test
 
 VERBS: Final[Mapping[Family, str]] = {"kill": "kill", "pause": "pause", "partition": "cut"}

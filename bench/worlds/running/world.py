@@ -36,7 +36,7 @@ from ..external.recorder import Recorder
 from ..nodes.clock import MonotonicClock
 from .faults import CommandFaults, Surroundings
 from .guardian import Guardian
-from .guardian_line import GONE, GuardianLine
+from .guardian_connection import GONE, GuardianLine
 from .ledger import Ledger
 from .observers import LOOK, Observers, reason_of
 from .plan import families_of

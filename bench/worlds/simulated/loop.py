@@ -16,9 +16,9 @@ from ...actions import Completed, Report
 from ..faults import Faults
 from ..nodes.host import SEND, SET, Handler, HandlerError, Held, Host, Outputs
 from ..nodes.links import JITTER, STEPS, Link, NetworkProfile, log_uniform, pick
+from .livelock import Pace
 from .log import CHUNK, EventLog
 from .monitors import Monitors
-from .pace import Pace
 
 try:
     from ._native import _loop

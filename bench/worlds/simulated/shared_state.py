@@ -21,7 +21,7 @@ from typing import Any, Final
 
 from ....errors import ContractError
 from ....systems.node import Message, Node
-from .contents import Contents, contents, same
+from .object_contents import Contents, contents, same
 
 _FIXED: Final = (type(None), int, float, complex, str, bytes, range, Enum, Message)
 """What cannot be changed."""

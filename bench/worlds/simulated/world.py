@@ -12,7 +12,7 @@ from ....nemesis.fault import Unit
 from ....reports.story.steps import MOST, Step
 from ....systems.codec import Codec
 from ....systems.node import Node
-from ....systems.streams import derive
+from ....systems.random_streams import derive
 from ....systems.system import Deployment, FaultModel, Monitor, Remarks
 from ...actions import Action, Healed, Injected, Report
 from ..base import BaseWorld

@@ -371,7 +371,7 @@ def test_a_report_names_settings_left_alone_and_what_is_not_promised() -> None:
 
 
 def test_settings_and_programs_reach_the_command_line() -> None:
-    from splitbrain.bench.command import command
+    from splitbrain.bench.replay_command import command
 
     shown = command(changed(TEST, options=(("reads", "local"),), binaries=(("etcd", "/opt/etcd"),)))
     assert "--option reads=local --binary etcd=/opt/etcd" in shown

@@ -3,6 +3,7 @@
 import socket
 import threading
 from collections.abc import Iterator
+from functools import partial
 
 import pytest
 
@@ -65,6 +66,6 @@ def test_a_socket_of_ipv6_sends_nothing_to_the_address_of_a_server() -> None:
         pytest.skip("this machine has no IPv6")
     place = (f"::ffff:{SERVER}", 9)
     with end, being(Inside(lambda kind: socket.socket(socket.AF_INET, kind), (SERVER,))):
-        for send, arguments in ((end.connect, ()), (end.sendto, (b"x",)), (end.sendmsg, ([b"x"], [], 0))):
+        for send in (partial(end.connect), partial(end.sendto, b"x"), partial(end.sendmsg, [b"x"], [], 0)):
             with pytest.raises(OSError, match="by IPv4 only"):
-                send(*arguments, place)  # type: ignore[operator]
+                send(place)

@@ -32,7 +32,7 @@ def made(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[sshd.Hosts
     except UsageError as error:
         pytest.skip(str(error))
     monkeypatch.setenv("HOME", str(tmp_path))
-    monkeypatch.setattr("splitbrain.bench.worlds.remote.agent_line.PLACE", f"{tmp_path}/agent-")
+    monkeypatch.setattr("splitbrain.bench.worlds.remote.agent_connection.PLACE", f"{tmp_path}/agent-")
     monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
     with sshd.hosts(tmp_path, 3) as started:
         (tmp_path / ".ssh").mkdir()

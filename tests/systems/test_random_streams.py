@@ -1,6 +1,6 @@
 """Named streams of randomness."""
 
-from splitbrain.systems.streams import stream
+from splitbrain.systems.random_streams import stream
 
 
 def test_a_stream_depends_on_the_seed_and_every_name() -> None:

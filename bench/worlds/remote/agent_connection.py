@@ -22,7 +22,7 @@ from ....systems.database import dial
 from ...hosts import Host, Remote
 from ..networks.channel import GarbledError, LostError
 from . import agent
-from .line import Line
+from .server_connection import Line
 from .ssh import CONNECT, connect
 from .tunnel import tunnel
 
