@@ -66,6 +66,10 @@ def workload_name(_: str, given: object) -> str | None:
 
 def _place_of(given: System | Workload, what: str) -> str:
     """The name of a system or workload, or its `module:attribute`: a test is data, and holds no objects."""
+    known = _places.get(id(given), ":")
+    module_name, _, attribute = known.partition(":")
+    if getattr(sys.modules.get(module_name), attribute, None) is given:
+        return known
     modules = [(name, module) for name, module in [*sys.modules.items()] if module is not None]
     places = [
         f"{name}:{attribute}"
@@ -79,7 +83,12 @@ def _place_of(given: System | Workload, what: str) -> str:
     found = next(iter((*named, *imported)), None)
     if found is None:
         raise UsageError(f"the {what} {given.name} is in no module: give it a name outside of functions")
+    _places[id(given)] = found
     return found
+
+
+_places: Final[dict[int, str]] = {}
+"""Where objects were found last, by their `id`. Searching all modules takes a tenth of a short test."""
 
 
 def bug_name(_: str, given: object) -> str | None:
