@@ -83,6 +83,7 @@ READ_AS = {
         "client,dir,cmd,value\n0,send,write,1\n0,recv,write,\n1,send,read,\n1,recv,read,1\n",
         "type=dir,f=cmd",
     ),
+    "blanks around the name of an operation": (lines("op value", (" inc ", None), ("read", 1)), "f=op,value=value"),
     "YAML": (
         "ops:\n- op: write\n  value: '05'\n  start: 1\n  end: 2\n- {op: read, value: '05', start: 3, end: 4}\n",
         "f=op,value=value",

@@ -70,7 +70,7 @@ def _telling(names: Sequence[str]) -> Sequence[str]:
 _OPTIONAL: Final = words("Some Just Optional")
 """What holds a value that may be missing, in Rust, Haskell and Swift."""
 
-_CALL: Final = re.compile(r"\w[\s(]")
+_CALL: Final = re.compile(r"\w(?:\(|\s+\S)")
 _WORDS: Final = re.compile(r"[^\s(),]+")
 """An operation with its arguments in one text, as in `SET x 3` or `write(3)`."""
 
