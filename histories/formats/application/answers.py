@@ -98,6 +98,10 @@ class Answers:
 
     def decoded(self, answer: Any) -> Any:
         """The written value that the answer spells in another way, such as 5 for `b'5'`; else the answer itself."""
+        if type(answer) is tuple and all(
+            each in self.written for each in answer
+        ):  # the elements of a set, and no bytes
+            return answer
         for each in _spellings(answer):
             if type(each) is str and each.removeprefix("-").isdecimal() and len(each) < 20 and self.are_numbers:
                 return int(each)

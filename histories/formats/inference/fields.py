@@ -90,13 +90,17 @@ class _Search(Sample):
         if any(map(draft.is_given, ("input", "value"))) or not kinds <= _ARGUMENTS.keys() or kinds <= WRITING:
             return
         has_reads = not kinds.isdisjoint(("read", "get", "dequeue", "pop"))
-        for field in self.free() if has_reads or self.table.format == "records" else ():
+        is_exact = self.table.format != "records" and not has_reads  # then native code takes lists as they are
+        for field in (each for each in self.free() if not is_exact or stem(each) in _LISTS):
             cells = [*zip(self.column(field), self.kinds, strict=True)]
             if dict in self.table.types[field] or any(type(each) is not tuple for each, _ in cells):
                 continue
-            for keys in (0, 1) if "output" not in suggested(field) else ():
+            for keys in (0, 1) if suggested(field).keys().isdisjoint(("output", "key", "error")) else ():
                 fits = all(len(each) - keys in _ARGUMENTS[kind] for each, kind in cells)
                 if fits and kinds - READING and not (keys and any(type(each[0]) is tuple for each, _ in cells)):
+                    if not keys and kinds <= COUNTING and all(each for each, _ in cells):
+                        choices = {f"the {each}": field_option(each, f"{field}.0") for each in ("input", "key")}
+                        draft.ask(f"what `{field}.0` is", choices)
                     self._split(field, bool(keys), self.answers([field], READING) - self.inputs([field], READING))
                     return
 
@@ -370,8 +374,9 @@ class _Search(Sample):
         draft = self.draft
         lacking = {kind for kind in WRITING & {*self.kinds} if not self.inputs(draft.having("input", "value"), {kind})}
         if lacking and not draft.is_given("input"):
+            writes = sum(map(lacking.__contains__, self.kinds))
             fields = [each for each in (*self.free(), *draft.having("new")) if self.is_filled(each, lacking)]
-            fields = [f for f in fields if len({*self.column(f)}) > 1 or stem(f) in _THINGS or len(self.kinds) <= 2]
+            fields = [f for f in fields if len({*self.column(f)}) > 1 or stem(f) in _THINGS or writes == 1]
             fields = [
                 f
                 for f in fields
@@ -379,13 +384,15 @@ class _Search(Sample):
             ]
             fields = [each for each in fields if stem(each) not in HARMLESS | {"logged", "level"}]
             others = [f for f in fields if suggested(f).keys() & {"id", "index"} or head(f) != stem(f)]
+            others += [f for f in fields if len({*self.column(f)} - {None}) == len(self.kinds) > 3]  # request ids
             fields = [each for each in fields if each not in others or self.is_only_of(each, CHANGING)] or fields
             own = [each for each in fields if self.is_only_of(each, CHANGING) and self._is_late(each)]
             fields = [each for each in fields if self.inputs([each], lacking) & self.read()] or fields
             fields = [each for each in fields if self._carries_values(each, lacking)] or fields
             if {*fields}.isdisjoint(own) and not self.read():  # small numbers agree by chance
                 fields += own
-            meanings = ["input" if self.read() or not self.answers([each], READING) else "value" for each in fields]
+            answer = [self.answers([f], READING) or self.answers([f], {"cas"}) & {False, True} for f in fields]
+            meanings = ["input" if self.read() or not each else "value" for each in answer]
             choices = [{m: "+".join((*draft.having(m), f))} for m, f in zip(meanings, fields, strict=True)]
             draft.choose("which field holds the written values", choices)
         if not self.read() and COUNTING.isdisjoint(self.kinds) and not {*self.kinds} <= {"add", "read", "get"}:
@@ -397,7 +404,7 @@ class _Search(Sample):
     def _carries_values(self, field: str, writes: Collection[str]) -> bool:
         """Whether each write has another value in the field, and most reads answer one of these in some field."""
         written = [str(each) for each, kind in zip(self.column(field), self.kinds, strict=True) if kind in writes]
-        if len({*written}) < max(len(written), 2) or field in self.draft.having("key"):
+        if len({*written}) < max(len(written), 3) or field in self.draft.having("key"):
             return False
         for other in self.draft.having("output", "value") or self.free():
             read = {*map(str, elements(self.answers([other], READING)))}
@@ -418,7 +425,8 @@ class _Search(Sample):
         if 2 * len(fitting) < len(said):
             return 0
         is_rich = len(fitting) > 2 and not is_counter
-        return 1 + is_rich + self.is_only_of(field, READING | COUNTING, answered=True) + self._is_late(field)
+        is_late = self._is_late(field)
+        return 1 + is_rich + is_late + (is_late and self.is_only_of(field, READING | COUNTING, answered=True))
 
     def _lacks_answers(self) -> bool:
         """Whether no field is known to hold answers. Counters, sets and banks never answer null, as registers may."""
@@ -436,6 +444,7 @@ class _Search(Sample):
         """Find every meaning that a field may still have, and ask if there are several."""
         draft = self.draft
         is_harmless = stem(field) in HARMLESS or stem(field.partition(".")[0]) in ("debug", "context")
+        is_harmless &= not any(type(w) is str and known_meaning(w) in ("ok", "fail") for w in self.answers([field]))
         found = [] if is_harmless else [*self._as_value(field), *self._as_outcome(field), *self._as_identity(field)]
         found = [each for each in found if not draft.is_given(each)]
         is_needed = found[:1] == ["output"] and self._lacks_answers() and self.answers([field], READING)
@@ -483,6 +492,8 @@ class _Search(Sample):
         outputs, read = draft.having("output", "value"), elements(self.answers([field], READING))
         is_varied = len({*cells}) > 1 and not suggested(field).keys() & {"remark", "id"}
         is_partial = self._is_late(field)
+        if 200 in cells and all(map(known_meaning, {*cells})):  # statuses of HTTP
+            return
         is_given = draft.invocations and self.inputs([field], READING) >= self.answers([field], READING) != set()
         if not is_partial and (is_given or "remark" in suggested(field) or stem(field) in CIRCUMSTANCES):
             return
@@ -523,7 +534,8 @@ class _Search(Sample):
         if stem(field) in CIRCUMSTANCES and not known:
             return
         is_flag = types == {bool} or (types == {str} and len(said - {None}) == 2)
-        is_reason = None in said and "fail" in known
+        beside = {row[1:] for row in self.rows([field, *self.draft.having("outcome")], answered=True) if row[0]}
+        is_reason = None in said and ("fail" in known or beside == {(False,)})
         if self.has_outcomes() and not (is_reason or (is_flag and self.is_only_of(field, CHANGING, answered=True))):
             return
         if len(said) == 1 and not (types == {str} and known & {"fail", "info"}):
