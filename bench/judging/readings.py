@@ -75,9 +75,8 @@ def compare(history: History, judge: "Callable[[History, Budget], Checked]", bud
         if checked.judged.interrupted:
             raise KeyboardInterrupt
         has_model = checked.verdicts[0].details.get("model", "") is not None
-        is_empty = bool(options) and checked.grade == "vacuous"  # a recorder has some word for success
         questions = read.reading.questions if read.reading else ()
-        return _Judged(options, questions, checked.grade if has_model and not is_empty else "")
+        return _Judged(options, questions, checked.grade if has_model else "")
 
     first = judged({})
     waiting, count = deque[tuple[_Judged, _Fork | None, str]]([(first, None, "")]), 1
@@ -91,7 +90,7 @@ def compare(history: History, judge: "Callable[[History, Budget], Checked]", bud
             count += len(others)
             fork = origin or _Fork(question.subject, {taken: parent, **others})
             for each in others.values():
-                if each.grade not in ("", first.grade):
+                if each.grade not in ("", "vacuous", first.grade):  # a recorder has some word for success
                     return fork.shown("It depends on", {branch: each} if origin else {})
             if count > MOST or (end is not None and monotonic() > end):
                 return fork.shown("There are too many readings to judge them all. Say", {})

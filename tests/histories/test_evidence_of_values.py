@@ -84,6 +84,11 @@ READ_AS = {
         "type=dir,f=cmd",
     ),
     "blanks around the name of an operation": (lines("op value", (" inc ", None), ("read", 1)), "f=op,value=value"),
+    "a set that holds the code of a digit": (lines("op value", ("insert", 50), ("read", [50])), "--f insert=add"),
+    "an outcome under a harmless name": (
+        lines("op value final", ("write", 1, "ok"), ("write", 2, "rejected"), ("read", 1, "ok")),
+        "outcome=final",
+    ),
     "YAML": (
         "ops:\n- op: write\n  value: '05'\n  start: 1\n  end: 2\n- {op: read, value: '05', start: 3, end: 4}\n",
         "f=op,value=value",
@@ -105,6 +110,9 @@ INVALID = {
     ),
     "a status is no time": "op,value,completion,start,latency\n"
     + "".join(f"{f},{v},200,{at}.5,0.1\n" for at, (f, v) in enumerate([("write", 1), ("write", 2), ("read", 1)])),
+    "transfers and balances in one field": lines(
+        "op zzz", ("read", {"A": 5, "B": 5}), ("transfer", ["A", "B", 2]), ("read", {"A": 5, "B": 5})
+    ),
     "a region is no key": lines("op value region", ("write", 1, "eu"), ("write", 2, "us"), ("read", 1, "eu")),
 }
 

@@ -236,9 +236,9 @@ class _Search(Answers):
         nothing = (
             "[]" if is_set else "0" if is_counter and (self.kinds & COUNTING or int in self.read_types) else "null"
         )
-        nothing = "info" if "transfer" in self.kinds else nothing  # a bank always has balances
         if value is None:
             return ["value"] if nothing == "null" or self.draft.format.startswith("jepsen") else [nothing]
+        nothing = "info" if "transfer" in self.kinds else nothing  # a bank always has balances
         if value == "" and (
             self.draft.having("found") or "append" in self.kinds or self.kinds <= {"get", "put", "delete"}
         ):

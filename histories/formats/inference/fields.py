@@ -292,6 +292,7 @@ class _Search(Sample):
         rests = [()] if is_shared else [(), (None,)]  # Jepsen's `[key nil]` is among its conventions
         keyed = bool(lists) and all(each and type(each[0]) in (int, str) and each[1:] in rests for each in lists)
         keyed = keyed and all(len(each) > 1 for each in written) and (bool(written) or int not in map(type, read))
+        keyed = keyed and int not in map(type, self.inputs(fields, COUNTING))  # an amount without a key
         sizes = {len(each) for each in self.inputs(fields, CHANGING - PARTS.keys()) if type(each) is tuple}
         is_listed = stem(field) in _LISTS and tuple in map(type, read | self.inputs(fields))
         is_lock = {*self.kinds} <= {"acquire", "release"}
@@ -309,7 +310,8 @@ class _Search(Sample):
             meanings, inputs = PARTS[kind], draft.having("input", "value")
             lists = [each for each in (*inputs, *self.free()) if self.are_lists(each, kind)]
             if lists and lists[0] not in inputs and is_last:
-                draft.give("input", lists[0])
+                is_shared = self._lacks_answers() and self.answers(lists[:1], READING)
+                draft.give("value" if is_shared else "input", lists[0])
             if lists or all(map(draft.having, meanings)):
                 continue
             inner = [each for each in self.table.raw if each.rpartition(".")[0] in inputs]

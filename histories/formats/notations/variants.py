@@ -74,7 +74,7 @@ _CALL: Final = re.compile(r"\w(?:\(|\s+\S)")
 _WORDS: Final = re.compile(r"[^\s(),]+")
 """An operation with its arguments in one text, as in `SET x 3` or `write(3)`."""
 
-_TIMES: Final = (RANKS["call"].keys() | RANKS["return"].keys()) - RANKS["output"].keys() - RANKS["input"].keys()
+_TIMES: Final = {*RANKS["call"], *RANKS["return"]} - {*RANKS["output"], *RANKS["input"], "sent", "received"}
 _INTERVAL: Final = words("interval span times")
 
 _FLAGS: Final = {
