@@ -259,7 +259,8 @@ class _Search(Answers):
         if ALL in self.draft.answers.get(f, ()) and self.decoded(value) != value:
             return ["value"]
         shapes = {_shape(each) for each in islice(self.written, 1000)}
-        if _shape(value) in shapes or value.lstrip("-").isdecimal():
+        is_word = any(value in self.said[each] for each in self.said if self.names[each] in CHANGING)
+        if (_shape(value) in shapes and not is_word) or value.lstrip("-").isdecimal():
             return ["value"] if re.search(r"\d", value) else ["value", nothing]
         if self._is_habit(f, value):
             return [nothing] if self.has_outcomes and not is_negative(value) else [nothing, "info"]

@@ -447,6 +447,7 @@ class _Search(Sample):
         draft = self.draft
         is_harmless = stem(field) in HARMLESS or stem(field.partition(".")[0]) in ("debug", "context")
         is_harmless &= not any(type(w) is str and known_meaning(w) in ("ok", "fail") for w in self.answers([field]))
+        is_harmless &= 200 not in self.answers([field]) or not all(map(known_meaning, self.answers([field])))
         found = [] if is_harmless else [*self._as_value(field), *self._as_outcome(field), *self._as_identity(field)]
         found = [each for each in found if not draft.is_given(each)]
         is_needed = found[:1] == ["output"] and self._lacks_answers() and self.answers([field], READING)
