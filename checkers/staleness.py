@@ -216,7 +216,8 @@ def as_data(measured: Sequence[Staleness]) -> dict[str, object]:
 def sentence(measured: Sequence[Staleness]) -> str:
     """How stale the stalest read of all keys was, for people."""
     unexplained = sum(each.unexplained for each in measured)
-    also = f"; {unexplained} reads found a value that nobody had written by then" if unexplained else ""
+    reads = "1 read" if unexplained == 1 else f"{unexplained} reads"
+    also = f"; {reads} found a value that nobody had written by then" if unexplained else ""
     return _how_stale(_worst(measured), _most(measured)) + also
 
 

@@ -88,12 +88,15 @@ def encodable(text: str) -> str:
 
 
 def printable_json(text: str) -> str:
-    """Make JSON safe to print: what is not printable becomes an escape, so that it still means the same."""
-    if text.isprintable():
+    """Make JSON safe to print: what is not printable becomes an escape, so that it still means the same.
+
+    Characters beyond ASCII are escaped too, because standard output may have any encoding.
+    """
+    if text.isprintable() and text.isascii():
         return text
     from json import dumps
 
-    return "".join(c if c.isprintable() else dumps(c)[1:-1] for c in text)
+    return "".join(c if c.isprintable() and c.isascii() else dumps(c)[1:-1] for c in text)
 
 
 def name(key: Value) -> str:

@@ -1,9 +1,11 @@
 """Values and times read well, and nothing from the system under test can do harm by being printed."""
 
+import json
+
 import pytest
 
 from splitbrain.histories.operation import Operation, Outcome, Value
-from splitbrain.reports.words import Clock, answer, duration, label, name, noun, plain, request, show
+from splitbrain.reports.words import Clock, answer, duration, label, name, noun, plain, printable_json, request, show
 
 
 def test_a_transfer_says_from_where_to_where() -> None:
@@ -68,6 +70,11 @@ def test_times_are_relative_to_the_origin() -> None:
     assert clock.between(1_500_000_000, 3_000_000_000) == "0.500–2.000 s"
     assert clock.between(1_500_000_000, None) == "from 0.500 s on"
     assert clock.between(None, None) == "never began"
+
+
+def test_json_can_be_printed_in_any_encoding() -> None:
+    text = '{"key":"K\u00f6ln \U0001f600\u202e"}'
+    assert json.loads(printable_json(text).encode("ascii")) == json.loads(text)
 
 
 def test_operations_in_words() -> None:

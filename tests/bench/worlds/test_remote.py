@@ -18,7 +18,7 @@ from splitbrain.bench.actions import Lost, Undo
 from splitbrain.bench.run import Progress, run
 from splitbrain.bench.test import Test
 from splitbrain.bench.worlds.local.world import LocalWorld
-from splitbrain.bench.worlds.remote import agent_line
+from splitbrain.bench.worlds.remote import agent_connection
 from splitbrain.bench.worlds.remote.machines import Hosts
 from splitbrain.bench.worlds.world import world_of
 from splitbrain.errors import ContractError, UsageError
@@ -27,7 +27,7 @@ from splitbrain.histories.units import MILLISECOND, SECOND
 CYCLES = int(os.environ.get("SPLITBRAIN_CYCLES", "1"))
 """How often a world is opened and closed; 50 by hand."""
 
-PLACE = f"{agent_line.PLACE}{os.getpid()}-"
+PLACE = f"{agent_connection.PLACE}{os.getpid()}-"
 """Where agents of these tests are, as other tests may be running."""
 
 if reason := sshd.missing():
@@ -42,7 +42,7 @@ def made(tmp_path_factory: pytest.TempPathFactory) -> Iterator[sshd.Hosts]:
 
 @pytest.fixture(autouse=True)
 def nothing_left(made: sshd.Hosts, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    monkeypatch.setattr(agent_line, "PLACE", PLACE)
+    monkeypatch.setattr(agent_connection, "PLACE", PLACE)
     before = left()
     yield
     until(lambda: all(not host.processes() for host in made.hosts if host.process.poll() is None))
@@ -229,7 +229,7 @@ def dying(tmp_path: Path) -> Iterator[sshd.Hosts]:
 def test_a_host_that_dies_takes_its_server_with_it_and_the_run_goes_on(
     dying: sshd.Hosts, monkeypatch: pytest.MonkeyPatch, silently: bool
 ) -> None:
-    monkeypatch.setattr(agent_line, "BEAT", 0.1)
+    monkeypatch.setattr(agent_connection, "BEAT", 0.1)
     test = example(world="remote", remote=sshd.reached(dying))
     with world_of(test, system, deploy(2, None), None) as world:
         assert isinstance(world, LocalWorld)
