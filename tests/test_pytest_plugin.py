@@ -114,6 +114,7 @@ def test_it_loads_nothing_where_it_is_not_used(pytester: pytest.Pytester) -> Non
     run(pytester).assert_outcomes(passed=1)
 
 
+@pytest.mark.slow
 def test_a_failure_shows_what_is_wrong_and_not_our_code(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(
         """

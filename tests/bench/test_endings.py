@@ -81,6 +81,7 @@ def press(place: str, monkeypatch: pytest.MonkeyPatch) -> None:
         pytest.param(signal.SIGHUP, True, marks=pytest.mark.slow),
     ],
 )
+@pytest.mark.slow
 def test_a_signal_ends_a_run_as_ctrl_c_does(number: signal.Signals, background: bool) -> None:
     def before() -> None:
         signal.signal(signal.SIGINT, signal.SIG_IGN if background else signal.SIG_DFL)
@@ -99,6 +100,7 @@ def test_a_signal_ends_a_run_as_ctrl_c_does(number: signal.Signals, background: 
 
 
 @pytest.mark.parametrize("world", ["simulated", pytest.param("local", marks=pytest.mark.slow)])
+@pytest.mark.slow
 def test_ctrl_c_that_is_told_twice_was_pressed_once(world: str) -> None:
     """The terminal tells everybody, and whoever has started the run passes it on."""
 

@@ -26,7 +26,9 @@ def said(*arguments: str) -> int:
 @pytest.mark.parametrize("name", SYSTEMS)
 def test_runs_are_judged_as_they_were(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Broken invariants and liveness included, which no history shows."""
-    monkeypatch.setattr("splitbrain.bench.story.story.Inquiry.story", lambda *_, **__: None)  # which takes most of the time
+    monkeypatch.setattr(
+        "splitbrain.bench.story.story.Inquiry.story", lambda *_, **__: None
+    )  # which takes most of the time
     bugs = {bug: FOUND[f"{name}/{bug}"] for bug in system(name).bugs}
     for bug, (workload, seed, *_) in [*bugs.items()][:1]:
         for planted, expected in ((bug, "invalid"), (None, "valid")):
@@ -38,6 +40,7 @@ def test_runs_are_judged_as_they_were(name: str, tmp_path: Path, monkeypatch: py
 
 
 @pytest.mark.parametrize("path", HISTORIES, ids=lambda path: path.name)
+@pytest.mark.slow
 def test_files_are_judged_the_same(path: Path) -> None:
     assert said(str(path), "--time", "20s") == EXITS[splitbrain.check(path, budget=20).validity]
 

@@ -112,6 +112,7 @@ def test_orders_respect_real_time() -> None:
         assert found is None or age(writes, found) <= 1
 
 
+@pytest.mark.slow
 def test_orders_with_no_read_older_than_one_write_are_found() -> None:
     """Against all orders of the writes that respect real time."""
     seen: Counter[int] = Counter()

@@ -161,6 +161,7 @@ def test_text_that_is_cut_off(text: str, message: str) -> None:
 
 @given(VALUES)
 @settings(max_examples=300)
+@pytest.mark.slow
 def test_what_is_written_is_read_again(value: Value) -> None:
     found = one(write(value))
     assert found == value

@@ -235,6 +235,7 @@ def _answer(random: Random, f: str, given: object) -> object:
 
 
 @pytest.mark.parametrize(("format", "recorded"), [("events", recorded_events), ("paired", recorded_pairs)])
+@pytest.mark.slow
 def test_foreign_files(format: str, recorded: Callable[[Random], str], monkeypatch: pytest.MonkeyPatch) -> None:
     random = Random(1)
     loaded = plain_ones = 0

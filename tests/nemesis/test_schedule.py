@@ -92,6 +92,7 @@ def test_every_run_draws_other_families_and_all_parts_of_them_come_up() -> None:
     assert len(parts) == 2 ** len(CLASSIC) - 1
 
 
+@pytest.mark.slow
 def test_plans_grow_with_the_run_and_fill_it() -> None:
     """Patterns too, and each part of a long run has families of its own."""
     duration = 30 * SECTION

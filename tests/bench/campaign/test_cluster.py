@@ -37,6 +37,7 @@ def address(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
         yield str(json.loads(Path("scheduler.json").read_text())["address"])
 
 
+@pytest.mark.slow
 def test_tests_run_there_and_what_is_kept_comes_back(address: str) -> None:
     bug = ("--bug", "previous-ping", "--faults", "none")
     assert main.run(["campaign", "ping_pong", "--seeds", "3", "--keep", "1", "--cluster", address, *bug]) == 1

@@ -46,6 +46,7 @@ def test_the_campaign_itself(seed: int) -> None:
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can mount a small disk")
+@pytest.mark.slow
 def test_a_full_disk(seed: int) -> None:
     runs = Path("runs")
     runs.mkdir()

@@ -46,6 +46,7 @@ def ran(tmp_path: Path) -> RunResult:
     return run(test, tmp_path / "run")
 
 
+@pytest.mark.slow
 def test_a_program_that_ends_by_itself_is_a_crash(tmp_path: Path) -> None:
     result = ran(tmp_path)
     assert (result.record.grade, result.exit_code) == ("crashed", 1)

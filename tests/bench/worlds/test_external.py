@@ -83,6 +83,7 @@ def of(schedule: Sequence[Fault]) -> Test:
     return changed(TEST, faults="by.json", schedule=tuple(schedule), time=2 * SECOND, operations=400, rate=200)
 
 
+@pytest.mark.slow
 def test_a_server_is_killed_and_paused_and_serves_again(root: Path) -> None:
     short = 200_000_000
     back = Trigger(moment="stop", follows=0, wait=short)
@@ -133,6 +134,7 @@ def test_a_kill_is_over_when_the_server_serves() -> None:
 
 
 @pytest.mark.skipif(shutil.which("cc") is None and shutil.which("gcc") is None, reason="there is no C compiler")
+@pytest.mark.slow
 def test_clocks_and_files_of_a_program_go_wrong() -> None:
     result = run(
         changed(
@@ -224,6 +226,7 @@ def test_a_server_that_does_not_start_is_an_error_that_shows_its_log() -> None:
         pass
 
 
+@pytest.mark.slow
 def test_a_server_that_is_never_ready_is_told_where_it_listens(tmp_path: Path) -> None:
     class Elsewhere(type(example().database)):  # type: ignore[misc]
         starts_within = 2.0

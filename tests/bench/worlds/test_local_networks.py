@@ -159,6 +159,7 @@ def test_the_best_network_is_found_by_trying(monkeypatch: pytest.MonkeyPatch) ->
 
 
 @needs_namespaces
+@pytest.mark.slow
 def test_packets_are_lost_late_and_captured(tmp_path: Path) -> None:
     made = Namespaces(["a", "b"], lambda _: None, capture=tmp_path / "network.pcap")
     with made.new_socket("a") as one, made.new_socket("b") as listening:

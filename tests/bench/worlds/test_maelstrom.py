@@ -126,6 +126,7 @@ def test_a_program_that_is_not_there_is_an_error_of_one_line() -> None:
 
 
 @linux
+@pytest.mark.slow
 def test_a_bundled_system_as_a_node() -> None:
     result = ran(f"{sys.executable} -m splitbrain maelstrom-node raft", "lin_kv", rate=100, faults="partition")
     assert result.record.grade == "valid"

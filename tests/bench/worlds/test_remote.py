@@ -99,6 +99,7 @@ def test_of_servers_on_hosts_a_fault_model_learns_whom_it_can_spare(made: sshd.H
     assert not any("memory" in warning for warning in record.warnings)
 
 
+@pytest.mark.slow
 def test_clocks_of_hosts_have_the_origin_of_the_run_in_common(made: sshd.Hosts) -> None:
     test = Test(
         system="cristian",
@@ -113,6 +114,7 @@ def test_clocks_of_hosts_have_the_origin_of_the_run_in_common(made: sshd.Hosts) 
     assert run(test).record.grade == "valid", f"although the hosts' clocks are {sshd.AHEAD} s apart"
 
 
+@pytest.mark.slow
 def test_a_world_leaves_no_process_directory_thread_or_descriptor_behind(made: sshd.Hosts, tmp_path: Path) -> None:
     test = example(world="remote", network="nftables", remote=sshd.reached(made, 2))
     directories, threads = left(), threading.active_count()
@@ -277,6 +279,7 @@ def test_a_host_that_dies_in_a_run_is_in_its_history_and_its_warnings(dying: ssh
     assert result.record.grade != "invalid", result.record.sentence
 
 
+@pytest.mark.slow
 def test_nothing_outlives_a_bench_that_is_killed(made: sshd.Hosts, tmp_path: Path) -> None:
     remote = sshd.reached(made, 2)
     command = [sys.executable, "-m", "splitbrain", "run", "ping_pong", "--world", "remote", "--seed", "1"]

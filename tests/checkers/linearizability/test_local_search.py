@@ -66,6 +66,7 @@ def test_it_stands_against_all_operations(monkeypatch: pytest.MonkeyPatch) -> No
     assert min(looked_at) < 100
 
 
+@pytest.mark.slow
 def test_it_is_explained_as_if_all_operations_were_at_hand(monkeypatch: pytest.MonkeyPatch) -> None:
     for seed in range(60):
         history = History(tuple(spoilt(seed)))

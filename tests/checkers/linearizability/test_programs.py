@@ -36,6 +36,7 @@ def test_programs_do_what_steps_do(name: str) -> None:
     assert said > 750
 
 
+@pytest.mark.slow
 def test_parts_of_a_history_show_that_there_is_no_order() -> None:
     """From any state: of what came before, nothing is known."""
     found = 0

@@ -129,6 +129,7 @@ def test_replicas_that_have_not_caught_up_are_not_compared() -> None:
 
 
 @pytest.mark.parametrize("workload", ["register", "set"])
+@pytest.mark.slow
 def test_without_faults_a_run_is_valid(workload: str) -> None:
     try:
         find(Redis.programs, {})

@@ -22,6 +22,7 @@ def ran(name: str, directory: Path | None = None, **options: Any) -> RunResult:
     return run(Test(system=f"small_services:{name}", **arguments), directory)
 
 
+@pytest.mark.slow
 def test_hold_ups_find_a_race_across_an_await(share: float) -> None:
     seeds = range(int(200 * share))
 
