@@ -28,7 +28,7 @@ def test_runs_are_judged_as_they_were(name: str, tmp_path: Path, monkeypatch: py
     """Broken invariants and liveness included, which no history shows."""
     monkeypatch.setattr(
         "splitbrain.bench.story.story.Inquiry.story", lambda *_, **__: None
-    )  # which takes most of the time
+    )  # It takes long.
     bugs = {bug: FOUND[f"{name}/{bug}"] for bug in system(name).bugs}
     for bug, (workload, seed, *_) in [*bugs.items()][:1]:
         for planted, expected in ((bug, "invalid"), (None, "valid")):
