@@ -119,6 +119,7 @@ def test_ctrl_c_that_is_told_twice_was_pressed_once(world: str) -> None:
     assert Path("runs/latest/report.html").exists()
 
 
+@pytest.mark.slow
 def test_a_file_that_cannot_be_written_costs_that_file_only() -> None:
     with start(FAILING, little_room(30_000)) as process:
         out, err = process.communicate()

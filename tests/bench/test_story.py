@@ -141,6 +141,7 @@ def test_the_point_of_no_return_is_marked(tmp_path: Path) -> None:
     assert "point of no return" in (result.directory / "report.html").read_text()
 
 
+@pytest.mark.slow
 def test_a_fault_is_only_blamed_where_runs_fail_with_it(tmp_path: Path) -> None:
     test = Test(system="lww", workload="eventual", bug="no-repair", seed=61)
     assert "this run passes. The message delays matter too" in told(run(test, tmp_path / "run")).note

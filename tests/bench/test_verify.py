@@ -45,6 +45,7 @@ def test_a_failure_of_chosen_requests_shows_how_to_see_it_again_and_no_more(
     assert command.startswith("  splitbrain replay runs/verify/")
 
 
+@pytest.mark.slow
 def test_with_hypothesis_a_failure_is_quick_and_keeps_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
 

@@ -84,6 +84,7 @@ def test_every_target_is_a_row() -> None:
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="it looks at the processor time of other processes as Linux has it")
+@pytest.mark.slow
 def test_the_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     tiny = rows.Series("length", "tiny", "operations", "columns", {30: SMALL}, 30, {30: "long ago"})
     monkeypatch.setattr(checker, "SERIES", (tiny,))

@@ -293,6 +293,7 @@ def same_natively(texts: list[bytes], format: str) -> int:
 
 
 @pytest.mark.skipif(not plain.NATIVE, reason="there is no native code here")
+@pytest.mark.slow
 def test_native_code_reads_the_same_json() -> None:
     random = Random(2)
     texts = [recorded_in_json(random).encode() for _ in range(300)]

@@ -103,6 +103,7 @@ def test_a_broken_solution_loses_the_case_with_a_reason(code: str, words: str) -
     assert failed.points == 0
 
 
+@pytest.mark.slow
 def test_a_failure_costs_one_case_and_its_command_shows_it_again(capsys: pytest.CaptureFixture[str]) -> None:
     pinging("print('hello', src)\nassert src != 'c7'")
     assert main.run(["lab", "check", "mine", "--case", "2", "--case", "no_network", "--seed", "8"]) == 1

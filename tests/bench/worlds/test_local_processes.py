@@ -93,6 +93,7 @@ def test_a_message_that_is_longer_than_any_may_be_is_an_error_that_names_it(monk
     ids=["Ctrl-C", "kill -9"],
 )
 @pytest.mark.parametrize(("network", "processes"), [("loopback", 3), ("namespaces", 4)])
+@pytest.mark.slow
 def test_processes_do_not_outlive_the_bench(
     tmp_path: Path,
     root: Path,
@@ -127,6 +128,7 @@ def recorded(root: Path) -> list[str]:
     return [line for record in root.glob(f"*/{owned.RECORD}") for line in record.read_text().splitlines()]
 
 
+@pytest.mark.slow
 def test_a_run_is_kept_and_judged_as_in_the_simulated_world(tmp_path: Path) -> None:
     test = Test(
         system="primary_backup", workload="kv", seed=1, faults="partition,kill", world="local", operations=60, rate=100

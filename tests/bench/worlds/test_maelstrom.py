@@ -72,6 +72,7 @@ def test_ids_that_are_given_out_twice_are_found() -> None:
 
 
 @linux
+@pytest.mark.slow
 def test_a_proxy_is_no_more_consistent_than_its_service() -> None:
     assert ran("proxy.py lww-kv", "lin_kv", operations=150).record.grade == "invalid"
     stale = ran("proxy.py seq-kv", "lin_kv", operations=150)
@@ -88,6 +89,7 @@ def test_a_broadcast_that_is_told_once_does_not_survive_a_partition() -> None:
 
 
 @linux
+@pytest.mark.slow
 def test_nodes_are_killed_and_paused_where_the_program_survives_it() -> None:
     result = ran(
         "proxy.py lin-kv", "lin_kv", system="maelstrom_restarts", faults="kill,pause,partition,messages", operations=150

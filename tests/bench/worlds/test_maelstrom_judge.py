@@ -67,6 +67,7 @@ def test_requests_are_passed_on_under_the_clients_name_and_nodes_talk_as_they_li
 
 @linux
 @pytest.mark.parametrize(("how", "validity"), [(" late", Validity.INVALID), ("", Validity.VALID)])
+@pytest.mark.slow
 def test_acknowledgements_credited_to_the_wrong_peer_are_found(how: str, validity: Validity, tmp_path: Path) -> None:
     cut = Fault(unit=0, family="partition", at=0, lasts=60 * SECOND, on="n0,n1", shape="isolate")
     result = ran(
@@ -113,6 +114,7 @@ def test_answers_of_the_wrong_type_are_a_finding() -> None:
 
 
 @linux
+@pytest.mark.slow
 def test_how_much_must_be_answered_can_be_said() -> None:
     total = (("availability", "total"),)
     assert ran("echo.py", "echo", options=total).record.grade == "valid"

@@ -133,6 +133,7 @@ def test_a_world_leaves_no_process_directory_thread_or_descriptor_behind(made: s
             assert host.rules() == ""
 
 
+@pytest.mark.slow
 def test_a_server_that_ends_by_itself_ends_the_run(made: sshd.Hosts, tmp_path: Path) -> None:
     test = example(world="remote", remote=sshd.reached(made, 2))
     with world_of(test, system, deploy(2, None), tmp_path) as world:
@@ -228,6 +229,7 @@ def dying(tmp_path: Path) -> Iterator[sshd.Hosts]:
 
 
 @pytest.mark.parametrize("silently", [False, True], ids=["with its connections", "without a word"])
+@pytest.mark.slow
 def test_a_host_that_dies_takes_its_server_with_it_and_the_run_goes_on(
     dying: sshd.Hosts, monkeypatch: pytest.MonkeyPatch, silently: bool
 ) -> None:
@@ -255,6 +257,7 @@ def test_a_host_that_dies_takes_its_server_with_it_and_the_run_goes_on(
         assert driver.notes("s1")[0] == 0
 
 
+@pytest.mark.slow
 def test_a_host_that_dies_in_a_run_is_in_its_history_and_its_warnings(dying: sshd.Hosts) -> None:
     def strike(progress: Progress) -> None:
         if progress.operations == 10 and dying.hosts[1].process.poll() is None:

@@ -185,6 +185,7 @@ while last[0] < int(sys.argv[1]):
 
 
 @compiled
+@pytest.mark.slow
 def test_one_who_dies_in_the_middle_of_a_change_is_not_waited_for(clock: ClockShim) -> None:
     clock.set(HOUR)
     clock._page.words[0] += 1
