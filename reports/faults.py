@@ -18,7 +18,7 @@ _DONE: Final = {
     "disk.torn": "killed, and an unsynced write may be torn",
     "power": "cut off from power",
 }
-"""What happens to the servers that a fault hits."""
+"""For each family of faults, the words for a server that it hits."""
 
 _BEGINS: Final = {
     "partition": "The network splits",

@@ -79,8 +79,6 @@ class Inquiry:
         With `tried`, the run is repeated without each fault that the story names, to find out whether it is needed.
         `minimal` says that shrinking has shown all faults to be needed.
         """
-        if self._record.grade not in ("invalid", "crashed"):
-            return None
         prepared = self._prepared
         stops = prepared.test.stop_on_violation
         watch = Watch(prepared.workload.checkers, bool(prepared.system.monitors)) if stops else None

@@ -89,7 +89,7 @@ class Explanation:
         return proofs
 
     def _claim(self, reason: Reason) -> str:
-        """What the reasons `via` prove."""
+        """The claim that the reasons `via` prove."""
         if reason.kind == RW:
             return f"{show(reason.value)} is older than {show(reason.later)} in {named(reason.key)}"
         if reason.witness >= 0:
@@ -97,7 +97,7 @@ class Explanation:
         return f"{self.names[reason.before]} began before {self.names[reason.after]} committed"
 
     def _done(self, t: int, keys: Sequence[Value] = ()) -> str:
-        """What a transaction did, to these keys if there are any."""
+        """The steps of a transaction in words, only those on these keys if any are given."""
         told = []
         for f, key, *rest in self.given.steps_of(t):
             value = _value(rest[0] if rest else None)

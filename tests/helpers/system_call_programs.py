@@ -28,7 +28,7 @@ from socket_programs import HERE, name_of, program
 
 
 def tried(function: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
-    """What it returns, or the name of what it raises."""
+    """The result of the function, or the name of the error that it raises."""
     try:
         return function(*args, **kwargs)
     except Exception as error:

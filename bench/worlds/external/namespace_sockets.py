@@ -39,7 +39,7 @@ _servers: Final[Counter[str]] = Counter()
 """For each address of a server, how many threads are in its network."""
 _NEW: Final = socket.socket.__init__
 _MAPPED: Final = "::ffff:"
-"""What a socket of IPv6 writes before an address of IPv4."""
+"""The prefix of an IPv4 address in the form of IPv6."""
 _lock: Final = threading.Lock()
 
 

@@ -289,7 +289,7 @@ _ESCAPED: Final = re.compile(r"\\(?:u([0-9a-fA-F]{4})|([0-3]?[0-7]{1,2})|(.))", 
 
 @lru_cache(1 << 14)
 def _atom(token: str) -> Form:
-    """What the token stands for. Raises `ValueError` if it is malformed, `EOFError` if it has no end."""
+    """The value of the token. Raises `ValueError` if it is malformed, `EOFError` if it has no end."""
     begin = token[0]
     if "1" <= begin <= "9" and token.isdecimal() and token.isascii() and len(token) < MAX_DIGITS:
         return int(token)  # as most are: times, which never come again
