@@ -20,9 +20,8 @@ from typing import Any, Final, TypeAlias
 from ...errors import HistoryError
 from ..history import History
 from ..operation import Outcome
-from .application.operations import operations_of
 from .notations.records import Record, Records
-from .rows.known_formats import constant
+from .rows.known_formats import history_of
 from .rows.table import Table
 
 Step: TypeAlias = list[Any]
@@ -45,9 +44,7 @@ def is_request(record: Mapping[str, Any]) -> bool:
 
 def read(records: Records) -> History:
     """The history in the records. Raises `HistoryError`."""
-    table = Table(records, Transactions(records))
-    reading = constant("etcd", len(table.lines))
-    return (operations_of(reading, table) if table.lines else History()).with_reading(reading)
+    return history_of(Table(records, Transactions(records), "etcd"))
 
 
 class Transactions:

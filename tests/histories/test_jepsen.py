@@ -330,21 +330,10 @@ GOOD_LOG = "1\t:invoke\t:read\tnil\n"
     ("text", "message"),
     [
         (GOOD + "[1 2]", ":2: an operation is no map"),
-        (GOOD + "{:process 0}", ":2: an operation without :type"),
-        (GOOD + "{:type :ok}", ":2: an operation without :process"),
-        (GOOD + "{:type 5}", ":2: :type is 5: it must be a name"),
-        (GOOD + "{:type :ok, :process 1.5}", ":2: :process is 1.5: it must be a name"),
-        (GOOD + "{:type :ok, :process true}", ":2: :process is true: it must be a name"),
-        (GOOD + "{:type :ok, :process 0, :f 5}", ":2: :f is 5: it must be a name"),
-        (
-            GOOD + "{:type :ok, :process 0, :time 1.5}",
-            ":2: :time is 1.5: it must be an integer of at most 64 bits",
-        ),
-        (
-            GOOD + "{:type :ok, :process 99999999999999999999}",
-            ":2: :process is 99999999999999999999: it must be an integer of at most 64 bits",
-        ),
-        (GOOD + "{:type :done, :process 0}", ":2: unknown type 'done': use invoke, ok, fail or info"),
+        (GOOD + "{:type :ok}", ":2: an operation without `process`"),
+        (GOOD + "{:type :ok, :process 1.5}", ":2: ok of process 1.5, which has no operation open"),
+        (GOOD + "{:type :ok, :process 0, :f 5}", ":2: ok of process 0 for 5 on None, but it invoked read"),
+        (GOOD + "{:type :ok, :process 0, :time 99999999999999999999}", ":2: the time 99999999999999999999 has more"),
         (GOOD + "\n{:type :ok, :process 1}", ":3: ok of process 1, which has no operation open"),
         (GOOD + "{:type :invoke, :process 1}", ":2: an invocation without field `f`"),
         (
@@ -360,7 +349,7 @@ GOOD_LOG = "1\t:invoke\t:read\tnil\n"
             GOOD + "{:type :ok, :process 0, :value " + "[" * 150 + "]" * 150 + "}",
             ":2: a value is nested deeper than 100: use a flatter one",
         ),
-        (GOOD + "{:type :ok, :process 0 :what 1}", ":2: what the nemesis did makes no sense: "),
+        (GOOD + "{:type :info, :process :nemesis :what 1}", ":2: what the nemesis did makes no sense: "),
         (GOOD + "}", ":2: not EDN: } closes nothing"),
         (GOOD.replace("}", "") + GOOD * 3, ":5: cut off: the map that begins on line 1 never ends"),
         (GOOD + GOOD.replace("}", ' "}') + GOOD * 3, ":2: cut off: a string never ends"),
@@ -382,6 +371,13 @@ def test_line_and_reason(text: str, message: str, tmp_path: Path) -> None:
     with pytest.raises(HistoryError) as raised:
         load(path)
     assert str(raised.value).startswith(f"{path}{message}")
+
+
+def test_maps_that_jepsen_does_not_write_are_read_like_other_records(loaded: Loaded) -> None:
+    assert loaded(GOOD + "{:process 0}").warnings == ("lines that are no operations were left out: 1, the first is 2",)
+    assert [(op.outcome, op.output) for op in loaded(GOOD + "{:type :done, :process 0, :value 3}")] == [("ok", 3)]
+    seconds = "{:process 0, :type :invoke, :f :read, :time 0.5} {:process 0, :type :ok, :f :read, :time 1.5}"
+    assert loaded(seconds).span == (500_000_000, 1_500_000_000)
 
 
 def test_a_log_without_operations() -> None:

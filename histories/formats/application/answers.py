@@ -16,6 +16,7 @@ from ...history import History
 from ...operation import Value, is_of_lock
 from ...reading import ALL, ECHO, MEANINGS, Reading
 from ...value import to_value
+from ..rows.numbering import combinations, recoded
 from ..vocabulary import COMPARING, COUNTING, READING
 
 _STORES = ({"read", "write"}, {"get", "put"}, {"get", "append"}, {"get", "put", "append"})
@@ -98,9 +99,7 @@ class Answers:
 
     def decoded(self, answer: Any) -> Any:
         """The written value that the answer spells in another way, such as 5 for `b'5'`; else the answer itself."""
-        if type(answer) is tuple and all(
-            each in self.written for each in answer
-        ):  # the elements of a set, and no bytes
+        if type(answer) is tuple and self.written >= {*answer}:  # the elements of a set, and no bytes
             return answer
         for each in _spellings(answer):
             if type(each) is str and each.removeprefix("-").isdecimal() and len(each) < 20 and self.are_numbers:
@@ -175,13 +174,11 @@ def _value(said: str) -> Value:
 
 def _with_one_key(history: History) -> History:
     """The history with the key 1 also where it is written `"1"`, as clients in different languages do."""
-    columns = history.columns
-    keys = {columns.values[number]: number for number in distinct(columns.key)}
-    texts = {keys[text]: number for key, number in keys.items() if type(key) is int and (text := str(key)) in keys}
-    if not texts:
+    keys = {key for (key,) in combinations(history.columns, "key")}
+    numbers = {str(key): key for key in keys if type(key) is int and str(key) in keys}
+    if not numbers:
         return history
-    changed = replace(columns, key=array("i", map(texts.get, columns.key, columns.key)))
-    key = columns.values[min(texts.values())]
+    changed, key = recoded(history.columns, "key", lambda key: numbers.get(key, key)), min(numbers.values())
     return history.with_columns(changed, f'keys are numbers here and texts there: "{key}" was taken for {key}')
 
 
@@ -200,9 +197,7 @@ def _spellings(answer: Any) -> Iterator[Any]:
         with suppress(ValueError, SyntaxError, RecursionError, MemoryError, msgspec.DecodeError):
             found = literal_eval(answer) if answer.startswith(("b'", 'b"', "'")) else msgspec.json.decode(answer)
             if isinstance(found, dict):
-                yield from (
-                    v for name, v in found.items() if len(found) == 1 or name.lower() in ("value", "val", "data")
-                )
+                yield from (v for n, v in found.items() if len(found) == 1 or n.lower() in ("value", "val", "data"))
             yield found.decode() if isinstance(found, bytes) else found
         with suppress(ValueError):
             yield a2b_base64(answer, strict_mode=True).decode()

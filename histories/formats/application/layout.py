@@ -1,23 +1,52 @@
 """Finds the records of each operation, and the order of calls and returns."""
 
+from collections import defaultdict
 from collections.abc import Sequence
-from typing import Any
+from itertools import accumulate, pairwise
+from operator import sub
+from typing import Any, Final
+
+from msgspec import Struct
 
 from ....errors import HistoryError
 from ...reading import Reading, word
 from ..jepsen.forms import are_steps
 from ..notations.lines import left_out
 from ..notations.times import nanoseconds, never_came, span
-from ..rows.pairing import Events, Layout
 from ..rows.table import Table, picked
 from ..vocabulary import CONNECT_ERROR, NEMESIS, UNITS, known_meaning
 
+MAX_OPEN: Final = 1000
+"""How many operations one process may have open. Each completion looks at all of them."""
+
+SLACK: Final = 100
+"""Jepsen's times may go back by a hundredth of the whole, because its threads race for their place in the file."""
+
+
+class Layout(Struct):
+    """For each operation, the rows and the times (nanoseconds) of its invocation and its completion.
+
+    `order` is as of `in_time_order`, and empty if the times decide. `faults` has row and time of the nemesis' records.
+    """
+
+    asked: list[int] = []
+    answered: list[int | None] = []
+    order: list[int] = []
+    invoked: list[int] = []
+    completed: list[int | None] = []
+    faults: list[tuple[int, int]] = []
+    warnings: list[str] = []
+
 
 def layout_of(reading: Reading, table: Table) -> Layout:
-    """The operations in the table. The order of whole operations is left to `in_time_order`."""
+    """The operations in the table. Raises `HistoryError`."""
     meanings = ("f", "type", "client", "id", "time", "index") if reading.invocations else ("f", "call", "return")
     key = [*map(reading.fields.get, (*meanings, "duration")), reading.units, reading.invocations]
-    return table.kept(key, lambda: (_of_events if reading.invocations else _of_operations)(reading, table))
+    found = table.kept(key, lambda: (_of_events if reading.invocations else _of_operations)(reading, table))
+    for row, call, end in zip(found.asked, found.invoked, found.completed, strict=True):
+        if end is not None and end < call:
+            raise table.blame(row, f"it ended at {end}, before it began at {call}")
+    return found
 
 
 def functions_of(reading: Reading, table: Table) -> list[Any]:
@@ -62,35 +91,101 @@ def _of_operations(reading: Reading, table: Table) -> Layout:
             end = ends[place] = min(call + took, 2**63 - 1)
         if end == 0 < call:
             ends[place] = None
-        elif end is not None and end < call:
-            raise table.blame(row, f"it ended at {end}, before it began at {call}")
     others = [table.lines[row] for row, name in enumerate(f) if not name]
     return Layout(rows, [*rows], [], calls, ends, warnings=left_out(others))
 
 
 def _of_events(reading: Reading, table: Table) -> Layout:
+    """Unless every event has a time, positions stand in."""
     fields = reading.fields
     f, types = functions_of(reading, table), table.first(fields["type"])
     clients, who = table.joined(fields.get("client", ())), table.joined(fields.get("id") or fields.get("client", ()))
     kinds = {each: "invoke" if word(each) in reading.invocations else word(each) for each in {*types}}
-    rows, others, waiting = [], [], set()
+    rows, faults, others, waiting = [], [], [], set()
     for row, kind in enumerate(types):
-        if kind == CONNECT_ERROR and clients[row] != NEMESIS:
-            continue
         if who[row] is None and kinds[kind] in ("invoke", "ok", "fail") and (f[row] or kind == kinds[kind]):
             raise table.blame(row, f"an operation without `{'+'.join(fields.get('id') or fields['client'])}`")
-        if kinds[kind] == "invoke":
+        if clients[row] == NEMESIS:
+            faults.append(row)
+        elif kinds[kind] == "invoke":
             waiting.add(who[row])
-        elif kind is not None and (who[row] in waiting or (known_meaning(kind) and who[row] is not None)):
-            waiting.discard(who[row])
-        elif not f[row] and clients[row] != NEMESIS:
-            others.append(table.lines[row])
+            rows.append(row)
+        elif kind == CONNECT_ERROR:
             continue
-        rows.append(row)
-    times: Any = dict(zip(rows, _times(reading, table, "time", rows), strict=True))
-    keys, values = (table.first([name] if name in table else []) for name in ("key", "value"))
-    types, indexes = [*map(kinds.get, types)], table.first(fields.get("index", ()))
-    events = Events(table.source.path, table.format, table.lines, who, types, f, keys, values, times, indexes)
-    found = events.layout(*([row for row in rows if (clients[row] == NEMESIS) is wanted] for wanted in (False, True)))
-    found.warnings[:0] = left_out(others)
+        elif f[row] or (kind is not None and (who[row] in waiting or (known_meaning(kind) and who[row] is not None))):
+            waiting.discard(who[row])
+            rows.append(row)
+        else:
+            others.append(table.lines[row])
+    times: Any = dict(zip(rows + faults, _times(reading, table, "time", rows + faults), strict=True))
+    rows, by = _sorted(table, rows, times, table.first(fields.get("index", ())), who, [*map(kinds.get, types)])
+    if None in times.values():
+        times = {row: place for place, row in enumerate(rows + faults if by else sorted(times))}
+    found = _paired(table, rows, who, [*map(kinds.get, types)], f)
+    found.faults = sorted(((row, times[row]) for row in faults), key=lambda each: each[bool(by)])
+    found.invoked, found.completed = picked(times, found.asked), picked(times, found.answered)
+    found.order = [] if by == "time" else found.order
+    found.warnings = left_out(others) + [f"the lines are not in the order of the {by}, and were sorted by it"] * bool(
+        by
+    )
+    return found
+
+
+def _sorted(table: Table, rows: list[int], time: Any, index: Any, who: Any, kinds: Any) -> tuple[list[int], str]:
+    """The events in the order of their indexes, or else of their times; and which of the two changed the order."""
+    if len({index[row] for row in rows if type(index[row]) is int}) == len(rows):
+        found = sorted(rows, key=index.__getitem__)
+        return found, "index" * (found != rows)
+    times = picked(time, rows)
+    slack = (max(times) - min(times)) // SLACK if table.format == "jepsen" and None not in times else 0
+    if None in times or max(map(sub, accumulate(times, max), times)) <= slack:
+        return rows, ""
+    if kinds[rows[-1]] == "invoke" and all(earlier >= later for earlier, later in pairwise(times)):
+        return rows[::-1], "time"  # the newest line is the first
+    last: dict[Any, int] = {}
+    for row in rows:
+        before, last[who[row]] = last.get(who[row], row), row
+        if time[before] > time[row]:
+            why = ", and ".join(f"at {time[each]} ns on line {table.lines[each]}" for each in (before, row))
+            raise table.blame(
+                row, f"process {who[row]} was {why}: sort the lines, and say --fields time= to go by them"
+            )
+    return sorted(rows, key=time.__getitem__), "time"
+
+
+def _paired(table: Table, rows: list[int], who: Sequence[Any], kinds: Sequence[Any], f: Sequence[Any]) -> Layout:
+    """A process that invokes again has given up its open operation, except in the format `events`.
+
+    There it may have several open, and a completion belongs to the one that it repeats.
+    """
+    key, value = (table.first([name] if name in table else []) for name in ("key", "value"))
+    found, open_ = Layout(), defaultdict[Any, dict[int, int]](dict)
+    for row in rows:
+        waiting = open_[who[row]]
+        if kinds[row] == "invoke":
+            if f[row] is None or len(waiting) == MAX_OPEN:
+                why = f"process {who[row]} has {MAX_OPEN} operations open: give each a process of its own"
+                raise table.blame(row, "an invocation without field `f`" if f[row] is None else why)
+            if table.format != "events":
+                waiting.clear()
+            waiting[row] = len(found.asked)
+            found.order.append(len(found.asked))
+            found.asked.append(row)
+            found.answered.append(None)
+            continue
+        fitting = [each for each in waiting if f[row] is None or (f[row] == f[each] and key[row] in (None, key[each]))]
+        if len(fitting) > 1:
+            fitting = [each for each in fitting if value[each] == value[row]] or fitting
+        if len(fitting) != 1:
+            why, last = ", which has no operation open", [*waiting][-1:]
+            if fitting:
+                lines = " and ".join(str(table.lines[each]) for each in fitting)
+                why = f" fits not exactly one of its open operations, of lines {lines}: give each a process of its own"
+            elif last:
+                invoked = f"{f[last[0]]} on {key[last[0]]!r} on line {table.lines[last[0]]}"
+                why = f" for {f[row]} on {key[row]!r}, but it invoked {invoked}"
+            raise table.blame(row, f"{kinds[row]} of process {who[row]}{why}")
+        number = waiting.pop(fitting[0])
+        found.answered[number] = row
+        found.order.append(~number)
     return found

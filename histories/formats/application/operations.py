@@ -6,12 +6,11 @@ from functools import cache
 from itertools import chain
 from typing import Any, Final
 
-from ...event import NemesisEvent
 from ...history import History
 from ...operation import BY_KEY, Value
 from ...reading import Reading, word
 from ..jepsen.forms import key_of, text_of, value_of
-from ..jepsen.nemesis import Nemesis
+from ..jepsen.nemesis import faults
 from ..jepsen.value_conventions import MisreadError, understood
 from ..notations.lines import connect_errors
 from ..rows.moments import in_time_order
@@ -22,6 +21,9 @@ from .layout import functions_of, layout_of
 
 PARTS: Final = {**dict.fromkeys(sorted(COMPARING), ("expected", "new")), "transfer": ("source", "target", "amount")}
 """Operations with several inputs, and the meaning of each."""
+
+_ANSWERING_APART: Final = OPERATIONS.keys() - READING - {"txn"}
+"""Operations for which a `value` of the whole operation is the input, and no answer."""
 
 
 class Cells:
@@ -68,9 +70,7 @@ class Cells:
         found = self.answered("output", "value")
         if self.fields("value") and not self.reading.invocations:
             rows = zip(self.kinds, self.answered("output"), found, strict=True)
-            found = [
-                any_ if kind in READING or kind == "txn" or kind not in OPERATIONS else own for kind, own, any_ in rows
-            ]
+            found = [own if kind in _ANSWERING_APART else any_ for kind, own, any_ in rows]
         for row, swapped in self.marked("swapped"):
             found[row] = swapped if self.kinds[row] == "cas" else found[row]
         for row, fence in self.marked("fence"):
@@ -112,7 +112,7 @@ def operations_of(reading: Reading, table: Table) -> History:
 
 def _history(cells: Cells) -> History:
     reading, table, layout = cells.reading, cells.table, cells.layout
-    lines, outputs = picked(table.lines, layout.asked), cells.outputs()
+    outputs = cells.outputs()
     outcomes = _outcomes(cells, outputs)
     for row, version in cells.marked("versionfound"):
         outputs[row] = (outputs[row], version) if cells.kinds[row] in READING else True
@@ -125,34 +125,38 @@ def _history(cells: Cells) -> History:
     keys = [later if key is None else key for key, later in both]
     if any(normal(field)[0].endswith(("url", "uri")) for field in cells.fields("key")):
         keys = [re.sub(r"^\w+://[^/]*|/$", "", key) if isinstance(key, str) else key for key in keys]
+    stated = cells.answered("stated")
     given: dict[str, Sequence[Any]] = {
         "process": clients,
         "f": cells.f,
         "key": [key if type(key) is str else key_of(key) for key in keys],
         "input": cells.inputs(),
-        "output": [output if outcome == "ok" else None for output, outcome in zip(outputs, outcomes, strict=True)],
+        "output": [
+            v if ended == "ok" or own else None for v, ended, own in zip(outputs, outcomes, stated, strict=True)
+        ],
         "outcome": outcomes,
         "invoked": layout.invoked,
         "completed": completed,
         "node": [None if node is None else text_of(node) for node in cells.asked("node")],
         "error": [None if is_blank(error) or error in ("OK", "ok") else text_of(error) for error in cells.errors()],
-        "line": lines,
+        "line": picked(table.lines, layout.asked),
+        "last line": picked(table.lines, layout.answered),
     }
-    order, coarse = (layout.order, layout.coarse) if layout.order else in_time_order(clients, layout.invoked, completed)
+    order, coarse = (layout.order, False) if layout.order else in_time_order(clients, layout.invoked, completed)
     unconnected = [row for row, kind in enumerate(table.first(cells.fields("type"))) if kind == CONNECT_ERROR]
-    columns, splits = in_columns(
-        table.source.path, given, order, picked(everyone, unconnected), table.format != "events"
-    )
+    are_events = table.format == "events"
+    columns, splits = in_columns(table.source.path, given, order, picked(everyone, unconnected), not are_events)
     warnings = [*table.source.warnings, *layout.warnings, *splits, *connect_errors(len(unconnected))]
-    if reading.invocations and cells.fields("value"):
-        has_keys = bool(cells.fields("key")) or table.format == "events"
-        own = picked(cells.answered("output"), (each for each in order if each >= 0))
-        try:
-            found = understood(columns, [each is not None for each in own], has_keys, (), warnings, reading.names)
-        except MisreadError as error:
-            raise table.blame(layout.asked[order[error.rank]], error.reason) from None
-        columns, warnings = found.columns, [*found.warnings]
-    return History.from_columns(columns, [*_faults(cells)], warnings, coarse=coarse, initial=_initial(cells))
+    names, values = (table.first(cells.fields(*each)) for each in (("f", "type"), ("value", "input")))
+    nemesis = faults(((str(names[row]), values[row], time) for row, time in layout.faults), once=are_events)
+    history = History.from_columns(columns, [*nemesis], warnings, coarse=coarse, initial=_initial(cells))
+    if not reading.invocations or not cells.fields("value", "stated"):
+        return history
+    own = [each is not None for each in picked(cells.answered("stated", "output"), (n for n in order if n >= 0))]
+    try:
+        return understood(history, own, are_events or bool(cells.fields("key")), reading.names)
+    except MisreadError as error:
+        raise table.blame(layout.asked[order[error.rank]], error.reason) from None
 
 
 def _outcomes(cells: Cells, outputs: list[Any]) -> list[str]:
@@ -160,10 +164,9 @@ def _outcomes(cells: Cells, outputs: list[Any]) -> list[str]:
 
     @cache
     def ending(f: str, *said: Any) -> str:
+        words = cells.reading.outcomes.get(f, {})
         pairs = zip(endings, said, strict=True)
-        found = {
-            cells.reading.outcomes.get(f, {}).get(word(v)) for (at, _), v in pairs if v is not None or at == "outcome"
-        }
+        found = {words.get(word(v), v) for (at, _), v in pairs if v is not None or at == "outcome"}
         return next((each for each in ("absent", "fail", "info") if each in found), "ok")
 
     endings = [*cells.endings()]
@@ -186,13 +189,6 @@ def _client(client: Any, row: int) -> int | str:
     if type(client) in (int, float) and -(2**63) <= client < 2**63 and client == int(client):
         return int(client)
     return f"record {row + 1}" if client is None else text_of(client)
-
-
-def _faults(cells: Cells) -> Iterator[NemesisEvent]:
-    nemesis = Nemesis(once=cells.table.format == "events")
-    names, values = (cells.table.first(cells.fields(*each)) for each in (("f", "type"), ("value", "input")))
-    for row, time in cells.layout.faults:
-        yield from nemesis.events(str(names[row]), values[row], time)
 
 
 def _initial(cells: Cells) -> Value:

@@ -9,10 +9,15 @@ from decimal import Decimal
 from fractions import Fraction
 from typing import Any
 
+import msgspec
+
 from ....errors import HistoryError
+from ...event import NemesisEvent
 from ...operation import Value
 from ...value import ATOMS, MAX_DEPTH
 from ..notations.edn import Keyword, Symbol, Tagged, write
+
+_FIELDS = (":process", ":type", ":outcome", ":f", ":key", ":value", ":time", ":index", ":node", ":error")
 
 
 def value_of(form: Any, depth: int = MAX_DEPTH) -> Value:
@@ -34,6 +39,26 @@ def value_of(form: Any, depth: int = MAX_DEPTH) -> Value:
     if isinstance(form, Tagged):
         return form.tag, value_of(form.form, depth - 1)
     return form  # type: ignore[no-any-return]
+
+
+def record_of(fields: dict[Any, Any]) -> dict[str, Any]:
+    """The record in a map with Jepsen's fields. `stated` marks an answer that was given as `:output`.
+
+    Raises `HistoryError`.
+    """
+    found: dict[str, Any] = {name[1:]: value_of(fields[name]) for name in _FIELDS if name in fields}
+    found["type"] = found.pop("outcome", None) or found.get("type")
+    if type(fields.get(":value")) is Keyword and found["type"] in ("fail", "info") and found.get("error") is None:
+        found["error"] = found["value"]
+    if ":output" in fields and found["type"] != "invoke":
+        found |= {"value": value_of(fields[":output"]), "stated": True}
+    if ":what" in fields and found.get("process") == "nemesis":
+        event = {name: value_of(fields.get(f":{name}")) for name in NemesisEvent.__struct_fields__}
+        try:
+            found["value"] = msgspec.convert(event | {"time": 0, "targets": event["targets"] or ()}, NemesisEvent)
+        except msgspec.ValidationError as error:
+            raise HistoryError(f"what the nemesis did makes no sense: {error}") from None
+    return found
 
 
 def text_of(value: Value) -> str:

@@ -4,8 +4,9 @@
     {:type :ok, :f :cas, :value [1 5], :process 5, :time 1273578614803, :index 1}
     {:type :info, :f :start-partition, :value nil, :process :nemesis, :time 1276528267050, :index 2}
 
-One map per operation's invocation and completion, in real-time order, one after the other or in a vector or list; each
-may have a tag such as `#jepsen.history.Op`. Porcupine's have a `:key`. For what the fields mean see `ops`.
+One map for each invocation and completion, in real-time order, one after the other or in a vector or list; each may
+have a tag such as `#jepsen.history.Op`. Jepsen's tools pass over our own fields: `:key` and `:node`; `:outcome` and
+`:output`, where `:type` and `:value` say something else; and the fields of a `NemesisEvent`.
 """
 
 import re
@@ -13,22 +14,22 @@ from collections.abc import Iterator
 from itertools import chain
 from typing import Any, Final
 
+from msgspec.structs import asdict
+
 from ....errors import HistoryError
 from ...event import Completion, Event, Invocation
 from ...history import History
-from ...operation import Value
 from ...reading import NO_OPTIONS, Options
 from ...value import to_value
 from ..notations import edn
 from ..notations.lines import Source
-from ..rows.known_formats import constant, is_complete, names_fields, read_natively
+from ..rows.known_formats import history_of, is_complete, names_fields, read_natively
 from ..rows.table import Table
 from ..vocabulary import NEMESIS, words
-from .forms import value_of
-from .ops import history, op
+from .forms import record_of, value_of
 
 _FIELDS: Final = words(":process :type :f :value :key :time :index :node :error :output :outcome")
-_TYPES: Final = (":invoke", ":ok", ":fail", ":info", None)
+_TYPES: Final = (":invoke", ":ok", ":fail", ":info")
 
 
 def read(path: str, data: bytes, options: Options = NO_OPTIONS) -> History | Table:
@@ -39,36 +40,38 @@ def read(path: str, data: bytes, options: Options = NO_OPTIONS) -> History | Tab
     if not names_fields(options) and (plain := read_natively(data, "jepsen")):
         return plain
     source = Source(path)
-    records: list[tuple[int, dict[str, Any]]] = []
-    text = decoded(path, data)
+    maps = [*_maps(source, decoded(path, data))]
+    own = [each for _, each in maps if each.get(":process") not in (f":{NEMESIS}", NEMESIS)]
+    unused = [str(value_of(name)) for name in dict.fromkeys(chain.from_iterable(own)) if name not in _FIELDS]
+    if not names_fields(options) and all(map(_is_op, own)):
+        try:
+            found = history_of(Table(source, (record_of(each) for source.number, each in maps), "jepsen"), unused)
+            if is_complete(found, "jepsen", unused):
+                return found
+        except HistoryError as error:
+            if not unused:
+                raise (error if error.path else source.blame(error.reason)) from None
+    return Table(source, (_with_names(each) for source.number, each in maps), "jepsen")
+
+
+def _maps(source: Source, text: str) -> Iterator[tuple[int, dict[str, Any]]]:
+    """Each map in the text, with its line."""
     try:
-        for number, form in edn.elements(path, text):
-            source.number = number
-            fields = edn.untagged(form)
-            if not isinstance(fields, dict):
-                raise HistoryError("an operation is no map")
-            records.append((number, fields))
+        for number, form in edn.elements(source.path, text):
+            if not isinstance(fields := edn.untagged(form), dict):
+                raise HistoryError("an operation is no map", source.path, number)
+            yield number, fields
     except edn.CutOffError as error:
         if error.begun <= text.rstrip().count("\n"):
             raise  # not the last line is torn but an earlier one, and all that follows seems to be part of it
         source.torn = error
         source.warnings.append(f"the file is torn on line {error.line}, its end was left out: {error.reason}")
-    except HistoryError as error:
-        raise (error if error.path else source.blame(error.reason)) from None
-    own = [each for _, each in records if each.get(":process") not in (f":{NEMESIS}", NEMESIS)]
-    unused = [str(value_of(name)) for name in dict.fromkeys(chain.from_iterable(own)) if name not in _FIELDS]
-    is_jepsen = all(each.get(":type") in _TYPES and each.get(":outcome") in _TYPES for each in own)
-    if not names_fields(options) and (
-        is_jepsen or (not unused and any(each.get(":type") == ":invoke" for each in own))
-    ):
-        try:
-            found = history(source, [number for number, _ in records], [op(each) for source.number, each in records])
-            if is_complete(found, "jepsen", unused):
-                return found.with_reading(constant("jepsen", len(records), unused))
-        except HistoryError as error:
-            if not unused or (unused == ["what"] and ":f" in own[0]):
-                raise (error if error.path else source.blame(error.reason)) from None
-    return Table(source, (_with_names(fields) for source.number, fields in records), "jepsen")
+
+
+def _is_op(fields: dict[str, Any]) -> bool:
+    """Whether the map has a process, and its type and time are as Jepsen writes them."""
+    has_type = fields.get(":type") in _TYPES and fields.get(":outcome", ":ok") in _TYPES
+    return has_type and ":process" in fields and isinstance(fields.get(":time"), int | None)
 
 
 def _with_names(form: edn.Form) -> Any:
@@ -95,72 +98,42 @@ def write(history: History) -> bytes:
     cannot be written.
     """
     invoked: dict[int, Invocation] = {}
-    lines = (_line(index, event, invoked) for index, event in enumerate(history.events()))
+    maps = ({"index": index, **_fields(event, invoked)} for index, event in enumerate(history.events()))
     try:
-        return "".join(lines).encode()
+        return "".join(f"{{{', '.join(map(_entry, each, each.values()))}}}\n" for each in maps).encode()
     except UnicodeEncodeError:
         raise HistoryError("a string holds half of a surrogate pair, which is not text: replace it") from None
     except ValueError:
         raise HistoryError("an integer has more than 4300 digits: use a string") from None
 
 
-_KEYWORD: Final = re.compile("[A-Za-z][A-Za-z0-9_-]*")
+def _entry(name: str, value: Any) -> str:
+    is_keyword = name in ("type", "process", "f", "outcome") and re.fullmatch("[A-Za-z][A-Za-z0-9_-]*", str(value))
+    return f":{name} :{value}" if is_keyword else f":{name} {edn.write(to_value(value))}"
 
 
-def _line(index: int, event: Event, invoked: dict[int, Invocation]) -> str:
-    fields = {"index": str(index)} | dict(_fields(event, invoked))
-    return "{" + ", ".join(f":{name} {text}" for name, text in fields.items()) + "}\n"
-
-
-def _fields(event: Event, invoked: dict[int, Invocation]) -> Iterator[tuple[str, str]]:
-    """The names and values, in EDN, of the fields of an event's line. Notes what is invoked."""
+def _fields(event: Event, invoked: dict[int, Invocation]) -> dict[str, Any]:
+    """The fields of an event's line. Notes what is invoked."""
     if isinstance(event, Invocation):
         invoked[event.operation] = event
-        yield from {"type": ":invoke", "process": str(event.process), "f": _keyword(event.f)}.items()
-        yield "key", _edn(event.key)
-        yield "value", _edn(event.input)
-        optional: dict[str, Value] = {"node": event.node}
+        fields = {"type": "invoke", "process": event.process, "f": event.f, "key": event.key, "value": event.input}
+        optional: dict[str, Any] = {"node": event.node}
     elif isinstance(event, Completion):
-        asked = invoked.pop(event.operation)
-        optional = {"error": event.error}
-        yield from _completed(asked, event).items()
+        fields, optional = _completed(invoked.pop(event.operation), event), {"error": event.error}
     else:
         f = f"{event.what}-{event.fault}" if event.fault else event.what
-        yield from {"type": ":info", "process": ":nemesis", "f": _keyword(f)}.items()
-        yield "value", _edn(event.detail)
-        optional = {name: getattr(event, name) for name in ("what", "unit", "fault", "detail")}
-        optional["targets"] = event.targets or None
-    yield "time", str(event.time)
-    for name, value in optional.items():
-        if value is not None:
-            yield name, _edn(value)
+        fields, optional = {"type": "info", "process": NEMESIS, "f": f, "value": event.detail}, asdict(event)
+    return fields | {"time": event.time} | {name: each for name, each in optional.items() if each not in (None, ())}
 
 
-def _completed(asked: Invocation, event: Completion) -> dict[str, str]:
-    ok, output = event.outcome == "ok", _edn(event.output)
-    refused = ok and asked.f == "cas" and event.output is False
-    value = event.output if ok and asked.f != "cas" and event.output is not None else asked.input
-    fields = {
-        "type": ":fail" if refused else f":{event.outcome}",
-        "process": str(event.process),
-        "f": _keyword(asked.f),
-        "key": _edn(asked.key),
-        "value": _edn(value),
-    }
-    if refused:
-        fields["outcome"] = ":ok"
+def _completed(asked: Invocation, event: Completion) -> dict[str, Any]:
+    ok, output = event.outcome == "ok", event.output
+    value = output if ok and asked.f != "cas" and output is not None else asked.input
+    fields = {"type": event.outcome, "process": event.process, "f": asked.f, "key": asked.key, "value": value}
+    if ok and asked.f == "cas" and output is False:
+        fields |= {"type": "fail", "outcome": "ok"}
     if asked.f in ("cas", "read", "get", "txn"):
-        is_implied = event.output is True if asked.f == "cas" else output == _edn(value)
+        is_implied = output is (True if asked.f == "cas" else value)
     else:
-        is_implied = event.output is None and (asked.input is None or asked.f in ("write", "put", "enqueue", "append"))
-    if not (is_implied if ok else event.output is None):
-        fields["output"] = output
-    return fields
-
-
-def _keyword(name: str) -> str:
-    return f":{name}" if _KEYWORD.fullmatch(name) else edn.write(name)
-
-
-def _edn(value: Any) -> str:
-    return edn.write(to_value(value))
+        is_implied = output is None and (asked.input is None or asked.f in ("write", "put", "enqueue", "append"))
+    return fields if (is_implied if ok else output is None) else fields | {"output": output}

@@ -4,25 +4,24 @@
     INFO  jepsen.util - 3	:info	:cas	:timed-out
 
 One line per invocation and completion: what the logger puts first, then process, type, function, value in EDN, and
-sometimes what the client threw, as it is. Other lines are passed over. For what it all means see `ops`; there are no
-times.
+sometimes what the client threw, as it is. Other lines are passed over. There are no times.
 """
 
 import re
 from contextlib import suppress
 from functools import lru_cache
-from typing import Final
+from typing import Any, Final
 
 from ....errors import HistoryError, UsageError
 from ...history import History
 from ...reading import NO_OPTIONS, Options
 from ..notations import edn
 from ..notations.lines import Source, left_out
-from ..rows.known_formats import constant, names_fields
+from ..rows.known_formats import history_of, names_fields
+from ..rows.table import Table
 from ..vocabulary import NEMESIS
-from .forms import text_of, value_of
+from .forms import record_of, text_of, value_of
 from .history import decoded
-from .ops import Op, history, op
 
 LINE: Final = re.compile(
     r"""(?:^|(?<=\s)) (?: (-?[0-9]{1,18}|:nemesis)\s+ | (:?[A-Za-z][\w.-]*|"[\w.-]+")\t )
@@ -44,7 +43,7 @@ def read(path: str, data: bytes, options: Options = NO_OPTIONS) -> History:
         raise UsageError("--fields is for records with names: a log of Jepsen has none")
     source = Source(path)
     *lines, last = decoded(path, data).split("\n")
-    ops: dict[int, Op] = {}
+    ops: dict[int, dict[str, Any]] = {}
     others: list[int] = []
     try:
         for source.number, line in enumerate(lines, 1):
@@ -66,11 +65,11 @@ def read(path: str, data: bytes, options: Options = NO_OPTIONS) -> History:
     if not ops:
         raise HistoryError("no line is an operation, `process :type :f value`", path)
     source.warnings += left_out(others)
-    return history(source, [*ops], [*ops.values()]).with_reading(constant("jepsen-log", len(ops)))
+    return history_of(Table(source, (each for source.number, each in ops.items()), "jepsen-log"))
 
 
 @lru_cache(1 << 14)  # most lines of a log repeat another
-def _op(process: str, name: str | None, kind: str, f: str, text: str | None) -> Op:
+def _op(process: str, name: str | None, kind: str, f: str, text: str | None) -> dict[str, Any]:
     """After the function stand a value in EDN, and whatever a client threw, as it printed that."""
     who = name.strip(':"') if name else NEMESIS if process == ":nemesis" else int(process)
     try:
@@ -83,4 +82,4 @@ def _op(process: str, name: str | None, kind: str, f: str, text: str | None) -> 
         with suppress(HistoryError):
             form, rest = edn.first("", 0, error)
             error = error if rest.strip() else text_of(value_of(form))  # a keyword loses its colon
-    return op({":process": who, ":type": kind, ":f": f, ":value": value, ":error": error})
+    return record_of({":process": who, ":type": kind, ":f": f, ":value": value, ":error": error})

@@ -6,36 +6,25 @@
 * The value of an `ok` is the answer, or the input again where there is none. A compare-and-set that is `ok` has set.
 """
 
-from array import array
-from collections.abc import Iterable, Mapping, Sequence
-from itertools import count
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import compress, count
 from typing import Any, Final, TypeGuard
 
 from msgspec.structs import replace
 
 from ....errors import HistoryError
-from ...column_functions import distinct, picked
-from ...column_functions import kinds as distinct_rows
-from ...columns import OUTCOMES, Columns
+from ...columns import Columns
 from ...event import Event, Invocation, NemesisEvent
 from ...history import History
 from ...operation import Value
-from ..vocabulary import COUNTING, READING, WRITING, operation
+from ..rows.numbering import combinations, recoded
+from ..vocabulary import COUNTING, READING, REFUSABLE, WRITING, operation
 from .forms import key_of
-
-READS: Final = frozenset(("read", "get"))
-"""Functions that only ask. What they answer is an answer, even if it is what they were given."""
-
-TXN: Final = "txn"
-
-_STEPS: Final = frozenset(("r", "w", "append"))
-"""How the steps of a transaction are called."""
-
-_OK: Final = OUTCOMES.index("ok")
-_FAIL: Final = OUTCOMES.index("fail")
 
 MOST: Final = 1_000_000
 """How many operations may be made of those without a key."""
+
+_READS: Final = ("read", "get")
 
 
 class MisreadError(HistoryError):
@@ -46,70 +35,20 @@ class MisreadError(HistoryError):
         super().__init__(reason)
 
 
-def understood(
-    said: Columns,
-    outright: Sequence[int],
-    has_keys: bool,
-    nemesis: Sequence[NemesisEvent],
-    warnings: Sequence[str],
-    names: Mapping[str, str] = {},
-) -> History:
-    """Make a history of operations whose inputs and outputs are still Jepsen's raw `:value`s.
+def understood(said: History, stated: Sequence[int], has_keys: bool, names: Mapping[str, str] = {}) -> History:
+    """The history that is meant by one whose inputs and outputs are still Jepsen's raw `:value`s.
 
-    `outright` is true of each operation whose output was in a field of its own, and is taken as it is. `has_keys` says
+    `stated` is true of each operation whose output was in a field of its own, and is taken as it is. `has_keys` says
     that keys were in a field of their own: then no value holds a key or a version. `names` has the usual names of
     operations. Raises `MisreadError`.
     """
-    keyed = said if has_keys else _with_keys(said)
-    plain, has_versions = (said, False) if has_keys else _with_versions(keyed)
+    are_keyed = not has_keys and _have_keys(said.columns)
+    columns = _with_keys(said.columns) if are_keyed else said.columns
+    columns, has_versions = (columns, False) if has_keys else _with_versions(columns)
     if not has_versions:
-        plain = _with_answers(plain if has_keys else _with_transactions(plain), outright, names)
-    history = History.from_columns(plain, nemesis, warnings)
-    if keyed is said:
-        return history
-    columns = history.columns
-    everywhere = [row for row, key in enumerate(columns.key) if not key and _tells(columns, row)]
-    return _on_every_key(history, everywhere) if everywhere else history
-
-
-def numbered(values: list[Value], value: Value) -> int:
-    """A number for the value, which is added to the values of some columns."""
-    values.append(value)
-    return 0 if value is None else len(values) - 1
-
-
-def _asked(said: Columns) -> Iterable[tuple[Value, Value]]:
-    """Each function with each of its inputs."""
-    values = said.values
-    return ((values[said.f[row]], values[said.input[row]]) for row in distinct_rows(said.f, said.input)[1])
-
-
-def _with_keys(said: Columns) -> Columns:
-    """With the keys taken out of inputs and answers, if they are there; else the very same."""
-    if not _have_keys(said):
-        return said
-    values = [*said.values]
-    keys: dict[Value, int] = {}
-    key, rest = [0] * len(said.values), list(range(len(said.values)))
-    for number in sorted({*said.input, *said.output}):
-        value = said.values[number]
-        if _is_pair(value):
-            name = key_of(value[0])
-            key[number] = keys.get(name) or keys.setdefault(name, numbered(values, name))
-            rest[number] = numbered(values, value[1])
-    asked = {key[number] for number in said.input}
-    owner = array("i", map(key.__getitem__, said.input))
-    for row, answer in enumerate(said.output):
-        if not owner[row] and key[answer] in asked:
-            owner[row] = key[answer]
-    answers = zip(owner, said.output, strict=True)
-    return replace(
-        said,
-        key=owner,
-        input=array("i", map(rest.__getitem__, said.input)),
-        output=array("i", [rest[answer] if key[answer] == own else answer for own, answer in answers]),
-        values=values,
-    )
+        columns = _with_answers(columns if has_keys else _with_transactions(columns), stated, names)
+    history = said.with_columns(columns)
+    return _on_every_key(history) if are_keyed and not all(columns.key) else history
 
 
 def _have_keys(said: Columns) -> bool:
@@ -119,17 +58,30 @@ def _have_keys(said: Columns) -> bool:
     no input, such as reads, have one: `[key nil]`. Where there are none of these, all must look like keys and values.
     """
     simple, shown = True, False
-    for f, value in _asked(said):
+    for f, value in combinations(said, "f", "input"):
         if not _is_pair(value):
             simple = False
-        elif operation(str(f)) == "cas" and not _is_couple(value[1]):
+        elif operation(f) == "cas" and not _is_couple(value[1]):
             return False
-        elif value[1] in (None, (None, None)) and operation(str(f)) not in WRITING | {"acquire", "release"}:
+        elif value[1] in (None, (None, None)) and operation(f) not in WRITING | {"acquire", "release"}:
             shown = True
         elif type(value[0]) not in (int, str):
             simple = False
-    answers = (said.values[number] for number in distinct(said.output))
-    return shown or (simple and all(answer is None or _is_pair(answer) for answer in answers))
+    return shown or (simple and all(answer is None or _is_pair(answer) for (answer,) in combinations(said, "output")))
+
+
+def _with_keys(said: Columns) -> Columns:
+    """With the keys taken out of inputs and answers. An operation without a key takes that of its answer."""
+
+    def key(value: Value) -> Value:
+        return key_of(value[0]) if _is_pair(value) else None
+
+    keyed = recoded(said, "key", key, "input")
+    if not all(keyed.key):
+        keys = {each for (each,) in combinations(keyed, "key")}
+        keyed = recoded(keyed, "key", lambda own, v: key(v) if own is None and key(v) in keys else own, "key", "output")
+    keyed = recoded(keyed, "output", lambda own, v: v[1] if _is_pair(v) and key(v) == own else v, "key", "output")
+    return recoded(keyed, "input", lambda value: value[1] if _is_pair(value) else value)
 
 
 def _with_versions(said: Columns) -> tuple[Columns, bool]:
@@ -137,113 +89,80 @@ def _with_versions(said: Columns) -> tuple[Columns, bool]:
 
     True where answers tell versions: then a read has answered version and value, and others the version they made.
     """
-    if not said.functions <= {"read", "write", "cas"}:
+    if not said.functions <= {"read", "write", "cas"} or not any(said.input):
         return said, False
-    values = said.values
-    given = [value for _, value in _asked(said) if value is not None]
-    if not given or not all(_is_couple(value) and value[0] is None for value in given):
+    for f, value in combinations(said, "f", "input"):
+        is_versioned = _is_couple(value) and value[0] is None and (f != "cas" or _is_couple(value[1]))  # or from nil
+        if value is not None and not is_versioned:
+            return said, False
+    answers = [(f, value) for f, value in combinations(said, "f", "output") if value is not None]
+    if not all(_is_couple(value) and isinstance(value[0], int | None) for _, value in answers):
         return said, False
-    if any(f == "cas" and not _is_couple(_part(value, 1)) for f, value in _asked(said)):  # a cas from nil
-        return said, False
-    answers = [values[number] for number in distinct(said.output) if number]
-    if not all(_is_couple(value) and (value[0] is None or type(value[0]) is int) for value in answers):
-        return said, False
-    more = [*values]
-    plain = {number: numbered(more, _part(values[number], 1)) for number in {*said.input, *said.output}}
-    version = {number: numbered(more, _part(values[number], 0)) for number in distinct(said.output)}
-    reads = {number for number in distinct(said.f) if values[number] in READS}
-    rows = list(zip(said.f, said.output, strict=True))
-    told = any(answer for f, answer in rows if f in reads) and any(
-        version[answer] for f, answer in rows if f not in reads
-    )
-    if told:
-        output = array("i", [answer if f in reads else version[answer] for f, answer in rows])
-    else:
-        output = array("i", map(plain.__getitem__, said.output))
-    inputs = array("i", map(plain.__getitem__, said.input))
-    return replace(said, input=inputs, output=output, values=more), told
+    told = any(f == "read" for f, _ in answers) and any(f != "read" and value[0] is not None for f, value in answers)
+    plain = recoded(said, "output", lambda f, v: v if told and f == "read" else v and v[not told], "f", "output")
+    return recoded(plain, "input", lambda value: value and value[1]), told
 
 
 def _with_transactions(said: Columns) -> Columns:
-    """With the usual name for functions of others that are asked for nothing but steps of transactions."""
-    steps = dict.fromkeys(said.functions - {TXN, "read", "write"}, True)
-    for f, value in _asked(said):
-        if steps.get(str(f)) and not _are_steps(value):
-            steps[str(f)] = False
-    if not any(steps.values()):
-        return said
-    values = [*said.values]
-    txn = numbered(values, TXN)
-    names = {number: txn if steps.get(str(said.values[number])) else number for number in distinct(said.f)}
-    return replace(said, f=array("i", map(names.__getitem__, said.f)), values=values)
+    """With the usual name for operations that are asked for nothing but steps of transactions."""
+    named = said.functions - {"txn", "read", "write"}
+    named -= {f for f, value in combinations(said, "f", "input") if not _are_steps(value)} if named else set()
+    return recoded(said, "f", lambda f: "txn" if f in named else f) if named else said
 
 
-def _with_answers(said: Columns, outright: Sequence[int], names: Mapping[str, str]) -> Columns:
+def _with_answers(said: Columns, stated: Sequence[int], names: Mapping[str, str]) -> Columns:
     """With outputs that are answers, in place of inputs that were written again; and with transfers as triples."""
-    values = [*said.values]
-    true, value = numbered(values, True), said.values
-    kinds = {f: names.get(str(value[f])) or operation(str(value[f])) for f in distinct(said.f)}
-    repeating = {f for f, kind in kinds.items() if kind not in READING | {TXN, "exchange", "fetch-add"}}
+    kinds = {f: names.get(f) or operation(f) for f in said.functions}
+    repeating = {f for f, kind in kinds.items() if kind not in READING | {"txn", "exchange", "fetch-add"}}
     sums = {f for f, kind in kinds.items() if kind in COUNTING | {"add"}}
-    unsure = sums | {f for f in repeating if kinds[f] not in WRITING | {"cas", "acquire", "release", "transfer"}}
-    columns = said.f, said.input, said.output, said.outcome, array("B", outright)
-    alike, first = distinct_rows(*columns)
-    rows = [*zip(first, *(picked(column, first) for column in columns), strict=True)]
-    for _, f, given, answer, _, _ in rows if unsure else ():
-        if f in unsure and answer and value[answer] != value[given] and (f not in sums or type(value[answer]) is int):
+    unsure = sums | {f for f in repeating if kinds[f] not in WRITING | REFUSABLE}
+    for f, given, answer in combinations(said, "f", "input", "output") if unsure else ():
+        if f in unsure and answer not in (None, given) and (f not in sums or type(answer) is int):
             repeating -= sums if f in sums else {f}
-    compared = {f for f, kind in kinds.items() if kind == "cas"}
-    output = picked(said.output, first)
-    for place, (row, f, given, answer, outcome, stands) in enumerate(rows):
-        if f in compared and not _is_couple(value[given]):
-            why = f"the input of cas is {value[given]!r}: it must be the list [expected, new]"
-            raise MisreadError(why, said.call[row])
-        if f in repeating and outcome == _OK and not stands and (answer in (0, given) or value[answer] == value[given]):
-            output[place] = true if f in compared else 0
-    if "transfer" in kinds.values():
-        maps: Any = {
-            each: value[each] for each in distinct(said.input) if _names(value[each]) == ["amount", "from", "to"]
-        }
-        triples = {
-            each: numbered(values, (source[1], target[1], amount[1])) for each, (amount, source, target) in maps.items()
-        }
-        said = replace(said, input=array("i", map(triples.get, said.input, said.input)))
-    return replace(said, output=picked(output, alike), values=values)
+    for f, given in combinations(said, "f", "input") if "cas" in kinds.values() else ():
+        if kinds[f] == "cas" and not _is_couple(given):
+            call = next(each.call for each in said.operations() if (each.f, each.input) == (f, given))
+            raise MisreadError(f"the input of cas is {given!r}: it must be the list [expected, new]", call)
+
+    def output(f: str, given: Value, answer: Value, outcome: str) -> Value:
+        return (kinds[f] == "cas" or None) if f in repeating and outcome == "ok" and answer in (None, given) else answer
+
+    found = recoded(said, "output", output, "f", "input", "output", "outcome")
+    for row in compress(count(), stated):
+        found.output[row] = said.output[row]
+    return recoded(found, "input", _transfer) if "transfer" in kinds.values() else found
 
 
-def _names(value: Value) -> list[Value]:
-    return [_is_couple(each) and each[0] for each in value] if isinstance(value, tuple) else []
+def _transfer(value: Any) -> Any:
+    """Source, target and amount, if the value is a map of these."""
+    names = [_is_couple(each) and each[0] for each in value] if isinstance(value, tuple) else []
+    return (value[1][1], value[2][1], value[0][1]) if names == ["amount", "from", "to"] else value
 
 
-def _tells(columns: Columns, row: int) -> bool:
-    """Whether the operation may have done something, or said something."""
-    asks = columns.values[columns.f[row]] in READS
-    return columns.outcome[row] != _FAIL and not (asks and not columns.output[row])
-
-
-def _on_every_key(history: History, rows: Sequence[int]) -> History:
-    """The history with one operation for every key in place of each of these, on processes of their own."""
+def _on_every_key(history: History) -> History:
+    """The history with one operation for every key in place of each one without a key that did or said something."""
     keys = [key for key in history.by_key() if key is not None]
-    if len(keys) * len(rows) > MOST:
-        why = f"{len(rows)} operations have no key, and each would be on every one of {len(keys)} keys"
-        raise MisreadError(f"{why}: leave them out, or write their keys", history.operations[rows[0]].call)
-    numbers = count(len(history))
-    processes = count(1 + max(operation.process for operation in history))
-    copies = {row: [(next(numbers), next(processes), key) for key in keys] for row in rows}
+    keyless = [
+        op for op in history.by_key()[None] if op.outcome != "fail" and not (op.f in _READS and op.output is None)
+    ]
+    if len(keys) * len(keyless) > MOST:
+        why = f"{len(keyless)} operations have no key, and each would be on every one of {len(keys)} keys"
+        raise MisreadError(f"{why}: leave them out, or write their keys", keyless[0].call)
+    numbers, processes = count(len(history)), count(1 + max(history.columns.process))
+    copies = {each.index: [(next(numbers), next(processes), key) for key in keys] for each in keyless}
 
-    def events() -> Iterable[Event]:
-        for event in history.events():
-            if isinstance(event, NemesisEvent) or event.operation not in copies:
-                yield event
-                continue
-            for number, process, key in copies[event.operation]:
-                if isinstance(event, Invocation):
-                    yield replace(event, operation=number, process=process, key=key)
-                else:
-                    yield replace(event, operation=number, process=process)
+    def copied(event: Event) -> Iterator[Event]:
+        if isinstance(event, NemesisEvent) or event.operation not in copies:
+            yield event
+            return
+        for number, process, key in copies[event.operation]:
+            yield replace(
+                event, operation=number, process=process, **({"key": key} if type(event) is Invocation else {})
+            )
 
-    why = f"operations without a key belong to every key: {len(rows)}, each is there {len(keys)} times"
-    return History.from_events(events(), (*history.warnings, why))
+    why = f"operations without a key belong to every key: {len(keyless)}, each is there {len(keys)} times"
+    events = (copy for event in history.events() for copy in copied(event))
+    return History.from_events(events, (*history.warnings, why)) if keyless else history
 
 
 def _is_pair(value: Value) -> TypeGuard[tuple[Value, Value]]:
@@ -255,14 +174,7 @@ def _is_couple(value: Value) -> TypeGuard[tuple[Value, Value]]:
     return isinstance(value, tuple) and len(value) == 2
 
 
-def _part(value: Value, place: int) -> Value:
-    return value[place] if _is_couple(value) else value
-
-
 def _are_steps(value: Value) -> bool:
     """Whether the value is a list of steps of a transaction, such as `[r key nil]`."""
-    return isinstance(value, tuple) and bool(value) and all(map(_is_step, value))
-
-
-def _is_step(value: Value) -> bool:
-    return isinstance(value, tuple) and len(value) == 3 and value[0] in _STEPS
+    steps = value if isinstance(value, tuple) else ()
+    return bool(steps) and all(type(s) is tuple and len(s) == 3 and s[0] in ("r", "w", "append") for s in steps)

@@ -1,4 +1,4 @@
-"""Reads plain files of other recorders with native code, if their fields are exactly those of a known format.
+"""The constant readings of formats that are known exactly. Native code reads their files if these are plain.
 
 paired  {"client": 5, "op": "cas", "key": "x", "in": [1, 4], "out": false, "call": 7741, "return": 7748}
 events  {"process": 5, "type": "invoke", "f": "cas", "key": "x", "value": [1, 5], "t": 1273, "node": 3}
@@ -9,10 +9,10 @@ Any other file is read record by record. So errors are reported in one place, wi
 
 import re
 from array import array
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable
 from contextlib import suppress
 from itertools import compress
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 from msgspec.structs import replace
@@ -29,7 +29,10 @@ from ..inference.field_names import HARMLESS, NUMBERED_SPACES, SPACES, stem, sug
 from ..notations.lines import connect_errors
 from ..vocabulary import READING, UNITS, operation
 from . import plain
-from .numbering import split_warnings
+from .numbering import recoded, split_warnings
+
+if TYPE_CHECKING:
+    from .table import Table
 
 with suppress(ImportError):  # then plain.NATIVE is false
     from ..._native import _reader
@@ -49,6 +52,17 @@ def constant(format: str, records: int, unused: Iterable[str] = ()) -> Reading:
     """The reading of a format that is known exactly."""
     fields = {meaning: (name,) for meaning, name in _FIELDS.get(format, _JEPSEN | {"time": "time"}).items()}
     return Reading(format, {**fields, "none": tuple(unused)}, records=records)
+
+
+def history_of(table: "Table", unused: Iterable[str] = ()) -> History:
+    """The history in records of a known format. Raises `HistoryError`."""
+    from ..application.operations import operations_of  # plain files do not need it
+
+    shown = constant(table.format, len(table.lines), unused)
+    named = {**shown.fields, **{name: (name,) for name in ("index", "node", "error", "stated")}}
+    fields = {meaning: names for meaning, names in named.items() if meaning != "none" and names[0] in table}
+    reading = replace(shown, fields=fields, invocations=("invoke",) if "type" in fields else ())
+    return (operations_of(reading, table) if table.lines else History()).with_reading(shown)
 
 
 def names_fields(options: Options) -> bool:
@@ -135,20 +149,15 @@ def _of_lines(found: Any, data: bytes, format: str) -> History | None:
         unused = [each for each in unused if data.count(name := f'"{each}"'.encode()) != b"".join(others).count(name)]
     if format == "paired":
         history = History.from_columns(columns, (), warnings, coarse=bool(coarse))
-        return (
-            history.with_reading(constant(format, len(columns), unused))
-            if columns.outcomes != {2} or not unused
-            else None
-        )
-    from ..jepsen.forms import value_of
-    from ..jepsen.nemesis import Nemesis
-    from ..jepsen.value_conventions import understood
+        is_unanswered = columns.outcomes == {2} and unused  # another field may hold the returns
+        return None if is_unanswered else history.with_reading(constant(format, len(columns), unused))
+    from ..jepsen import forms, nemesis, value_conventions
 
-    lines, nemesis = [msgspec.json.decode(line, type=_Fault) for line in others], Nemesis(once=True)
-    done = [
-        event for each in lines for event in nemesis.events(each.f or each.type, value_of(each.value), each.t * unit)
-    ]
-    history = understood(columns, bytes(len(columns)), True, done, warnings)
+    lines = [msgspec.json.decode(line, type=_Fault) for line in others]
+    done = nemesis.faults(
+        ((each.f or each.type, forms.value_of(each.value), each.t * unit) for each in lines), once=True
+    )
+    history = value_conventions.understood(History.from_columns(columns, [*done], warnings), (), True)
     return history.with_reading(constant(format, events + len(lines) + unconnected, unused))
 
 
@@ -161,13 +170,16 @@ class _Fault(msgspec.Struct):
 
 
 def _of_jepsen(found: Any, data: bytes, format: str) -> History | None:
-    from ..jepsen.ops import faults, op
-    from ..jepsen.value_conventions import understood
+    from ..jepsen import forms, nemesis, value_conventions
     from ..notations import edn
 
-    raw, after_unknown, while_open, outright, untold, others, flags = found
+    raw, after_unknown, while_open, stated, untold, others, flags = found
     has_times, has_keys = bool(flags & 1), bool(flags & 2)
-    columns = _with_texts(plain.to_columns(raw, _values(data, raw[-1], plain.to_array("q", untold))))
+    values, places = [*map(to_value, msgspec.json.decode(raw[-1]))], plain.to_array("q", untold)
+    texts = [data[begin:end].decode() for begin, end in zip(places[1::3], places[2::3], strict=True)]
+    for number, form in zip(places[::3], edn.read("", 1, "\n".join(texts)), strict=True):  # what JSON cannot say
+        values[number] = to_value(forms.value_of(form))
+    columns = _with_texts(plain.to_columns(raw, values))
     if not len(columns) or (after_unknown[0] and any(map(is_of_lock, columns.functions))):
         return None
     if format == "elle" and has_times and min(columns.invoked) >= SECOND:  # they may be since 1970, in any unit
@@ -175,27 +187,16 @@ def _of_jepsen(found: Any, data: bytes, format: str) -> History | None:
     places, lines = plain.to_array("q", raw[-2]), []
     for begin, end, position in zip(places[::3], places[1::3], places[2::3], strict=True):
         if format == "elle":
-            line = op({f":{name}": value for name, value in msgspec.json.decode(data[begin:end]).items()})
+            line = forms.record_of({f":{name}": value for name, value in msgspec.json.decode(data[begin:end]).items()})
         else:
-            line = op(edn.read("", 1, data[begin:end].decode())[0])
-        if has_times and line.time is None:
+            line = forms.record_of(edn.read("", 1, data[begin:end].decode())[0])
+        if has_times and type(line.get("time")) is not int:
             return None
-        lines.append((line, line.time or 0 if has_times else position))
+        lines.append((str(line.get("f") or line["type"]), line.get("value"), line["time"] if has_times else position))
     records = 2 * len(columns) - columns.completed.count(NO_TIME) + len(lines)
-    history = understood(columns, outright, has_keys, faults(lines), split_warnings(after_unknown, while_open))
+    said = History.from_columns(columns, [*nemesis.faults(lines)], split_warnings(after_unknown, while_open))
+    history = value_conventions.understood(said, stated, has_keys)
     return history.with_reading(constant(format, records, (name.lstrip(":") for name in others.split())))
-
-
-def _values(data: bytes, in_json: bytes, places: Sequence[int]) -> list[Value]:
-    """The value of each number. Native code gives most in JSON, and of the rest the places in the file."""
-    from ..jepsen.forms import value_of
-    from ..notations import edn
-
-    values = [*map(to_value, msgspec.json.decode(in_json))]
-    texts = [data[begin:end].decode() for begin, end in zip(places[1::3], places[2::3], strict=True)]
-    for number, form in zip(places[::3], edn.read("", 1, "\n".join(texts)), strict=True):
-        values[number] = to_value(value_of(form))
-    return values
 
 
 def _with_texts(columns: Columns) -> Columns:
@@ -204,14 +205,7 @@ def _with_texts(columns: Columns) -> Columns:
     if texts <= {str} and plain.are_keys(columns):
         return columns
     from ..jepsen.forms import key_of, text_of
-    from ..jepsen.value_conventions import numbered
 
-    values = list(columns.values)
-
-    def converted(column: "array[int]", convert: Callable[[Value], Value]) -> "array[int]":
-        new = {number: convert(values[number]) for number in distinct(column) - {0}}
-        changed = {number: numbered(values, value) for number, value in new.items() if value is not values[number]}
-        return array("i", map(changed.get, column, column)) if changed else column
-
-    node, error = (converted(column, text_of) for column in (columns.node, columns.error))
-    return replace(columns, key=converted(columns.key, key_of), node=node, error=error, values=values)
+    for name in ("node", "error"):
+        columns = recoded(columns, name, lambda value: value if value is None else text_of(value))
+    return recoded(columns, "key", key_of)

@@ -2,16 +2,45 @@
 
 from array import array
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import count
 from typing import Any, Final
 
+from msgspec.structs import replace
+
 from ....errors import HistoryError
+from ...column_functions import kinds, picked
 from ...columns import NEVER, NO_TIME, OUTCOMES, Columns
 from ...operation import Value, is_of_lock
 from ...value import to_value
 
 _SIMPLE: Final = frozenset((int, str, type(None)))
+
+
+def combinations(columns: Columns, *names: str) -> Iterator[tuple[Any, ...]]:
+    """The distinct combinations of values in these columns."""
+    first = kinds(*(getattr(columns, name) for name in names))[1]
+    return zip(*(_values(columns, name, first) for name in names), strict=True)
+
+
+def recoded(columns: Columns, name: str, convert: Callable[..., Any], *sources: str) -> Columns:
+    """The columns with new values in one. They are converted from its own, or from those in the `sources`."""
+    alike, first = kinds(*(getattr(columns, each) for each in sources or [name]))
+    new = map(convert, *(_values(columns, each, first) for each in sources or [name]))
+    values, known = [*columns.values], dict[Value, int]({None: 0})
+
+    def number(value: Value) -> int:
+        found = known.setdefault(value, len(values)) if type(value) in _SIMPLE else len(values)
+        values.extend([value] * (found == len(values)))
+        return found
+
+    old = zip(new, picked(getattr(columns, name), first), strict=True)
+    numbers = array("i", [own if value is values[own] else 0 if value is None else number(value) for value, own in old])
+    return replace(columns, **{name: picked(numbers, alike)}, values=values)
+
+
+def _values(columns: Columns, name: str, rows: "array[int]") -> Iterator[Any]:
+    return map((OUTCOMES if name == "outcome" else columns.values).__getitem__, picked(getattr(columns, name), rows))
 
 
 def split_warnings(after_unknown: Sequence[Any], while_open: Sequence[Any]) -> list[str]:
@@ -26,8 +55,8 @@ def in_columns(
 ) -> tuple[Columns, list[str]]:
     """The operations in the `order` of a `Layout`, and warnings. Raises `HistoryError` for anything that is no value.
 
-    `given` has a list for each field of `Operation` but the positions, and for `line`. `idle` clients did nothing. If a
-    client `gives_up`, its operation without a completion does not count as open.
+    `given` has a list for each field of `Operation` but the positions, and for `line` and `last line`. `idle` clients
+    did nothing. If a client `gives_up`, its operation without a completion does not count as open.
 
     A client keeps its number if it is an integer; names get the numbers after the largest. An operation that is invoked
     while the last one is open, or after one of unknown outcome, goes onto a fresh process. That never adds an order
@@ -73,7 +102,7 @@ def in_columns(
         return len(values) - 1
 
     def numbered(name: str) -> "array[int]":
-        cells, lines = [*map(given[name].__getitem__, rows)], given.get("last line", line) if name == "output" else line
+        cells, lines = [*map(given[name].__getitem__, rows)], given["last line"] if name == "output" else line
         if _SIMPLE.issuperset(map(type, cells)):
             new = [each for each in dict.fromkeys(cells) if each not in numbers]
             numbers.update(zip(new, count(len(values))))

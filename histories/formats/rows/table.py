@@ -1,6 +1,6 @@
 """Records as a table: a column for each field, nested ones too."""
 
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from itertools import chain
 from typing import Any, Final, TypeVar
 
@@ -85,6 +85,6 @@ class Table:
         return HistoryError(reason, self.source.path, self.lines[row])
 
 
-def picked(column: Sequence[Any], rows: Iterable[int | None]) -> list[Any]:
+def picked(column: Sequence[Any] | Mapping[int, Any], rows: Iterable[int | None]) -> list[Any]:
     """The values in these rows; null where there is no row."""
     return [None if row is None else column[row] for row in rows]
