@@ -89,10 +89,6 @@ FAILURE: Final = (
 )
 """The part of a sentence which reports that something went wrong."""
 
-_NEGATIVE: Final = (
-    r"\b(?:no|not|non|never|cannot|too|bad|wrong|invalid|only|down|full|busy|lost|hung|nack|stuck|exceeded|exhausted"
-    r"|throttled|limited|dropped|discarded|expired|un(?!it|lock|set|chang|modif)\w+)\b(?! (?:change|modif|op|content))"
-)
 _GENERIC: Final = words(
     "op operation kv key value val object item entry record row data register all status code result"
 )
@@ -119,11 +115,6 @@ def stems(text: str) -> tuple[str, str, str]:
     text = constant[1] if constant else text.replace("/", "")
     name = normal(text)[0]
     return name, re.sub(_AFFIX, "", name), "".join(each for each in parts_of(text) if each not in _GENERIC)
-
-
-def is_negative(value: object) -> bool:
-    """Whether an unknown word cannot report a success, by its parts: `NotLeader`, `quota_exceeded`, `unreachable`."""
-    return isinstance(value, str) and re.search(_NEGATIVE, " ".join(parts_of(value))) is not None
 
 
 @lru_cache(4096)

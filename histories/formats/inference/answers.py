@@ -1,7 +1,7 @@
 """Infers the meaning of each distinct answer that is no value, and the kinds of operations that answers show."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from itertools import chain, islice
 from operator import countOf
 from typing import Any, Final
@@ -10,65 +10,52 @@ from ....errors import HistoryError
 from ...history import History
 from ...reading import ALL, ECHO, word
 from ..application.answers import Answers
-from ..vocabulary import (
-    CHANGING,
-    COMPARING,
-    COUNTING,
-    FAILURE,
-    READING,
-    REFUSABLE,
-    TAKEN,
-    WRITING,
-    is_blank,
-    is_negative,
-    known_meaning,
-    stems,
-)
+from ..vocabulary import CHANGING, COMPARING, COUNTING, FAILURE, READING, REFUSABLE, WRITING, is_blank, known_meaning
 from .draft import Draft
+from .signs import is_negative, is_taken, types
 
 _FEW: Final = 4
 """With more distinct unknown texts than this, the answers of an operation are values and no words."""
 
-_TAKING: Final = ("dequeue", "pop", "take")
+_SPECIAL: Final = frozenset((None, 0, 1, -1, ()))
+"""Answers other than texts that may be words. The numbers also stand for false and true."""
 
 
 def infer_answers(draft: Draft, history: History) -> None:
     """Decide the words in the answers of a history. Raises `HistoryError` if inputs are missing."""
     draft.name(history.columns.functions)
-    if not draft.options and Answers(history, draft.reading()).are_all_written():
-        return
-    search = _Search(draft, history)
-    search.collections()
-    search.require_inputs()
-    for f in search.said:
-        search.echoes(f)
-    search.spelling()
-    for f in search.said:
-        search.previous(f)
-        search.words(f)
-    for f in search.said:
-        search.blank_inputs(f)
+    if draft.options or not Answers(history, draft.reading()).are_all_written():
+        search = _Search(draft, history)
+        for step in (
+            search.require_input,
+            search.echoes,
+            search.spelling,
+            search.previous,
+            search.words,
+            search.blanks,
+        ):
+            for f in search.said:
+                step(f)
 
 
 class _Search(Answers):
+    """`said` has the distinct answers of each operation, and `placeholders` the input of all reads, which need none."""
+
     def __init__(self, draft: Draft, history: History) -> None:
         super().__init__(history, draft.reading())
-        self.draft, self.initial = draft, history.initial
-        self.said = {
-            f: self.distinct(self.of(f, self.columns.output)) for f, kind in self.names.items() if kind != "txn"
-        }
-        """The distinct answers of each operation."""
-        self.kinds = {*self.names.values()}
-        reads = [f for f in self.said if self.names[f] in READING]
-        self.read = set[Any]().union(*(self.said[f] for f in reads))
-        self.read_types = {*map(type, self.read)}
-        self.has_lists = tuple in self.read_types
-        self.counts = bool(self.kinds & COUNTING) or ("add" in self.kinds and not self.has_lists and self.are_numbers)
-        self.outcomes = {said: meaning for words in draft.outcomes.values() for said, meaning in words.items()}
-        self.has_outcomes = bool(draft.having("outcome", "type", "error"))
-        asked = set[Any]().union(*map(self.inputs, reads))
+        self.draft, self.initial, self.kinds = draft, history.initial, {*self.names.values()}
+        self.said = {f: self.distinct(self.of(f, self.columns.output)) for f in self.names if self.names[f] != "txn"}
+        self.read = set[Any]().union(*map(self.said.__getitem__, self.named(READING)))
+        self.has_lists, self.has_outcomes = tuple in types(self.read), bool(draft.having("outcome", "type", "error"))
+        asked = set[Any]().union(*map(self.inputs, self.named(READING)))
         self.placeholders = asked - {None} if len(asked) == 1 else set()
-        """The input of all reads, which need none."""
+        self.collections()
+        is_counter = "add" in self.names.values() and not self.has_lists and self.are_numbers
+        self.counts = bool(self.kinds & COUNTING) or is_counter
+
+    def named(self, kinds: Collection[str]) -> list[str]:
+        """The recorded names of the operations of these kinds."""
+        return [f for f, kind in self.names.items() if kind in kinds]
 
     def is_sum(self, f: str) -> bool:
         """Whether the operation changes a counter, and so may answer its sum."""
@@ -87,6 +74,7 @@ class _Search(Answers):
             self.draft.names[f] = kinds[0]
 
     def decide(self, f: str, said: str, meanings: Sequence[str], *, anywhere: bool = True) -> str:
+        """The meaning of a word for this operation: the user's, or the first, with a question about the others."""
         given = self.draft.given_meaning(f, said, anywhere=anywhere)
         found = given or self.draft.meaning(said, meanings, f)
         if given or meanings != ["value"]:
@@ -95,32 +83,26 @@ class _Search(Answers):
 
     def collections(self) -> None:
         """Names such as `pop` and `insert` depend on the operations beside them."""
-        for f in [f for f, kind in self.names.items() if kind == "pop"]:
-            self.rename(
-                f,
-                *(["pop", "dequeue"] if "push" in self.kinds else ["dequeue"] if "enqueue" in self.kinds else ["pop"]),
-            )
-        for f, kind in self.names.items():
-            if kind.lower() == "take" and self.kinds & {"put", "enqueue"}:
-                self.rename(f, "dequeue")
-        for f, kind in self.names.items():
-            if kind in ("push", "put", "add") and "dequeue" in self.names.values():
-                self.rename(f, "enqueue")
-                self.counts = False
-            elif kind == "insert" and self.has_lists:
-                self.rename(f, "add")
+        for f in self.named({"pop"}):
+            kinds = ["pop", "dequeue"] if "push" in self.kinds else ["dequeue" if "enqueue" in self.kinds else "pop"]
+            self.rename(f, *kinds)
+        for f in self.named({"take", "Take", "TAKE"} if self.kinds & {"put", "enqueue"} else ()):
+            self.rename(f, "dequeue")
+        for f in self.named({"push", "put", "add"} if self.named({"dequeue"}) else ()):
+            self.rename(f, "enqueue")
+        for f in self.named({"insert"} if self.has_lists else ()):
+            self.rename(f, "add")
 
-    def require_inputs(self) -> None:
-        writes = [f for f in self.said if self.names[f] in WRITING]
-        has_inputs = self.draft.is_given("input") or any(any(self.of(f, self.columns.input, ok=False)) for f in writes)
-        if writes and not has_inputs and all(known_meaning(each) for f in writes for each in self.said[f]):
+    def require_input(self, f: str) -> None:
+        writes = self.named(WRITING) if self.names[f] in WRITING and not self.draft.is_given("input") else []
+        is_lost = writes and not any(any(self.of(each, self.columns.input, ok=False)) for each in writes)
+        if is_lost and all(known_meaning(said) for each in writes for said in self.said[each]):
             why = "every write writes null: say which field has the value, as in --fields input=NAME"
             unused = ", ".join(self.draft.having("none"))
             raise HistoryError(f"{why} (these have no meaning yet: {unused})" if unused else why)
-        for f in [f for f in self.said if self.names[f] in COMPARING]:
-            for each in self.inputs(f):
-                if type(each) is not tuple or len(each) != 2:
-                    raise HistoryError(f"the input of {f} is {each!r}: it must be the list [expected, new]")
+        for each in self.inputs(f) if self.names[f] in COMPARING else ():
+            if type(each) is not tuple or len(each) != 2:
+                raise HistoryError(f"the input of {f} is {each!r}: it must be the list [expected, new]")
 
     def pairs(self, f: str) -> list[tuple[Any, Any]]:
         """The distinct inputs of the operation with their answers, where there is an answer."""
@@ -129,97 +111,76 @@ class _Search(Answers):
 
     def echoes(self, f: str) -> None:
         """Recorders repeat the input as the answer of a change. A counter may also answer a sum that is equal to it."""
-        kind = self.names[f]
-        if kind not in CHANGING - {"exchange", "fetch-add"} or all(
-            each is None or type(each) is bool for each in self.said[f]
-        ):
-            return
-        pairs = self.pairs(f)
+        may_echo = self.names[f] in CHANGING - {"exchange", "fetch-add"} and types(self.said[f] - {None}) - {bool}
+        pairs = self.pairs(f) if may_echo else []
         others = {answer for given, answer in pairs if given != answer}
-        if not any(given == answer and not is_blank(given) for given, answer in pairs):
-            return
-        repeats = kind == "cas" or all(type(each) is bool or _known(each) for each in others)
+        repeats = any(given == answer and not is_blank(given) for given, answer in pairs)
+        repeats &= self.names[f] == "cas" or all(type(each) is bool or _known(each) for each in others)
         if repeats and self.decide(f, ECHO, ["value", "ok"] if self.is_sum(f) else ["ok"]) == "ok":
             self.said[f] = others | (self.said[f] & {None})
 
-    def spelling(self) -> None:
+    def spelling(self, f: str) -> None:
         """Clients get texts or bytes from many servers, and record them as they are: `"5"` where 5 was written."""
-        if not self.kinds & CHANGING or self.kinds & {"append", "transfer"}:
+        is_answering = self.names[f] in READING or self.is_sum(f)
+        if not is_answering or not self.kinds & CHANGING or self.kinds & {"append", "transfer"}:
             return
         lists = (each for each in self.read if type(each) is tuple and self.kinds & {"add", "drain"})
-        if (
-            self.read_types <= {int, type(None)}
-            and self.counts
-            and all(str not in map(type, each) for each in self.said.values())
-        ):
+        is_plain = types(self.said[f] - {None}) <= {int}
+        if is_plain if self.counts else not all(map(self.written.isdisjoint, chain([self.read], lists))):
             return
-        if not self.counts and not all(map(self.written.isdisjoint, chain([self.read], lists))):
-            return
-        answering = [f for f in self.said if self.names[f] in READING or self.is_sum(f)]
-        found = {f: sorted(filter(None, self.said[f]), key=repr)[:50] for f in answering}
-        other = {f: {each for each in found[f] if self.decoded(each) != each} for f in answering}
-        other = {f: values for f, values in other.items() if values}
-        number = sum(self.values[each] in other[f] for f in other for each in self.of(f, self.columns.output))
-        for f, values in other.items():
-            is_clear = number > 1 or self.counts or "b'" in str(values)  # a single answer may be a fault of the system
-            if self.decide(f, ALL, ["decoded"] if is_clear else ["value", "decoded"]) == "decoded":
-                self.said[f] = {*map(self.decoded, self.said[f])}
+        other = {each for each in sorted(filter(None, self.said[f]), key=repr)[:50] if self.decoded(each) != each}
+        number = sum(self.values[each] in other for each in self.of(f, self.columns.output))
+        is_clear = number > 1 or self.counts or "b'" in str(other)  # a single answer may be a fault of the system
+        if other and self.decide(f, ALL, ["decoded"] if is_clear else ["value", "decoded"]) == "decoded":
+            self.said[f] = {*map(self.decoded, self.said[f])}
 
     def previous(self, f: str) -> None:
         """A change may answer the value that it replaced."""
-        kind = self.names[f]
-        if kind not in ("write", "put", "cas", "inc", "add") or self.has_lists or self.said[f] == {None}:
-            return
-        values = {each for each in self.said[f] - {None} if type(each) is not bool and not _known(each)}
-        if not values:
-            return
-        if kind in ("inc", "add"):
-            grows = "decr" not in self.kinds and all(type(each) is not int or each > 0 for each in self.inputs(f))
-            if 0 in values and self.counts and grows:
-                self.rename(f, kind, "fetch-add")
-        elif kind != "cas":
-            are_written = 2 * len(values & self.written) >= len(values)
-            if are_written and (any(map(is_blank, self.said[f])) or len(values) > 2 or str in map(type, values)):
-                self.rename(f, kind, "exchange")
-        elif values <= {0, 1}:
-            if 0 in values <= self.written | {given[0] for given in self.inputs(f)}:
-                self.rename(f, "cas", "compare-exchange")
-        elif values & self.written and bool not in map(type, self.said[f]):
+        kind, said = self.names[f], self.said[f]
+        may_tell = kind in ("write", "put", "cas", "inc", "add") and not self.has_lists
+        values = {each for each in said - {None} if type(each) is not bool and not _known(each)} if may_tell else set()
+        if 0 in values and self.is_sum(f) and "decr" not in self.kinds:
+            grows = all(type(each) is not int or each > 0 for each in self.inputs(f))
+            self.rename(f, kind, *["fetch-add"] * grows)
+        elif values and kind in ("write", "put") and 2 * len(values & self.written) >= len(values):
+            is_value = any(map(is_blank, said)) or len(values) > 2 or str in types(values)
+            self.rename(f, kind, *["exchange"] * is_value)
+        elif kind == "cas" and 0 in values <= {0, 1} & (self.written | {given[0] for given in self.inputs(f)}):
+            self.rename(f, "cas", "compare-exchange")
+        elif kind == "cas" and values - {0, 1} and values & self.written and bool not in types(said):
             places = {given.index(answer) for given, answer in self.pairs(f) if answer in given}
-            if places != {1}:  # or it answers the new value
-                self.rename(f, "compare-exchange")
+            self.rename(f, "cas" if places == {1} else "compare-exchange")  # the first answers the new value
 
     def words(self, f: str) -> None:
         """Decide each answer that may be a word. A value that was written is never one."""
         kind, said = self.names[f], self.said[f]
-        if kind == "append" and int in map(type, said) and not self.are_numbers and str not in map(type, said):
+        if kind == "append" and types(said) & {int, str} == {int} and not self.are_numbers:
             self.decide(f, ALL, ["ok"], anywhere=False)  # the new length, as in Redis
         is_read = kind not in CHANGING or kind in ("exchange", "compare-exchange")
         strange = said - self.written if is_read and said - {None} else said
-        texts = [each for each in strange if type(each) is str]
+        texts = {each for each in strange if type(each) is str}
         if "append" in self.kinds and texts:  # most of them are made of the appended pieces
             pieces = {each[:3] for each in self.written if type(each) is str and each}
-            texts = [each for each in texts if each[:3] not in pieces and pieces.isdisjoint((each[:1], each[:2]))]
+            texts = {each for each in texts if pieces.isdisjoint((each[:1], each[:2], each[:3]))}
         unknown = {each for each in texts if _known(each) is None}
         given = {key.rpartition(":")[2] for flag, key in self.draft.options if flag == "answers"}
-        chosen: set[Any] = {*texts} - (unknown if len(unknown) > _FEW else set())
+        chosen: set[Any] = texts - unknown if len(unknown) > _FEW else texts
         chosen |= {each for each in strange if each in _SPECIAL} if not _SPECIAL.isdisjoint(strange) else set()
         chosen |= {each for each in said if type(each) is not tuple and word(each) in given} if given else set()
-        chosen |= said if self.has_codes(f) else set()
-        for value in sorted(chosen, key=repr):
+        for value in sorted(chosen | said if self.has_codes(f) else chosen, key=repr):
             is_value = value not in strange or (value is not None and value == self.initial)
             meanings = ["value"] if is_value else self._of_read(f, value) if is_read else self._of_change(f, value)
             is_for_others = value not in strange or self.draft.options.get(("answers", word(value))) == "ok"
-            is_general = word(value) not in self.outcomes and not (is_read and is_for_others)
+            is_outcome = any(word(value) in words for words in self.draft.outcomes.values())
             if not (kind == "cas" and type(value) is bool):
-                self.decide(f, word(value), meanings, anywhere=is_general)
+                self.decide(f, word(value), meanings, anywhere=not (is_outcome or (is_read and is_for_others)))
 
-    def blank_inputs(self, f: str) -> None:
+    def blanks(self, f: str) -> None:
         """A word for nothing may also be the input of an increment, or the value that a cas expects."""
         kind = self.names[f]
         nothing = {said for words in self.draft.answers.values() for said in words if words[said] == "null"}
         inputs = (
-            {each[0] for each in self.inputs(f)} if kind in COMPARING else self.inputs(f) if kind in COUNTING else ()
+            {each[0] if kind in COMPARING else each for each in self.inputs(f)} if kind in COMPARING | COUNTING else ()
         )
         for value in sorted(each for each in inputs if type(each) is str and each not in self.written):
             is_nothing = is_blank(value) or value in self.placeholders | nothing
@@ -228,39 +189,31 @@ class _Search(Answers):
 
     def _of_read(self, f: str, value: Any) -> Sequence[str]:
         """The meanings that this answer of a read may have, the likeliest first."""
-        kind, known = self.names[f], _known(value)
+        kind, known, takes = self.names[f], _known(value), self.names[f] in ("dequeue", "pop", "take")
         if kind not in READING | CHANGING or kind == "generate":
             return ["info" if known == "info" and re.match("(?i)err|time", value) else "value"]
-        is_set = "add" in self.kinds and self.has_lists
         is_counter = self.counts and self.kinds <= COUNTING | READING | {"add"}
-        nothing = (
-            "[]" if is_set else "0" if is_counter and (self.kinds & COUNTING or int in self.read_types) else "null"
-        )
+        is_counter &= bool(self.kinds & COUNTING) or int in types(self.read)
+        nothing = "[]" if "add" in self.kinds and self.has_lists else "0" if is_counter else "null"
         if value is None:
             return ["value"] if nothing == "null" or self.draft.format.startswith("jepsen") else [nothing]
         nothing = "info" if "transfer" in self.kinds else nothing  # a bank always has balances
-        if value == "" and (
-            self.draft.having("found") or "append" in self.kinds or self.kinds <= {"get", "put", "delete"}
-        ):
-            return ["value"]
-        if type(value) is not str:
-            if kind in _TAKING and value != 1:
-                return ["null", "value"] if type(value) is int and not value else ["null"]
+        has_texts = self.draft.having("found") or "append" in self.kinds or self.kinds <= {"get", "put", "delete"}
+        if type(value) is not str and takes and value != 1:
+            return ["null", "value"] if type(value) is int and not value else ["null"]
+        if type(value) is not str or (value == "" and has_texts):
             is_odd = value == -1 or value is False or (value == 0 and value in self.placeholders)
-            if not (is_odd and kind in ("read", "get") and not self.counts and self.kinds & CHANGING):
-                return ["value"]
-            return ["null"] if self._is_habit(f, value) else ["value", "null"]
-        if known in ("null", "absent") or value in self.placeholders or (kind in _TAKING and "empty" in value.lower()):
+            is_odd &= kind in ("read", "get") and not self.counts and bool(self.kinds & CHANGING)
+            return ["value"] if not is_odd else ["null"] if self._is_habit(f, value) else ["value", "null"]
+        if known in ("null", "absent") or value in self.placeholders or (takes and "empty" in value.lower()):
             return [nothing]
         if known in ("fail", "info") and len(value) > 2:
             is_error = " " not in value or re.search(FAILURE, value.split()[0]) or re.match(FAILURE, value)
-            ended = known if kind in _TAKING else "info"  # a refused dequeue has taken nothing
-            return [ended] if is_error else [ended, "value"]
+            return [known if takes else "info", *["value"] * (not is_error)]  # a refused dequeue has taken nothing
         if ALL in self.draft.answers.get(f, ()) and self.decoded(value) != value:
             return ["value"]
-        shapes = {_shape(each) for each in islice(self.written, 1000)}
-        is_word = any(value in self.said[each] for each in self.said if self.names[each] in CHANGING)
-        if (_shape(value) in shapes and not is_word) or value.lstrip("-").isdecimal():
+        is_word = any(value in self.said[each] for each in self.named(CHANGING))
+        if (_shape(value) in map(_shape, islice(self.written, 1000)) and not is_word) or value.lstrip("-").isdecimal():
             return ["value"] if re.search(r"\d", value) else ["value", nothing]
         if self._is_habit(f, value):
             return [nothing] if self.has_outcomes and not is_negative(value) else [nothing, "info"]
@@ -269,79 +222,61 @@ class _Search(Answers):
     def _is_habit(self, f: str, value: Any) -> bool:
         """Whether this is the only answer that nobody wrote, and it recurs. A fault of the system would be rare."""
         strange = {each for each in self.said[f] - self.written if type(each) is not tuple}
-        answers = map(self.values.__getitem__, self.of(f, self.columns.output))
-        return strange == {value} and countOf(answers, value) > 1
+        return strange == {value} and countOf(map(self.values.__getitem__, self.of(f, self.columns.output)), value) > 1
 
     def _of_change(self, f: str, value: Any) -> Sequence[str]:
         """The meanings that this answer of a change may have, the likeliest first."""
         kind, said, known = self.names[f], self.said[f], _known(value)
+        refusal = "false" if kind == "cas" else "fail"
         if value is None or known == "null" or (type(value) is str and value in self.placeholders):
-            others = [*islice((each for each in said if not is_blank(each) and each != value), 50)]
-            is_confirmed = any(each is True or _known(each) == "ok" for each in others)
-            if kind == "cas":
-                return ["ok"] if self.has_outcomes and not is_confirmed else ["info", "ok", "false"]
-            if kind == "acquire" and (is_confirmed or int in map(type, others)):
-                return ["fail"]
-            if kind == "acquire" and any(
-                type(each) is str and not _known(each) and stems(each)[0] not in TAKEN for each in others
-            ):
-                return ["fail", "ok"]  # the others may be tokens
-            if is_confirmed and not self.has_outcomes and kind in ("write", "put"):
-                return ["info"]
-            return ["value" if value is None else "null"]
-        if type(value) is bool:
-            if kind == "put" and tuple in map(type, self.written):  # a put with a version answers whether it was done
-                return ["value"]
+            return self._of_silence(f, value)
+        if type(value) is bool and not (kind == "put" and tuple in types(self.written)):  # that has a version
             return ["ok" if value or kind == "delete" else "fail" if kind in REFUSABLE | {"enqueue"} else "info"]
         if type(value) is not str:
-            numbers = {each for each in said if type(each) is int}
-            if self.is_sum(f) and all(self.said[each] <= {0, None} for each in filter(self.is_sum, self.said)):
-                return ["value", "null"]  # Go writes 0 where there is no answer
-            if value and self.has_codes(f):
-                return ["fail", "value"]
-            if kind == "cas" and value in (0, 1) and numbers <= {0, 1}:
-                return ["true" if value else "false"]
-            if (
-                (value, numbers) in ((0, {0, 1}), (-1, {0, -1}))
-                and not self.is_sum(f)
-                and kind not in ("delete", "add")
-            ):
-                return ["fail" if kind in REFUSABLE else "info"]
-            return (
-                ["ok", "fail"]
-                if numbers == {0} == {value} and kind in REFUSABLE and not self.has_outcomes
-                else ["value"]
-            )
+            return self._of_number(f, value) if type(value) is int else ["value"]
+        if known == "absent":  # for a write, it may tell of the previous value
+            return ["ok"] if kind == "delete" else [refusal] if kind in REFUSABLE else ["null", "fail"]
         if known:
-            if known == "absent" and kind not in REFUSABLE | {"delete"}:  # it may tell of the previous value
-                return ["null", "fail"]
-            is_refusal = known == "absent" or (kind in REFUSABLE and value.lower() in ("no", "n", "false"))
-            return [known if not is_refusal else "ok" if kind == "delete" else "false" if kind == "cas" else "fail"]
-        if kind == "acquire" and stems(value)[0] in TAKEN:
-            is_grant = stems(value)[0] == "locked" and not any(
-                each in (None, True) or _known(each) == "ok" for each in said
-            )
-            return ["ok" if is_grant else "fail"]
+            return [refusal if kind in REFUSABLE and value.lower() in ("no", "n", "false") else known]
+        if kind == "acquire" and is_taken(value):
+            is_only = not any(each in (None, True) or _known(each) == "ok" for each in said)
+            return ["ok" if is_only and value.lower() == "locked" else "fail"]
         is_appended = kind == "append" and any(value[at:] in self.written for at in range(len(value)))
         if is_appended or value in self.written or (re.search(r"\d", value) and " " not in value):
             return ["value"]
-        plain = [name for name in self.said if self.names[name] in CHANGING - REFUSABLE | {"release"}]
-        alike = [
-            name
-            for name in plain
-            if {each for each in self.said[name] if _known(each) not in ("fail", "info")} == {value}
-        ]
-        refusal = "false" if kind == "cas" else "fail"
         if is_negative(value) and kind != "delete":
             return ["info", refusal]
+        plain = self.named(CHANGING - REFUSABLE | {"release"})
+        alike = [name for name in plain if {w for w in self.said[name] if _known(w) not in ("fail", "info")} == {value}]
         has_echoes = any(ECHO in self.draft.answers.get(name, ()) for name in alike)
-        if sum(len(self.rows(name)) for name in alike) > 1 and not has_echoes and value not in self.read:
-            return ["ok"]  # the only answer that changes get
-        return ["info", "ok", refusal]
+        is_usual = sum(len(self.rows(name)) for name in alike) > 1 and not has_echoes and value not in self.read
+        return ["ok"] if is_usual else ["info", "ok", refusal]
 
+    def _of_silence(self, f: str, value: Any) -> Sequence[str]:
+        """The meanings of an empty answer of a change. They depend on what the same operation answers elsewhere."""
+        kind, others = self.names[f], [*islice((w for w in self.said[f] if not is_blank(w) and w != value), 50)]
+        is_confirmed = any(each is True or _known(each) == "ok" for each in others)
+        if kind == "cas":
+            return ["ok"] if self.has_outcomes and not is_confirmed else ["info", "ok", "false"]
+        if kind == "acquire" and (is_confirmed or int in types(others)):
+            return ["fail"]
+        if kind == "acquire" and any(type(each) is str and not _known(each) and not is_taken(each) for each in others):
+            return ["fail", "ok"]  # the others may be tokens
+        is_missing = is_confirmed and not self.has_outcomes and kind in ("write", "put")
+        return ["info" if is_missing else "value" if value is None else "null"]
 
-_SPECIAL: Final = frozenset((None, 0, 1, -1, ()))
-"""Answers other than texts that may be words. The numbers also stand for false and true."""
+    def _of_number(self, f: str, value: int) -> Sequence[str]:
+        """The meanings of a small number as the answer of a change."""
+        kind, numbers = self.names[f], {each for each in self.said[f] if type(each) is int}
+        if self.is_sum(f):  # Go writes 0 where there is no answer
+            return ["value", *["null"] * all(self.said[each] <= {0, None} for each in filter(self.is_sum, self.said))]
+        if value and self.has_codes(f):
+            return ["fail", "value"]
+        if kind == "cas" and numbers <= {0, 1}:
+            return ["true" if value else "false"]
+        if (value, numbers) in ((0, {0, 1}), (-1, {0, -1})) and kind not in ("delete", "add"):
+            return ["fail" if kind in REFUSABLE else "info"]
+        return ["ok", "fail"] if numbers == {0} and kind in REFUSABLE and not self.has_outcomes else ["value"]
 
 
 def _known(answer: Any) -> str | None:

@@ -1,7 +1,7 @@
 """Known names of fields. A name only suggests a meaning: the values in the field must fit it too."""
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from functools import lru_cache
 from typing import Final
 
@@ -9,6 +9,7 @@ from ..vocabulary import normal, parts_of, words
 
 _MOMENTS: Final = "{}time {}at {}ts {}timestamp {}instant {}utc {}seq {}index {}idx {}tick t{} ts{} time{} timestamp{}"
 _MONOTONIC: Final = "{}mono {}monotonic {}monotime {}perf mono{} monotonic{} perf{}"
+_VALUES: Final = "{}value {}val value{} val{}"
 
 
 def _named(forms: str, verbs: str) -> str:
@@ -50,14 +51,14 @@ NAMES: Final[dict[str, str]] = {
     "outcome": "outcome status ok success succeeded successful state completed result statuscode httpstatus "
     "httpcode grpcstatus responsecode code ack acked acknowledged response resp reply answer output out res ret retval "
     "returned",
-    "input": "in input inputs arg args argument arguments param params request req invalue inputvalue argvalue written "
-    "wrote opval inval argval sentvalue writevalue valuewritten valuein writtenvalue reqvalue requestvalue "
-    "payload body amount delta by step new newvalue",
+    "input": "in input inputs arg args argument arguments param params request req written wrote opval "
+    + _named(_VALUES, "in input arg param sent write written req request put set")
+    + " payload body amount delta by step new newvalue",
     "output": "out output outputs result results answer returnvalue retval ret return response resp res reply returned "
-    "outvalue outval outputvalue read readvalue valueread valueout respvalue responsevalue resultvalue "
-    "receivedvalue observed actual got granted acquired gotlock lockacquired lockgranted obtained "
-    "locked members elements balances previous",
-    "value": "value val v values data element elem item opvalue operationvalue",
+    + _named(_VALUES, "out output read resp response result reply return returned ret received observed got")
+    + " read observed actual got granted acquired gotlock lockacquired lockgranted obtained locked members elements "
+    "balances previous",
+    "value": "value val v values data element elem item opvalue operationvalue some",
     "error": "error err exception exc errormessage errmsg reason cause failure "
     "threw thrown raised errno rc exit exitcode errcode errorcode",
     "remark": "msg message level logged note comment comments remark",
@@ -105,6 +106,12 @@ CIRCUMSTANCES: Final = words(
 MAYBE_KEYS: Final = words("entity doc document row cell record pk bucket location address addr znode file filename")
 """Names of keys that may also name something else. They count if no other field is the key, and their values fit."""
 
+THINGS: Final = words("item object obj")
+"""Names of keys that are also names of the values in a queue."""
+
+LISTS: Final = words("args arguments params parameters argv")
+"""Names of lists with all arguments of an operation."""
+
 _INSIDE: Final[Mapping[str, Mapping[str, str]]] = {
     "client": {"id": "client"},
     "input": {"value": "input", "output": "input", "type": "f", "time": "call"},
@@ -124,6 +131,11 @@ def head(field: str) -> str:
     """The stem without an ending that only says that the field identifies something: `row` of `row_id`."""
     *parts, last = parts_of(field.rpartition(".")[2]) or [""]
     return "".join(parts) if parts and last in ("id", "no", "nr", "num", "number", "name", "idx") else stem(field)
+
+
+def named(meaning: str, fields: Iterable[str]) -> list[str]:
+    """The fields whose names suggest the meaning, the likeliest first."""
+    return sorted((each for each in fields if meaning in suggested(each)), key=lambda each: suggested(each)[meaning])
 
 
 @lru_cache(4096)

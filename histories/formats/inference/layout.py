@@ -1,14 +1,17 @@
 """Infers whether records are events or whole operations: first by known names, then by their values alone."""
 
+from collections.abc import Mapping, Sequence
+from typing import Any
+
 from ....errors import HistoryError
 from ..application.layout import functions_of
 from ..notations.times import is_time
 from ..rows.table import Table, picked
-from ..vocabulary import UNITS, normal
-from .candidates import SAMPLE, named
+from ..vocabulary import OPERATIONS, UNITS, known_meaning, normal, operation
 from .draft import Draft
-from .events import Events
-from .field_names import suggested
+from .events import SAMPLE, Events
+from .field_names import OFFICIAL, named, stem, suggested
+from .signs import invokes, types
 
 
 def infer_layout(draft: Draft, table: Table) -> None:
@@ -17,7 +20,7 @@ def infer_layout(draft: Draft, table: Table) -> None:
         raise table.source.torn
     _take_options(draft, table)
     search = Events(draft, table)
-    search.function()
+    _find_function(draft, search.columns)
     f = functions_of(draft.reading(), table)
     if not any(f):
         raise search.missing("what was done", "f=NAME")
@@ -37,6 +40,26 @@ def infer_layout(draft: Draft, table: Table) -> None:
     raise search.missing("when operations began and ended", "call=NAME,return=NAME, or for events type=NAME")
 
 
+def _find_function(draft: Draft, columns: Mapping[str, Sequence[Any]]) -> None:
+    """Find the field that names the operation: by an official name, else by the most known operations."""
+    ranked = []
+    for field in draft.free(columns):
+        rank = suggested(field).get("f")
+        said = {*columns[field][: SAMPLE if rank is None else None]} - {None}
+        texts = [each for each in said if isinstance(each, str) and (rank is not None or len(said) <= 20)]
+        known = sum(operation(each) in OPERATIONS or ("f", each) in draft.options for each in texts)
+        are_types = known < len(texts) and any(map(invokes, texts)) and stem(field) != "f" and known <= 1
+        are_types = (are_types and any(map(known_meaning, texts))) or (not known and said <= {"ok", "fail", "info"})
+        is_named = rank is not None and (known or stem(field) not in ("name", "call"))
+        is_alike = 2 * known >= len(said) > 1 and (known > 1 or not suggested(field))
+        if (is_named or is_alike) and types(said) <= {str, int, bool} and not are_types:
+            is_official = is_named and stem(field) in OFFICIAL and texts
+            may_be_types = len(said) == 2 and any(map(invokes, texts))  # `send` and `recv`
+            ranked.append((not is_official, not known, may_be_types, -known, not texts, rank or 0, field))
+    names = [each[-1] for each in sorted(ranked)]
+    draft.give("f", *(f for f in names if f"{f}.".startswith(f"{names[0]}.") or names[0].startswith(f"{f}.")))
+
+
 def _take_options(draft: Draft, table: Table) -> None:
     for (flag, name), text in draft.options.items():
         if flag not in ("fields", "none"):
@@ -46,9 +69,7 @@ def _take_options(draft: Draft, table: Table) -> None:
             text, _, draft.units[meaning] = text.rpartition(":")
         draft.fields.setdefault(meaning, ())
         for field in [text] if text in table else filter(None, text.split("+")):
-            alike = (
-                [field] if field in table else [each for each in table.raw if normal(each) == (normal(field)[0], "")]
-            )
+            alike = [field] if field in table else [f for f in table.raw if normal(f) == (normal(field)[0], "")]
             if not alike:
                 why = f"--fields {meaning}={field}: no record has that field; there are {', '.join(table.raw)}"
                 raise HistoryError(why, table.source.path)

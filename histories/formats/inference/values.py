@@ -1,0 +1,248 @@
+"""Infers which fields hold the inputs and the answers of operations."""
+
+from itertools import permutations, product
+from typing import Any, Final
+
+from ....errors import HistoryError
+from ...reading import field_option
+from ..application.operations import PARTS
+from ..rows.table import picked
+from ..vocabulary import CHANGING, COUNTING, READING, WRITING, known_meaning
+from .field_names import CIRCUMSTANCES, HARMLESS, LISTS, OFFICIAL, THINGS, head, named
+from .sample import Field, Sample
+from .signs import elements, is_negative, types
+
+FEW: Final = 8
+"""The most words that a field of unknown name has if it holds outcomes."""
+
+_ARGUMENTS: Final = {
+    **dict.fromkeys(READING | {"delete", "acquire", "release"}, (0,)),
+    **dict.fromkeys(WRITING, (1,)),
+    **dict.fromkeys(COUNTING, (0, 1)),
+    "cas": (2,),
+}
+"""How many arguments operations have beside the key."""
+
+
+class Values(Sample):
+    """The search for inputs and answers: by names, and by the evidence that reads answer the values of writes."""
+
+    def argument_lists(self) -> None:
+        """Find a field with all arguments by the lengths of its lists: `[]` for a read, `["x", 3]` for a write."""
+        draft, kinds = self.draft, self.present
+        is_given = draft.is_given("input") or draft.is_given("value")
+        is_unclear = kinds.isdisjoint(READING) and (kinds <= WRITING or self.table.format != "records")
+        for field, keys in product(self.free() if kinds <= _ARGUMENTS.keys() and not is_given else (), (0, 1)):
+            is_other = dict in self.table.types[field.name] or field.suggests("output", "key", "error")
+            if is_other or (is_unclear and field.stem not in LISTS) or tuple not in types(field.asked):
+                continue
+            are_read = "add" not in kinds and any(field.inputs(WRITING) & each.answers(READING) for each in self.free())
+            is_named = field.suggests("input") or (field.suggests("value") and draft.invocations)
+            may_lack = is_named and (keys or (field.stem in LISTS and not are_read))
+            cells = zip(field.asked, self.kinds, strict=True)
+            if all(_fits(_listed(field, *e) if may_lack else e[0], e[1], keys) for e in cells):
+                self._split(field, keys)
+                break
+
+    def _split(self, field: Field, keys: int) -> None:
+        """Take the elements of a list for the key and the inputs."""
+        draft, (first, second, third) = self.draft, (f"{field.name}.{place}" for place in range(3))
+        if not keys and self.present <= COUNTING and all(field.asked):
+            draft.ask(f"what `{first}` is", {f"the {each}": field_option(each, first) for each in ("input", "key")})
+        draft.give("key", *[first] * keys)
+        draft.give("input", second if keys else first)
+        self.leaves = [each for each in self.leaves if each != field.name]
+        self.give("output", [field] * bool(field.answers(READING) - field.inputs(READING)))
+        if any(len(each) == 2 + keys for each in field.inputs(PARTS)):
+            draft.choose("", [{"expected": second if keys else first, "new": third if keys else second}])
+
+    def named_values(self) -> None:
+        """Inputs and answers under known names."""
+        draft = self.draft
+        self.give("fence", self.free("fence")[: "acquire" in self.present])
+        if self.free("versionfound") and any(each.inputs({"put"}) for each in self.free("version")):
+            for meaning in ("version", "versionfound"):
+                self.give(meaning, self.free(meaning)[:1])
+        for meaning in ("output", "value", "input"):
+            fields = [
+                f for f in self.free(meaning) if f.stem not in THINGS and (meaning != "input" or self._is_input(f))
+            ]
+            taken: list[str] = []
+            for field in fields:  # several fields have one meaning if they never disagree
+                cells = (each.of(None, answered=meaning != "input") for each in (field, self.field(*taken)))
+                taken += [field.name] * all(None in both or both[0] == both[1] for both in zip(*cells, strict=True))
+            rivals = [f.name for f in fields if f.name not in taken and fields[0].stem not in OFFICIAL]
+            choices = ["+".join((*draft.having(meaning), each)) for each in ("+".join(taken), *rivals) if each]
+            draft.choose(f"which field is the {meaning}", [{meaning: each} for each in choices])
+        if not self.read() and not draft.having("output") and not draft.is_given("output"):
+            self._input_as_answer(self.having("input"))
+        if draft.having("value") and not draft.invocations and not draft.is_given("value"):
+            self._value_as_answer(self.having("value"), self.having("input"))
+
+    def _is_input(self, field: Field) -> bool:
+        """Whether a field that is named like an input is none of the parts of one, and does not count requests."""
+        simple, reads = self.present - PARTS.keys(), field.of(READING)
+        if field.stem in ("req", "request", "step", "by") and None not in field.asked and tuple not in types(reads):
+            are_ids = len({*field.asked}) == len(self.kinds) and bool(reads)
+            if (any(reads) or not reads) and (
+                self.draft.having("output", "value") or self.draft.invocations or are_ids
+            ):
+                return False
+        if field.stem == "step":
+            return not simple.isdisjoint(COUNTING | {"add"})
+        return bool(field.inputs(simple)) or not field.suggests("new", "amount")
+
+    def _input_as_answer(self, inputs: Field) -> None:
+        """A field that is named like an input holds the answers too if reads have values in it."""
+        draft = self.draft
+        shared = inputs.answers(READING) - (inputs.inputs(READING) if draft.invocations else set())
+        is_placeholder = types(shared) == {str} and len(shared) == 1 and not shared & inputs.inputs(WRITING)
+        is_placeholder &= any(each.answers(READING) > shared for each in self.free())
+        if shared and not is_placeholder and not (tuple in types(shared) and inputs.stem in LISTS):
+            answering = [each for each in draft.having("input") if self.field(each).answers(READING)]
+            draft.fields["input"] = tuple(each for each in draft.having("input") if each not in answering)
+            draft.give("output" if draft.having("input") else "value", *answering)
+
+    def _value_as_answer(self, values: Field, inputs: Field) -> None:
+        """Decide whether a field such as `value` holds the answers of changes, or keys too, and not only inputs."""
+        draft, said, name = self.draft, values.inputs(CHANGING), values.name
+        as_answer = {"output": "+".join((*draft.having("output"), name)), "value": ""}
+        are_words = all(type(w) is bool or (type(w) is str and (known_meaning(w) or is_negative(w))) for w in said)
+        if types(said) == {str} and self.present <= COUNTING | READING | {"acquire", "release"}:
+            is_name = "acquire" in self.present and None not in values.of({"acquire"})
+            are_words |= not is_name and not any(each.lstrip("-").isdecimal() for each in said)
+        has_inputs = all(inputs.inputs({kind}) for kind in self.present & WRITING)
+        has_parts = PARTS.keys().isdisjoint(self.present) or inputs.inputs(PARTS)
+        are_elsewhere = has_inputs or ("ok" in map(known_meaning, said) and self.free())
+        confirms = said and are_words and said.isdisjoint(self.read()) and are_elsewhere
+        are_sums = types(said) == {int} and said != {1} and max(map(abs, said)) <= len(values.of(COUNTING))
+        are_pairs = all(type(each) is tuple and len(each) == 2 for each in values.inputs())
+        are_keyed = are_pairs and any(type(key) is str or value is None for key, value in values.inputs(READING))
+        if confirms or (inputs and has_inputs and has_parts and not draft.having("output")):
+            draft.choose("", [as_answer])
+        elif are_sums and self.present <= COUNTING | READING and not self.having("output").answers(COUNTING):
+            draft.choose(f"what `{name}` is", [{"value": name}, as_answer])
+        elif are_keyed and not inputs and not draft.having("key") and name in self.table.raw:
+            draft.choose(f"what `{name}` is", [{"value": name}, {"key": f"{name}.0", "value": f"{name}.1"}])
+
+    def parts(self, *, is_last: bool = False) -> None:
+        """The fields of a compare-and-set or a transfer, unless its input is a list."""
+        draft = self.draft
+        for kind in sorted(PARTS.keys() & self.present):
+            meanings, inputs = PARTS[kind], draft.having("input", "value")
+            lists = [each for each in (*inputs, *draft.free(self.leaves)) if self._are_lists(each, kind)]
+            if lists and lists[0] not in inputs and is_last:
+                draft.give("value" if not self.read() and self.field(lists[0]).answers(READING) else "input", lists[0])
+            if lists or all(map(draft.having, meanings)):
+                continue
+            inner = [each for each in self.table.raw if each.rpartition(".")[0] in inputs]
+            fields = {name: self.field(name) for name in (*draft.free(self.leaves), *inner, *inputs)}
+            said = {name: f.inputs({kind}) for name, f in fields.items() if tuple not in types(f.inputs({kind}))}
+            own = [
+                f
+                for f in said
+                if said[f] and (f in inputs or (fields[f].is_only_of({kind}) and bool not in types(said[f])))
+            ]
+            varied = [each for each in said if said[each] and len({*fields[each].asked}) > 1]
+            empty = [each for each in said if not said[each]]  # as for the cas of a missing key
+            for meaning in [each for each in meanings if not draft.having(each)]:
+                found = named(meaning, own) or named(meaning, varied) or named(meaning, empty * (meaning == "expected"))
+                draft.give(meaning, *found[:1])
+            lacking = [meaning for meaning in meanings if not draft.having(meaning)]
+            rest = [each for each in own if each not in draft.having(*meanings)][:4]
+            choices = [dict(zip(lacking, each, strict=True)) for each in permutations(rest, len(lacking))]
+            choices = [each for each in choices if "amount" not in each or types(said[each["amount"]]) == {int}]
+            if kind == "cas" and len(lacking) == 2:  # a cas expects the values of writes, and brings its own
+                written = self.field(*inputs).inputs(WRITING)
+                choices = [
+                    c for c in choices if said[c["expected"]] & written and not said[c["new"]] & written
+                ] or choices
+            draft.choose(f"which field of a {kind} is which", choices)
+            if not choices and is_last:
+                option = ",".join(f"{meaning}=NAME" for meaning in meanings)
+                why = f"the input of {kind} must be the list [{', '.join(meanings)}], or fields: say --fields {option}"
+                raise self.table.blame(self.layout.asked[self.kind_rows[kind][0]], why)
+
+    def _are_lists(self, field: str, kind: str) -> bool:
+        cells = picked(self.table.raw.get(field) or self.table.column(field), self.rows[0])
+        return any(isinstance(each, list | tuple) for each, own in zip(cells, self.kinds, strict=True) if own == kind)
+
+    def swaps(self) -> None:
+        """A field such as `value` holds the answers of compare-and-sets if it holds none of their inputs."""
+        field, expected, new = map(self.having, ("value", "expected", "new"))
+        said, values = field.answers({"cas"}), expected.inputs() | new.inputs() | field.inputs(WRITING)
+        are_words = len(said) <= FEW and types(said) == {str} and said.isdisjoint(values)
+        is_free = new and not self.having("output", "swapped").answers({"cas"})
+        if said and (said <= {False, True} or (are_words and is_free)) and not self.draft.invocations:
+            self.draft.give("swapped", *(f for f in self.draft.having("value") if f not in (expected.name, new.name)))
+
+    def unnamed_inputs(self) -> None:
+        """Written values under an unknown name. Each sign keeps the fields that show it, if there are any."""
+        lacking = {kind for kind in WRITING & self.present if not self.having("input", "value").inputs({kind})}
+        if not lacking or self.draft.is_given("input"):
+            return
+        read, writes = elements(self.read()), sum(map(lacking.__contains__, self.kinds))
+        fields = [
+            field
+            for field in (*self.free(), *map(self.field, self.draft.having("new")))
+            if None not in field.of(lacking)
+            and field.stem not in HARMLESS | {"logged", "level"}
+            and (len({*field.asked}) > 1 or field.stem in THINGS or writes == 1)
+            and (field.is_only_of(CHANGING) or field.inputs(lacking) >= read)
+        ]
+
+        def is_no_id(field: Field) -> bool:
+            is_id = field.suggests("id", "index") or head(field.name) != field.stem
+            return field.is_only_of(CHANGING) or not (is_id or len(field.inputs()) == len(self.kinds) > 3)
+
+        def is_read(field: Field) -> bool:
+            """Whether each write has another value, and most reads answer one of these in some field."""
+            written = {*map(str, field.inputs(lacking))}
+            others = (
+                [self.having("output", "value")] if read else [f for f in self.free() if f.stem not in CIRCUMSTANCES]
+            )
+            found = [{*map(str, elements(each.answers(READING)))} for each in others]
+            return len(written) >= max(writes, 3) and any(
+                each and len(each - written) <= len(each) // 2 for each in found
+            )
+
+        fields = [*filter(is_no_id, fields)] or fields
+        own = [each for each in fields if self.is_late(each)]
+        for sign in (lambda field: field.inputs(lacking) & read, is_read):
+            fields = [*filter(sign, fields)] or fields
+        fields += own if not read and {*fields}.isdisjoint(own) else []  # small numbers agree by chance
+        meanings = [
+            "value" if not read and (f.answers(READING) or f.answers({"cas"}) & {0, 1}) else "input" for f in fields
+        ]
+        choices = [{m: "+".join((*self.draft.having(m), f.name))} for m, f in zip(meanings, fields, strict=True)]
+        self.draft.choose("which field holds the written values", choices)
+
+    def require_a_model(self) -> None:
+        """Raises `HistoryError` for conditions of writes, such as `NX` in Redis, and for shared locks."""
+        further = self.draft.free(f"{each[:-1]}2" for each in self.draft.having("input") if each.endswith(".1"))
+        for field in (*self.free(), *(self.field(each) for each in further if each in self.table)):
+            modes = {field.stem if each is True else str(each).lower() for each in field.inputs({"acquire"})}
+            is_condition = field.name in further or field.stem.startswith(("expect", "ifmatch"))
+            if is_condition and any(field.inputs({"write", "put"})):
+                why = "may be a condition of writes: record these as cas"
+            elif modes & {"shared", "read", "readonly"}:
+                why = "marks shared locks, which have no model: leave them out"
+            else:
+                continue
+            raise HistoryError(f"`{field.name}` {why}, or say --fields none={field.name}", self.table.source.path)
+
+
+def _fits(arguments: Any, kind: str, keys: int) -> bool:
+    """Whether these are the arguments of such an operation, after so many keys."""
+    if type(arguments) is not tuple or tuple in types(arguments[:keys]):
+        return False
+    is_pair = kind == "cas" and len(arguments) == keys + 1 and type(arguments[-1]) is tuple
+    return is_pair or len(arguments) - keys in _ARGUMENTS[kind]
+
+
+def _listed(field: Field, cell: Any, kind: str) -> Any:
+    """The arguments as a list. An operation without an input may have null, a key alone, or `[key, null]`."""
+    if type(cell) is tuple:
+        return cell[:1] if cell[1:] == (None,) and kind in READING and field.suggests("input") else cell
+    is_key = type(cell) is str or (type(cell) is int and kind not in COUNTING)
+    return () if cell is None else (cell,) if is_key and kind not in WRITING | {"cas"} else cell
