@@ -9,7 +9,7 @@ Any other file is read record by record. So errors are reported in one place, wi
 
 import re
 from array import array
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from itertools import compress
 from typing import TYPE_CHECKING, Any, Final
@@ -101,108 +101,96 @@ def _is_field(value: Value) -> bool:
 def read_natively(data: bytes, format: str) -> History | None:
     """The history in a file of this format; None if it is not plain, or if anything in it is wrong."""
     found = getattr(_reader, f"read_{format}")(data, 0) if plain.NATIVE and format not in ("records", "etcd") else ()
-    with suppress(HistoryError, msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-        history = (_of_jepsen if format in ("jepsen", "elle") else _of_lines)(found, data, format) if found else None
-        if history and history.reading:
-            unused = [each for each in history.reading.fields["none"] if not _is_inert(data, each, history)]
-            return history if is_complete(history, format, unused) else None
+    with suppress(*plain.NOT_PLAIN):
+        read = (_of_jepsen if format in ("jepsen", "elle") else _of_lines)(found, data, format) if found else None
+        if read:
+            history, reading = read
+            unused = [each for each in reading.fields["none"] if not _is_inert(data, each, history.columns, reading)]
+            return history.with_reading(reading) if is_complete(history, format, unused) else None
     return None
 
 
-def _is_inert(data: bytes, field: str, history: History) -> bool:
+def _is_inert(data: bytes, field: str, columns: Columns, reading: Reading) -> bool:
     """Whether an unknown field of JSON tells no operations apart: all records have one value, or each has its own."""
-    columns, reading = history.columns, history.reading
-    if stem(field) in HARMLESS or not suggested(field).keys() <= {"id", "index", "remark"} or not reading:
-        return False
-    if reading.format == "jepsen" or not (any(columns.input) and any(columns.output)):
+    is_unknown = stem(field) not in HARMLESS and suggested(field).keys() <= {"id", "index", "remark"}
+    if not is_unknown or reading.format == "jepsen" or not (any(columns.input) and any(columns.output)):
         return False
     values = re.findall(b'"%s": ?("[^"]*"|[0-9]+)' % re.escape(field.encode()), data)
     are_ids = reading.format == "paired" and "remark" not in suggested(field) and len({*values}) == len(values) > 3
     return len(values) == reading.records and (are_ids or len({*values}) == 1)
 
 
-def _of_lines(found: Any, data: bytes, format: str) -> History | None:
+def _of_lines(found: Any, data: bytes, format: str) -> tuple[History, Reading] | None:
     raw, places, after_unknown, while_open, unconnected, coarse = found
-    values = plain.to_values(raw[-1])
-    if values is None:
+    columns, others = _tidy(plain.to_columns(raw), after_unknown), plain.others(data, raw)
+    placed = [*compress(zip(places, columns.values, strict=False), places)]
+    if not all(isinstance(value, str | None) or place == _NODE for place, value in placed) or "" in columns.functions:
         return None
-    placed = [*compress(zip(places, values, strict=False), places)]
-    columns = _with_texts(plain.to_columns(raw, values))
-    if not all(isinstance(value, str | None) or place == _NODE for place, value in placed) or not columns.invoked:
-        return None
-    if (after_unknown[0] and any(map(is_of_lock, columns.functions))) or not all(
-        values[f] for f in distinct(columns.f)
-    ):
-        return None
-    events, unit = 2 * len(columns) - (0 if columns.outcomes == {0} else columns.completed.count(NO_TIME)), 1
-    if columns.invoked[0] >= SECOND:  # the first is the least
-        from ..notations.times import unit_between
-
-        unit = UNITS[unit_between(columns.invoked[0], max(columns.invoked[-1], max(columns.completed)), events)]
-    if unit > 1:
-        ends = array("q", [time if time == NO_TIME else time * unit for time in columns.completed])
-        columns = replace(columns, invoked=array("q", map(unit.__mul__, columns.invoked)), completed=ends)
+    events = 2 * len(columns) - (0 if columns.outcomes == {0} else columns.completed.count(NO_TIME))
+    columns, unit = _in_nanoseconds(columns, events) if columns.invoked[0] >= SECOND else (columns, 1)
     warnings = [*split_warnings(after_unknown, while_open), *connect_errors(unconnected)]
-    others = plain.others(data, raw)
     unused = [str(value) for place, value in placed if place & _FIELD]
     if others:  # the fields of the nemesis do not count
         unused = [each for each in unused if data.count(name := f'"{each}"'.encode()) != b"".join(others).count(name)]
     if format == "paired":
         history = History.from_columns(columns, (), warnings, coarse=bool(coarse))
         is_unanswered = columns.outcomes == {2} and unused  # another field may hold the returns
-        return None if is_unanswered else history.with_reading(constant(format, len(columns), unused))
+        return None if is_unanswered else (history, constant(format, len(columns), unused))
     from ..jepsen import forms, nemesis, value_conventions
 
-    lines = [msgspec.json.decode(line, type=_Fault) for line in others]
-    done = nemesis.faults(
-        ((each.f or each.type, forms.value_of(each.value), each.t * unit) for each in lines), once=True
-    )
-    history = value_conventions.understood(History.from_columns(columns, [*done], warnings), (), True)
-    return history.with_reading(constant(format, events + len(lines) + unconnected, unused))
+    faults = [msgspec.json.decode(line, type=_Fault) for line in others]
+    lines = [(each.f or each.type, forms.value_of(each.value), each.t * unit) for each in faults]
+    said = History.from_columns(columns, [*nemesis.faults(lines, once=True)], warnings)
+    return value_conventions.understood(said, (), True), constant(format, events + len(lines) + unconnected, unused)
 
 
 class _Fault(msgspec.Struct):
-    process: str
     type: str
     t: int
     f: str | None = None
     value: Any = None
 
 
-def _of_jepsen(found: Any, data: bytes, format: str) -> History | None:
+def _in_nanoseconds(columns: Columns, events: int) -> tuple[Columns, int]:
+    """The columns with times in nanoseconds, and the unit that they had. The first time is the least."""
+    from ..notations.times import unit_between
+
+    unit = UNITS[unit_between(columns.invoked[0], max(columns.invoked[-1], max(columns.completed)), events)]
+    times = {name: getattr(columns, name) for name in ("invoked", "completed") if unit > 1}
+    scaled = {name: array("q", [t if t == NO_TIME else t * unit for t in each]) for name, each in times.items()}
+    return replace(columns, **scaled), unit
+
+
+def _of_jepsen(found: Any, data: bytes, format: str) -> tuple[History, Reading] | None:
     from ..jepsen import forms, nemesis, value_conventions
     from ..notations import edn
 
     raw, after_unknown, while_open, stated, untold, others, flags = found
-    has_times, has_keys = bool(flags & 1), bool(flags & 2)
-    values, places = [*map(to_value, msgspec.json.decode(raw[-1]))], plain.to_array("q", untold)
+    values, places = [*(columns := plain.to_columns(raw)).values], array("q", untold)
     texts = [data[begin:end].decode() for begin, end in zip(places[1::3], places[2::3], strict=True)]
     for number, form in zip(places[::3], edn.read("", 1, "\n".join(texts)), strict=True):  # what JSON cannot say
         values[number] = to_value(forms.value_of(form))
-    columns = _with_texts(plain.to_columns(raw, values))
-    if not len(columns) or (after_unknown[0] and any(map(is_of_lock, columns.functions))):
-        return None
+    columns, has_times, has_keys = _tidy(replace(columns, values=values), after_unknown), flags & 1, flags & 2
     if format == "elle" and has_times and min(columns.invoked) >= SECOND:  # they may be since 1970, in any unit
         return None
-    places, lines = plain.to_array("q", raw[-2]), []
+    places, lines = array("q", raw[-2]), []
     for begin, end, position in zip(places[::3], places[1::3], places[2::3], strict=True):
-        if format == "elle":
-            line = forms.record_of({f":{name}": value for name, value in msgspec.json.decode(data[begin:end]).items()})
-        else:
-            line = forms.record_of(edn.read("", 1, data[begin:end].decode())[0])
+        named = {f":{n}": v for n, v in msgspec.json.decode(data[begin:end]).items()} if format == "elle" else None
+        line = forms.record_of(named or edn.read("", 1, data[begin:end].decode())[0])
         if has_times and type(line.get("time")) is not int:
             return None
         lines.append((str(line.get("f") or line["type"]), line.get("value"), line["time"] if has_times else position))
     records = 2 * len(columns) - columns.completed.count(NO_TIME) + len(lines)
     said = History.from_columns(columns, [*nemesis.faults(lines)], split_warnings(after_unknown, while_open))
-    history = value_conventions.understood(said, stated, has_keys)
-    return history.with_reading(constant(format, records, (name.lstrip(":") for name in others.split())))
+    unused = (name.lstrip(":") for name in others.split())
+    return value_conventions.understood(said, stated, bool(has_keys)), constant(format, records, unused)
 
 
-def _with_texts(columns: Columns) -> Columns:
-    """The columns with texts for all nodes and errors, and with valid keys."""
-    texts = {type(columns.values[number]) for number in distinct(columns.node) | distinct(columns.error) if number}
-    if texts <= {str} and plain.are_keys(columns):
+def _tidy(columns: Columns, after_unknown: Sequence[int]) -> Columns:
+    """The columns with texts for all nodes and errors, and with valid keys. Raises `HistoryError` if not plain."""
+    if not len(columns) or 0 in distinct(columns.f) or (after_unknown[0] and any(map(is_of_lock, columns.functions))):
+        raise HistoryError("native code knows no operations without names, and no holders of locks")
+    if plain.has_texts(columns) and all(type(columns.values[key]) in (int, str) for key in distinct(columns.key) - {0}):
         return columns
     from ..jepsen.forms import key_of, text_of
 

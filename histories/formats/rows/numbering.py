@@ -3,7 +3,8 @@
 from array import array
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from itertools import count
+from itertools import compress, count
+from operator import is_not
 from typing import Any, Final
 
 from msgspec.structs import replace
@@ -26,17 +27,22 @@ def combinations(columns: Columns, *names: str) -> Iterator[tuple[Any, ...]]:
 def recoded(columns: Columns, name: str, convert: Callable[..., Any], *sources: str) -> Columns:
     """The columns with new values in one. They are converted from its own, or from those in the `sources`."""
     alike, first = kinds(*(getattr(columns, each) for each in sources or [name]))
-    new = map(convert, *(_values(columns, each, first) for each in sources or [name]))
-    values, known = [*columns.values], dict[Value, int]({None: 0})
-
-    def number(value: Value) -> int:
-        found = known.setdefault(value, len(values)) if type(value) in _SIMPLE else len(values)
-        values.extend([value] * (found == len(values)))
-        return found
-
-    old = zip(new, picked(getattr(columns, name), first), strict=True)
-    numbers = array("i", [own if value is values[own] else 0 if value is None else number(value) for value, own in old])
+    new = [*map(convert, *(_values(columns, each, first) for each in sources or [name]))]
+    numbers, values = picked(getattr(columns, name), first), [*columns.values]
+    changed = [*compress(count(), map(is_not, new, map(values.__getitem__, numbers)))]
+    for place, number in zip(changed, _numbered([*map(new.__getitem__, changed)], values, {None: 0}), strict=True):
+        numbers[place] = number
     return replace(columns, **{name: picked(numbers, alike)}, values=values)
+
+
+def _numbered(cells: Sequence[Any], values: list[Value], numbers: dict[Any, int]) -> "array[int]":
+    """The number of each cell among the values, to which new ones are added. Only equal integers and texts are one."""
+    are_simple = _SIMPLE.issuperset(map(type, cells))
+    keys = cells if are_simple else [each if type(each) in _SIMPLE else (id(each),) for each in cells]
+    new = {key: cell for key, cell in dict(zip(keys, cells, strict=True)).items() if key not in numbers}
+    numbers.update(zip(new, count(len(values))))
+    values += new.values()
+    return array("i", map(numbers.__getitem__, keys))
 
 
 def _values(columns: Columns, name: str, rows: "array[int]") -> Iterator[Any]:
@@ -85,33 +91,17 @@ def in_columns(
             if return_[each] != NEVER or is_of_lock(f[each]):
                 free[name].append(process[each])
     rows = [each for each in order if each >= 0]
-    values: list[Value] = [None]
-    numbers: dict[Value, int] = {None: 0}
-    objects: dict[int, int] = {}
-
-    def added(value: Any, line: int) -> int:
-        if id(value) in objects:
-            return objects[id(value)]
-        objects[id(value)] = len(values)
-        if type(value) in (int, str):  # values of other types may be equal without being the same
-            numbers[value] = len(values)
-        try:
-            values.append(to_value(value))
-        except HistoryError as error:
-            raise HistoryError(error.reason, path, line) from None
-        return len(values) - 1
+    values, numbers = list[Value]([None]), {None: 0}
 
     def numbered(name: str) -> "array[int]":
-        cells, lines = [*map(given[name].__getitem__, rows)], given["last line"] if name == "output" else line
-        if _SIMPLE.issuperset(map(type, cells)):
-            new = [each for each in dict.fromkeys(cells) if each not in numbers]
-            numbers.update(zip(new, count(len(values))))
-            values.extend(new)
-            return array("i", map(numbers.__getitem__, cells))
-        both = zip(cells, rows, strict=True)
-        return array(
-            "i", [numbers[v] if type(v) in _SIMPLE and v in numbers else added(v, lines[row]) for v, row in both]
-        )
+        known, found = len(values), _numbered([*map(given[name].__getitem__, rows)], values, numbers)
+        for number in (each for each in range(known, len(values)) if type(values[each]) not in _SIMPLE):
+            try:
+                values[number] = to_value(values[number])
+            except HistoryError as error:
+                lines = given["last line"] if name == "output" else line
+                raise HistoryError(error.reason, path, lines[rows[found.index(number)]]) from None
+        return found
 
     columns = Columns(
         process=array("q", map(process.__getitem__, rows)),

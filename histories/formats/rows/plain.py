@@ -7,6 +7,7 @@ with and without native code.
 
 from array import array
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import Any, Final
 
 import msgspec
@@ -15,67 +16,40 @@ from ....errors import HistoryError
 from ..._native import NATIVE as NATIVE
 from ...column_functions import distinct
 from ...columns import Columns
-from ...operation import Value
 from ...value import ATOMS, require_key, to_value
 from ..notations.lines import RawValue
 
 if NATIVE:
     from ..._native import _reader
 
+NOT_PLAIN: Final = (HistoryError, msgspec.DecodeError, UnicodeDecodeError, RecursionError)
+"""The errors after which a file is read line by line."""
+
 
 def read_ours(data: bytes, begin: int) -> tuple[Columns, list[bytes]] | None:
     """The operations and the other lines from that place on, in our own format; None if not all are plain."""
-    found = _reader.read_ours(data, begin) if NATIVE else ()
-    values = to_values(found[-1]) if found else None
-    if values is None:
-        return None
-    columns = to_columns(found, values)
-    names = {type(values[number]) for number in distinct(columns.f)}
-    texts = {type(values[number]) for column in (columns.node, columns.error) for number in distinct(column)}
-    if not (names <= {str} and texts <= {str, type(None)} and are_keys(columns)):
-        return None
-    return columns, others(data, found)
+    with suppress(*NOT_PLAIN):
+        if (raw := _reader.read_ours(data, begin) if NATIVE else ()) and has_texts(columns := to_columns(raw)):
+            for number in distinct(columns.key):
+                require_key(columns.values[number])
+            return columns, others(data, raw)
+    return None
 
 
-_TYPES: Final = "qiiiiBiiqqii"
-"""The type codes of the columns, as `array` has them."""
-
-_decode = msgspec.json.Decoder(list[RawValue]).decode
-
-
-def to_columns(raw: Sequence[bytes], values: Sequence[Value]) -> Columns:
-    """The columns that native code gave, with the values that their numbers stand for."""
-    fields: list[Any] = [*map(to_array, _TYPES, raw), values]
-    return Columns(*fields)
-
-
-def to_array(kind: str, raw: bytes) -> "array[int]":
-    """The bytes as numbers of that type."""
-    column: array[int] = array(kind)
-    column.frombytes(raw)
-    return column
+def to_columns(raw: Sequence[bytes]) -> Columns:
+    """The columns that native code gave, with the values that their numbers stand for. Raises one of `NOT_PLAIN`."""
+    values = msgspec.json.decode(raw[-1], type=list[RawValue])
+    fields: list[Any] = [*map(array, "qiiiiBiiqqii", raw)]
+    return Columns(*fields, values if ATOMS.issuperset(map(type, values)) else [*map(to_value, values)])
 
 
 def others(data: bytes, raw: Sequence[bytes]) -> list[bytes]:
     """The lines that are about something else than operations."""
-    places = to_array("q", raw[-2])
+    places = array("q", raw[-2])
     return [data[begin:end] for begin, end in zip(places[::2], places[1::2], strict=True)]
 
 
-def to_values(texts: bytes) -> Sequence[Value] | None:
-    """What is in the list, in JSON; None if anything in it is no value."""
-    try:
-        values = _decode(texts)
-        return values if ATOMS.issuperset(map(type, values)) else [to_value(value) for value in values]
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError, HistoryError):
-        return None
-
-
-def are_keys(columns: Columns) -> bool:
-    """Whether all keys may be keys."""
-    try:
-        for number in distinct(columns.key):
-            require_key(columns.values[number])
-    except HistoryError:
-        return False
-    return True
+def has_texts(columns: Columns) -> bool:
+    """Whether all names of operations are texts, and all nodes and errors texts or null."""
+    numbers = distinct(columns.f) | (distinct(columns.node) | distinct(columns.error)) - {0}
+    return all(type(columns.values[number]) is str for number in numbers)
