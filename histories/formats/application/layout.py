@@ -125,9 +125,8 @@ def _of_events(reading: Reading, table: Table) -> Layout:
     found.faults = sorted(((row, times[row]) for row in faults), key=lambda each: each[bool(by)])
     found.invoked, found.completed = picked(times, found.asked), picked(times, found.answered)
     found.order = [] if by == "time" else found.order
-    found.warnings = left_out(others) + [f"the lines are not in the order of the {by}, and were sorted by it"] * bool(
-        by
-    )
+    found.warnings = left_out(others)
+    found.warnings += [f"the lines are not in the order of the {by}, and were sorted by it"] if by else []
     return found
 
 
@@ -147,9 +146,8 @@ def _sorted(table: Table, rows: list[int], time: Any, index: Any, who: Any, kind
         before, last[who[row]] = last.get(who[row], row), row
         if time[before] > time[row]:
             why = ", and ".join(f"at {time[each]} ns on line {table.lines[each]}" for each in (before, row))
-            raise table.blame(
-                row, f"process {who[row]} was {why}: sort the lines, and say --fields time= to go by them"
-            )
+            advice = "sort the lines, and say --fields time= to go by them"
+            raise table.blame(row, f"process {who[row]} was {why}: {advice}")
     return sorted(rows, key=time.__getitem__), "time"
 
 
@@ -159,7 +157,7 @@ def _paired(table: Table, rows: list[int], who: Sequence[Any], kinds: Sequence[A
     There it may have several open, and a completion belongs to the one that it repeats.
     """
     key, value = (table.first([name] if name in table else []) for name in ("key", "value"))
-    found, open_ = Layout(), defaultdict[Any, dict[int, int]](dict)
+    found, lines, open_ = Layout(), table.lines, defaultdict[Any, dict[int, int]](dict)
     for row in rows:
         waiting = open_[who[row]]
         if kinds[row] == "invoke":
@@ -177,13 +175,11 @@ def _paired(table: Table, rows: list[int], who: Sequence[Any], kinds: Sequence[A
         if len(fitting) > 1:
             fitting = [each for each in fitting if value[each] == value[row]] or fitting
         if len(fitting) != 1:
-            why, last = ", which has no operation open", [*waiting][-1:]
-            if fitting:
-                lines = " and ".join(str(table.lines[each]) for each in fitting)
-                why = f" fits not exactly one of its open operations, of lines {lines}: give each a process of its own"
-            elif last:
-                invoked = f"{f[last[0]]} on {key[last[0]]!r} on line {table.lines[last[0]]}"
-                why = f" for {f[row]} on {key[row]!r}, but it invoked {invoked}"
+            why = ", which has no operation open"
+            for each in waiting:
+                why = f" for {f[row]} on {key[row]!r}, but it invoked {f[each]} on {key[each]!r} on line {lines[each]}"
+            if those := " and ".join(str(lines[each]) for each in fitting):
+                why = f" fits not exactly one of its open operations, of lines {those}: give each a process of its own"
             raise table.blame(row, f"{kinds[row]} of process {who[row]}{why}")
         number = waiting.pop(fitting[0])
         found.answered[number] = row

@@ -11,10 +11,10 @@ from ...operation import BY_KEY, Value
 from ...reading import Reading, word
 from ..jepsen.forms import key_of, text_of, value_of
 from ..jepsen.nemesis import faults
-from ..jepsen.value_conventions import MisreadError, understood
+from ..jepsen.value_conventions import understood
 from ..notations.lines import connect_errors
 from ..rows.moments import in_time_order
-from ..rows.numbering import in_columns
+from ..rows.numbering import combinations, in_columns
 from ..rows.table import Table, picked
 from ..vocabulary import COMPARING, CONNECT_ERROR, FAILURE, OPERATIONS, READING, is_blank, normal
 from .layout import functions_of, layout_of
@@ -80,9 +80,7 @@ class Cells:
     def errors(self) -> list[Any]:
         """The error of each operation, or None. Go writes an error as an empty object."""
         raw = picked(self.table.raw.get(next(iter(self.fields("error")), ""), self.table.lines), self.layout.answered)
-        return [
-            "error" if each == {} else error or None for error, each in zip(self.answered("error"), raw, strict=True)
-        ]
+        return ["error" if v == {} else error or None for error, v in zip(self.answered("error"), raw, strict=True)]
 
     def endings(self) -> Iterator[tuple[str, list[Any]]]:
         """Each column that says how operations ended, with its meaning. Types in Jepsen's words need no errors."""
@@ -131,9 +129,7 @@ def _history(cells: Cells) -> History:
         "f": cells.f,
         "key": [key if type(key) is str else key_of(key) for key in keys],
         "input": cells.inputs(),
-        "output": [
-            v if ended == "ok" or own else None for v, ended, own in zip(outputs, outcomes, stated, strict=True)
-        ],
+        "output": [v if how == "ok" or own else None for v, how, own in zip(outputs, outcomes, stated, strict=True)],
         "outcome": outcomes,
         "invoked": layout.invoked,
         "completed": completed,
@@ -150,13 +146,16 @@ def _history(cells: Cells) -> History:
     names, values = (table.first(cells.fields(*each)) for each in (("f", "type"), ("value", "input")))
     nemesis = faults(((str(names[row]), values[row], time) for row, time in layout.faults), once=are_events)
     history = History.from_columns(columns, [*nemesis], warnings, coarse=coarse, initial=_initial(cells))
-    if not reading.invocations or not cells.fields("value", "stated"):
-        return history
-    own = [each is not None for each in picked(cells.answered("stated", "output"), (n for n in order if n >= 0))]
-    try:
-        return understood(history, own, are_events or bool(cells.fields("key")), reading.names)
-    except MisreadError as error:
-        raise table.blame(layout.asked[order[error.rank]], error.reason) from None
+    if reading.invocations and cells.fields("value", "stated"):
+        own = [each is not None for each in picked(cells.answered("stated", "output"), (n for n in order if n >= 0))]
+        history = understood(history, own, are_events or bool(cells.fields("key")), reading.names)
+    comparing = {f for f in history.columns.functions if reading.names.get(f, f) in COMPARING}
+    for f, value in combinations(history.columns, "f", "input") if comparing else ():
+        if f in comparing and (type(value) is not tuple or len(value) != 2):
+            time = next(each.invoked for each in history if (each.f, each.input) == (f, value))
+            row = layout.asked[[*zip(cells.f, layout.invoked, strict=True)].index((f, time))]
+            raise table.blame(row, f"the input of {f} is {value!r}: it must be the list [expected, new]")
+    return history
 
 
 def _outcomes(cells: Cells, outputs: list[Any]) -> list[str]:

@@ -27,9 +27,8 @@ class Accounting(Values):
         is_harmless = field.stem in HARMLESS or stem(field.name.partition(".")[0]) in ("debug", "context")
         found = [] if is_harmless or has_codes else [*self._as_value(field)]
         found += self._as_outcome(field) if not is_harmless or has_codes or has_words else ()
-        found = [
-            each for each in (*found, *(() if is_harmless else self._as_identity(field))) if not draft.is_given(each)
-        ]
+        found += () if is_harmless else self._as_identity(field)
+        found = [each for each in found if not draft.is_given(each)]
         are_failures = all(type(each) is str and (re.search(FAILURE, each) or is_negative(each)) for each in said)
         if "outcome" in found and self.is_surely_outcome(field):
             meanings = ["outcome"]
@@ -89,9 +88,7 @@ class Accounting(Values):
         silent = {kind for kind in self.present - (WRITING - {"add"}) if not answered.answers({kind})}
         silent -= {kind for kind in READING if self.having("value").answers({kind})}
         own = field.answers(silent) if field.is_only_of(silent, answered=True) else set()
-        are_sums = (
-            silent & COUNTING and types(own) == {int} and max(own) <= len(self.kinds) and not field.suggests("index")
-        )
+        are_sums = silent & COUNTING and types(own) == {int} and not field.suggests("index")
         is_read = is_unread and read & written and (is_late or read <= written)
         may_be_any = is_late or self.present.isdisjoint(WRITING - {"add"}) or field.is_only_of(READING, answered=True)
         is_the_only = self._lacks_answers(field) and read and may_be_any

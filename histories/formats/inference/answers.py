@@ -26,14 +26,8 @@ def infer_answers(draft: Draft, history: History) -> None:
     draft.name(history.columns.functions)
     if draft.options or not Answers(history, draft.reading()).are_all_written():
         search = _Search(draft, history)
-        for step in (
-            search.require_input,
-            search.echoes,
-            search.spelling,
-            search.previous,
-            search.words,
-            search.blanks,
-        ):
+        search.require_inputs()
+        for step in (search.echoes, search.spelling, search.previous, search.words, search.blanks):
             for f in search.said:
                 step(f)
 
@@ -93,16 +87,13 @@ class _Search(Answers):
         for f in self.named({"insert"} if self.has_lists else ()):
             self.rename(f, "add")
 
-    def require_input(self, f: str) -> None:
-        writes = self.named(WRITING) if self.names[f] in WRITING and not self.draft.is_given("input") else []
-        is_lost = writes and not any(any(self.of(each, self.columns.input, ok=False)) for each in writes)
-        if is_lost and all(known_meaning(said) for each in writes for said in self.said[each]):
+    def require_inputs(self) -> None:
+        writes = [] if self.draft.is_given("input") else self.named(WRITING)
+        is_lost = writes and not any(any(self.of(f, self.columns.input, ok=False)) for f in writes)
+        if is_lost and all(known_meaning(each) for f in writes for each in self.said[f]):
             why = "every write writes null: say which field has the value, as in --fields input=NAME"
             unused = ", ".join(self.draft.having("none"))
             raise HistoryError(f"{why} (these have no meaning yet: {unused})" if unused else why)
-        for each in self.inputs(f) if self.names[f] in COMPARING else ():
-            if type(each) is not tuple or len(each) != 2:
-                raise HistoryError(f"the input of {f} is {each!r}: it must be the list [expected, new]")
 
     def pairs(self, f: str) -> list[tuple[Any, Any]]:
         """The distinct inputs of the operation with their answers, where there is an answer."""
@@ -179,9 +170,7 @@ class _Search(Answers):
         """A word for nothing may also be the input of an increment, or the value that a cas expects."""
         kind = self.names[f]
         nothing = {said for words in self.draft.answers.values() for said in words if words[said] == "null"}
-        inputs = (
-            {each[0] if kind in COMPARING else each for each in self.inputs(f)} if kind in COMPARING | COUNTING else ()
-        )
+        inputs = self.inputs(f) if kind in COUNTING else {each[0] for each in self.inputs(f) if kind in COMPARING}
         for value in sorted(each for each in inputs if type(each) is str and each not in self.written):
             is_nothing = is_blank(value) or value in self.placeholders | nothing
             if is_nothing and value != self.initial and (kind in COUNTING or value not in self.said[f]):

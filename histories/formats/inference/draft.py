@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain
 
-from ...reading import ALL, ECHO, MEANINGS, Options, Question, Reading, field_option, word
+from ...reading import ALL, ECHO, MEANINGS, Options, Question, Reading, word
 from ..vocabulary import operation
 
 
@@ -53,13 +53,9 @@ class Draft:
     def choose(self, subject: str, choices: Sequence[Mapping[str, str]]) -> None:
         """Take the first of the choices, each of which has a field for some meanings, and ask about the others."""
         allowed = [each for each in choices if all(f in self.having(m) for m, f in each.items() if self.is_given(m))]
-        options = {
-            ", ".join(f"{meaning} `{field}`" if field else f"no {meaning}" for meaning, field in each.items()): {
-                key: value for meaning, field in each.items() for key, value in field_option(meaning, field).items()
-            }
-            for each in allowed
-        }
-        self.ask(subject, options)
+        labels = (", ".join(f"{m} `{f}`" if f else f"no {m}" for m, f in each.items()) for each in allowed)
+        options = ({("fields", meaning): field for meaning, field in each.items()} for each in allowed)
+        self.ask(subject, dict(zip(labels, options, strict=True)))
         for meaning, field in allowed[0].items() if allowed else ():
             if not self.is_given(meaning):
                 self.fields[meaning] = tuple(filter(None, field.split("+")))

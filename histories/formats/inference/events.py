@@ -79,13 +79,10 @@ class Events(Intervals):
             others = [f for f in free if suggested(f).keys() <= {"node", "id"} and stem(f) not in HARMLESS]
             others = [f for f in others if pairs(f) and count(f) > 1 and (f not in ids or (ids == [f] and not known))]
             clients = known[:1] if known and (count(known[0]) > 1 or not others) and (is_sure or ids) else others
-        if not ids and not clients and not draft.having("client") and is_sure:
+        given = "+".join(draft.having("client"))
+        if not ids and not clients and not given and is_sure:
             raise self.missing("who did what", "client=NAME")
-        if (
-            not ids
-            and not is_sure
-            and not (pairs("+".join(draft.having("client"))) if draft.having("client") else clients)
-        ):
+        if not ids and not is_sure and not (pairs(given) if given else clients):
             return False
         draft.choose("which field is the client", [{"client": each} for each in clients])
         if not draft.having("client") or not pairs("+".join(draft.having("client"))):
@@ -100,9 +97,8 @@ class Events(Intervals):
         free = draft.free(self.columns)
         known = self.candidates("time", lambda each: any(map(is_time, self.columns[each])))
         calls, ends = ([f for f in named(m, free) if len(suggested(f)) == 1 and times(f)] for m in ("call", "return"))
-        known = sorted(known, key=lambda f: -len({*times(f)} if f in free else ())) or [
-            *map("+".join, product(calls, ends))
-        ]
+        known.sort(key=lambda each: -len({*times(each)}))
+        known = known or [*map("+".join, product(calls, ends))]
 
         def reorders(field: str) -> bool:
             moments, last = times(field) if suggested(field).keys() <= {"time"} else [], dict[Any, Any]()
@@ -115,7 +111,6 @@ class Events(Intervals):
             return len({*moments}) > 0.7 * len(moments)
 
         rivals = [each for each in free if each not in known[:1] and reorders(each)]
-        draft.choose(
-            "which field is the time", [{"time": each} for each in (known[:1] + rivals if known else [*rivals, ""])]
-        )
+        choices = [*known[:1], *rivals] if known else [*rivals, ""]
+        draft.choose("which field is the time", [{"time": each} for each in choices])
         self.units(rows, who)

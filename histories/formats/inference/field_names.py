@@ -93,7 +93,7 @@ MACHINES: Final = words("hostname machine machineid pod podname container contai
 HARMLESS: Final = words(
     "logger format timeout traceid spanid trace span link retries retry attempt attempts module metadata meta tags "
     "labels unnamed0 date leader isleader cached isretry requestid reqid opid latency duration elapsed took "
-    "clockoffsets debug via final generator context pure etag revision tries hops ttl"
+    "clockoffsets debug via generator context pure etag revision tries hops ttl"
 )
 """Fields that no verdict depends on, once the times of operations are known."""
 

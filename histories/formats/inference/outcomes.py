@@ -71,9 +71,8 @@ class _Column:
         if kinds <= READING:
             return ["info", "absent" if self.meaning == "error" else "ok"]
         is_rare = None in self.proven or (not self.proven and kinds <= REFUSABLE - {"release"})
-        is_error = (
-            (self.meaning == "error" and is_rare) or is_negative(value) or (type(value) is int and 0 in self.proven)
-        )
+        is_error = self.meaning == "error" and is_rare
+        is_error |= is_negative(value) or (type(value) is int and 0 in self.proven)
         return ["info", "fail"] if is_error else ["info", "ok", "fail"]
 
     def _of_known(self, f: str, value: Any, known: str, kinds: set[str]) -> Sequence[str]:
@@ -103,11 +102,7 @@ class _Column:
 
     def _is_success(self, f: str, value: Any) -> bool:
         """Whether an unknown outcome is the only one that can say done: in the file, or for an operation it names."""
-        hopeful = {
-            w
-            for w in self.words
-            if known_meaning(w) not in ("fail", "info") and (known_meaning(w) or not is_negative(w))
-        }
+        hopeful = {w for w in self.words if (known_meaning(w) or is_negative(w)) not in ("fail", "info", True)}
         parts = parts_of(str(value))
         is_past = len(parts) == 1 and parts[0].endswith("ed") and parts[0].startswith(f.lower()[:3])
         is_named = "ok" in parts or is_past or operation(str(value)) == operation(f) or value in self.visible

@@ -125,10 +125,8 @@ class Sample:
 
     def free(self, meaning: str = "") -> list[Field]:
         """The fields without a meaning; or those of them whose names suggest one that the user has not given."""
-        names = self.draft.free(self.leaves)
-        return [
-            *map(self.field, names if not meaning else [] if self.draft.is_given(meaning) else named(meaning, names))
-        ]
+        names = [] if self.draft.is_given(meaning) else self.draft.free(self.leaves)
+        return [*map(self.field, named(meaning, names) if meaning else names)]
 
     def give(self, meaning: str, fields: Iterable[Field]) -> None:
         """Give the meaning to these fields too."""

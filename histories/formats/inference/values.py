@@ -64,9 +64,8 @@ class Values(Sample):
             for meaning in ("version", "versionfound"):
                 self.give(meaning, self.free(meaning)[:1])
         for meaning in ("output", "value", "input"):
-            fields = [
-                f for f in self.free(meaning) if f.stem not in THINGS and (meaning != "input" or self._is_input(f))
-            ]
+            fields = [each for each in self.free(meaning) if each.stem not in THINGS]
+            fields = [*filter(self._is_input, fields)] if meaning == "input" else fields
             taken: list[str] = []
             for field in fields:  # several fields have one meaning if they never disagree
                 cells = (each.of(None, answered=meaning != "input") for each in (field, self.field(*taken)))
@@ -81,16 +80,13 @@ class Values(Sample):
 
     def _is_input(self, field: Field) -> bool:
         """Whether a field that is named like an input is none of the parts of one, and does not count requests."""
-        simple, reads = self.present - PARTS.keys(), field.of(READING)
-        if field.stem in ("req", "request", "step", "by") and None not in field.asked and tuple not in types(reads):
-            are_ids = len({*field.asked}) == len(self.kinds) and bool(reads)
-            if (any(reads) or not reads) and (
-                self.draft.having("output", "value") or self.draft.invocations or are_ids
-            ):
-                return False
-        if field.stem == "step":
-            return not simple.isdisjoint(COUNTING | {"add"})
-        return bool(field.inputs(simple)) or not field.suggests("new", "amount")
+        simple = self.present - PARTS.keys()
+        is_everywhere = None not in field.asked and tuple not in types(field.asked)
+        are_ids = len(field.inputs()) == len(self.kinds) and bool(field.of(READING))
+        is_counter = is_everywhere and (are_ids or self.having("output", "value") or self.draft.invocations)
+        is_counter = is_counter and {*field.of(READING)} != {0} and field.stem in ("req", "request", "step", "by")
+        is_other = field.stem == "step" and simple.isdisjoint(COUNTING | {"add"})
+        return not is_counter and not is_other and bool(field.inputs(simple) or not field.suggests("new", "amount"))
 
     def _input_as_answer(self, inputs: Field) -> None:
         """A field that is named like an input holds the answers too if reads have values in it."""
@@ -138,11 +134,8 @@ class Values(Sample):
             inner = [each for each in self.table.raw if each.rpartition(".")[0] in inputs]
             fields = {name: self.field(name) for name in (*draft.free(self.leaves), *inner, *inputs)}
             said = {name: f.inputs({kind}) for name, f in fields.items() if tuple not in types(f.inputs({kind}))}
-            own = [
-                f
-                for f in said
-                if said[f] and (f in inputs or (fields[f].is_only_of({kind}) and bool not in types(said[f])))
-            ]
+            own = [f for f in said if said[f] and (f in inputs or fields[f].is_only_of({kind}))]
+            own = [each for each in own if each in inputs or bool not in types(said[each])]
             varied = [each for each in said if said[each] and len({*fields[each].asked}) > 1]
             empty = [each for each in said if not said[each]]  # as for the cas of a missing key
             for meaning in [each for each in meanings if not draft.having(each)]:
@@ -153,10 +146,8 @@ class Values(Sample):
             choices = [dict(zip(lacking, each, strict=True)) for each in permutations(rest, len(lacking))]
             choices = [each for each in choices if "amount" not in each or types(said[each["amount"]]) == {int}]
             if kind == "cas" and len(lacking) == 2:  # a cas expects the values of writes, and brings its own
-                written = self.field(*inputs).inputs(WRITING)
-                choices = [
-                    c for c in choices if said[c["expected"]] & written and not said[c["new"]] & written
-                ] or choices
+                known = self.field(*inputs).inputs(WRITING)
+                choices = [c for c in choices if said[c["expected"]] & known and not said[c["new"]] & known] or choices
             draft.choose(f"which field of a {kind} is which", choices)
             if not choices and is_last:
                 option = ",".join(f"{meaning}=NAME" for meaning in meanings)
@@ -169,53 +160,42 @@ class Values(Sample):
 
     def swaps(self) -> None:
         """A field such as `value` holds the answers of compare-and-sets if it holds none of their inputs."""
-        field, expected, new = map(self.having, ("value", "expected", "new"))
-        said, values = field.answers({"cas"}), expected.inputs() | new.inputs() | field.inputs(WRITING)
-        are_words = len(said) <= FEW and types(said) == {str} and said.isdisjoint(values)
-        is_free = new and not self.having("output", "swapped").answers({"cas"})
-        if said and (said <= {False, True} or (are_words and is_free)) and not self.draft.invocations:
-            self.draft.give("swapped", *(f for f in self.draft.having("value") if f not in (expected.name, new.name)))
+        values = self.having("expected").inputs() | self.having("new").inputs() | self.having("value").inputs(WRITING)
+        is_free = self.having("new") and not self.having("output", "swapped").answers({"cas"})
+        for name in self.draft.having("value") if not self.draft.invocations else ():
+            said = self.field(name).answers({"cas"}) if name not in self.draft.having("expected", "new") else set()
+            are_words = is_free and len(said) <= FEW and types(said) == {str} and said.isdisjoint(values)
+            self.draft.give("swapped", *[name] * bool(said and (said <= {False, True} or are_words)))
 
     def unnamed_inputs(self) -> None:
-        """Written values under an unknown name. Each sign keeps the fields that show it, if there are any."""
+        """Written values under an unknown name. A field is left out if another one shows all its signs, and more."""
         lacking = {kind for kind in WRITING & self.present if not self.having("input", "value").inputs({kind})}
-        if not lacking or self.draft.is_given("input"):
-            return
-        read, writes = elements(self.read()), sum(map(lacking.__contains__, self.kinds))
-        fields = [
-            field
-            for field in (*self.free(), *map(self.field, self.draft.having("new")))
-            if None not in field.of(lacking)
-            and field.stem not in HARMLESS | {"logged", "level"}
-            and (len({*field.asked}) > 1 or field.stem in THINGS or writes == 1)
-            and (field.is_only_of(CHANGING) or field.inputs(lacking) >= read)
-        ]
-
-        def is_no_id(field: Field) -> bool:
-            is_id = field.suggests("id", "index") or head(field.name) != field.stem
-            return field.is_only_of(CHANGING) or not (is_id or len(field.inputs()) == len(self.kinds) > 3)
-
-        def is_read(field: Field) -> bool:
-            """Whether each write has another value, and most reads answer one of these in some field."""
-            written = {*map(str, field.inputs(lacking))}
-            others = (
-                [self.having("output", "value")] if read else [f for f in self.free() if f.stem not in CIRCUMSTANCES]
-            )
-            found = [{*map(str, elements(each.answers(READING)))} for each in others]
-            return len(written) >= max(writes, 3) and any(
-                each and len(each - written) <= len(each) // 2 for each in found
-            )
-
-        fields = [*filter(is_no_id, fields)] or fields
-        own = [each for each in fields if self.is_late(each)]
-        for sign in (lambda field: field.inputs(lacking) & read, is_read):
-            fields = [*filter(sign, fields)] or fields
-        fields += own if not read and {*fields}.isdisjoint(own) else []  # small numbers agree by chance
-        meanings = [
-            "value" if not read and (f.answers(READING) or f.answers({"cas"}) & {0, 1}) else "input" for f in fields
-        ]
+        fields = [*self.free(), *map(self.field, self.draft.having("new"))] if lacking else []
+        signs = {field: found for field in fields if (found := self._signs_of_input(field, lacking))}
+        fields = [each for each in signs if not any(signs[each] < other for other in signs.values())]
+        are_shared = [not self.read() and (f.answers(READING) or f.answers({"cas"}) & {0, 1}) for f in fields]
+        meanings = ["value" if each else "input" for each in are_shared]
         choices = [{m: "+".join((*self.draft.having(m), f.name))} for m, f in zip(meanings, fields, strict=True)]
         self.draft.choose("which field holds the written values", choices)
+
+    def _signs_of_input(self, field: Field, writes: set[str]) -> set[str]:
+        """The signs that the field holds the inputs of these writes; none if it cannot."""
+        cells, is_own, read = field.of(writes), field.is_only_of(CHANGING), elements(self.read())
+        is_varied = len({*field.asked}) > 1 or field.stem in THINGS or len(cells) == 1
+        if None in cells or not is_varied or field.stem in HARMLESS | {"logged", "level"}:
+            return set()
+        answering = [self.having("output", "value")] if read else self.free()
+        answers = [{*map(str, elements(f.answers(READING)))} for f in answering if f.stem not in CIRCUMSTANCES]
+        are_read = any(each and 2 * len(each - {*map(str, cells)}) <= len(each) for each in answers)
+        is_named = field.suggests("id", "index") or head(field.name) != field.stem
+        signs = {
+            "filled": True,
+            "no id": is_own or not (is_named or len(field.inputs()) == len(self.kinds) > 3),
+            "empty elsewhere": not read and self.is_late(field),
+            "read": read & {*cells},
+            "unique and read": are_read and len({*cells}) == len(cells) > 2,
+        }
+        return {sign for sign in signs if signs[sign]} if is_own or {*cells} >= read else set()
 
     def require_a_model(self) -> None:
         """Raises `HistoryError` for conditions of writes, such as `NX` in Redis, and for shared locks."""

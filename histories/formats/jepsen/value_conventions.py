@@ -6,7 +6,7 @@
 * The value of an `ok` is the answer, or the input again where there is none. A compare-and-set that is `ok` has set.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from itertools import compress, count
 from typing import Any, Final, TypeGuard
 
@@ -24,15 +24,7 @@ from .forms import key_of
 MOST: Final = 1_000_000
 """How many operations may be made of those without a key."""
 
-_READS: Final = ("read", "get")
-
-
-class MisreadError(HistoryError):
-    """An operation makes no sense, for the reason given. `rank` is the position of the event at fault."""
-
-    def __init__(self, reason: str, rank: int) -> None:
-        self.rank = rank
-        super().__init__(reason)
+_SILENT: Final = (("read", None), ("get", None))
 
 
 def understood(said: History, stated: Sequence[int], has_keys: bool, names: Mapping[str, str] = {}) -> History:
@@ -40,7 +32,7 @@ def understood(said: History, stated: Sequence[int], has_keys: bool, names: Mapp
 
     `stated` is true of each operation whose output was in a field of its own, and is taken as it is. `has_keys` says
     that keys were in a field of their own: then no value holds a key or a version. `names` has the usual names of
-    operations. Raises `MisreadError`.
+    operations. Raises `HistoryError`.
     """
     are_keyed = not has_keys and _have_keys(said.columns)
     columns = _with_keys(said.columns) if are_keyed else said.columns
@@ -119,10 +111,6 @@ def _with_answers(said: Columns, stated: Sequence[int], names: Mapping[str, str]
     for f, given, answer in combinations(said, "f", "input", "output") if unsure else ():
         if f in unsure and answer not in (None, given) and (f not in sums or type(answer) is int):
             repeating -= sums if f in sums else {f}
-    for f, given in combinations(said, "f", "input") if "cas" in kinds.values() else ():
-        if kinds[f] == "cas" and not _is_couple(given):
-            call = next(each.call for each in said.operations() if (each.f, each.input) == (f, given))
-            raise MisreadError(f"the input of cas is {given!r}: it must be the list [expected, new]", call)
 
     def output(f: str, given: Value, answer: Value, outcome: str) -> Value:
         return (kinds[f] == "cas" or None) if f in repeating and outcome == "ok" and answer in (None, given) else answer
@@ -142,26 +130,21 @@ def _transfer(value: Any) -> Any:
 def _on_every_key(history: History) -> History:
     """The history with one operation for every key in place of each one without a key that did or said something."""
     keys = [key for key in history.by_key() if key is not None]
-    keyless = [
-        op for op in history.by_key()[None] if op.outcome != "fail" and not (op.f in _READS and op.output is None)
-    ]
+    keyless = [op for op in history.by_key()[None] if op.outcome != "fail" and (op.f, op.output) not in _SILENT]
     if len(keys) * len(keyless) > MOST:
         why = f"{len(keyless)} operations have no key, and each would be on every one of {len(keys)} keys"
-        raise MisreadError(f"{why}: leave them out, or write their keys", keyless[0].call)
+        raise HistoryError(f"{why}: leave them out, or write their keys")
     numbers, processes = count(len(history)), count(1 + max(history.columns.process))
     copies = {each.index: [(next(numbers), next(processes), key) for key in keys] for each in keyless}
 
-    def copied(event: Event) -> Iterator[Event]:
-        if isinstance(event, NemesisEvent) or event.operation not in copies:
-            yield event
-            return
-        for number, process, key in copies[event.operation]:
-            yield replace(
-                event, operation=number, process=process, **({"key": key} if type(event) is Invocation else {})
-            )
-
+    events: list[Event] = []
+    for event in history.events():
+        own = None if isinstance(event, NemesisEvent) else copies.get(event.operation)
+        for number, process, key in own or ():
+            copy = replace(event, operation=number, process=process)
+            events.append(replace(copy, key=key) if isinstance(copy, Invocation) else copy)
+        events += [event] if own is None else []
     why = f"operations without a key belong to every key: {len(keyless)}, each is there {len(keys)} times"
-    events = (copy for event in history.events() for copy in copied(event))
     return History.from_events(events, (*history.warnings, why)) if keyless else history
 
 

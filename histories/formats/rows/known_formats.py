@@ -21,7 +21,7 @@ from ....errors import HistoryError
 from ...column_functions import distinct, picked, rows_with
 from ...columns import NO_TIME, Columns
 from ...history import History
-from ...operation import Value, is_of_lock
+from ...operation import is_of_lock
 from ...reading import Options, Reading
 from ...units import SECOND
 from ...value import to_value
@@ -74,28 +74,29 @@ def is_complete(history: History, format: str, unused: Iterable[str]) -> bool:
     """Whether the constant reading explains the whole history: no other field can matter, and inputs are plain."""
     columns = history.columns
     values, kinds = columns.values, {f: operation(str(columns.values[f])) for f in distinct(columns.f)}
-    if unknown := [each for each in unused if stem(each) not in HARMLESS | {"exception" if format == "jepsen" else ""}]:
+    harmless = HARMLESS | ({"exception", "final"} if format in ("jepsen", "elle") else set())
+    if unknown := [each for each in unused if stem(each) not in harmless]:
         has_keys = any(columns.key) or not {"txn", "transfer"}.isdisjoint(kinds.values())
         is_named = any(suggested(each) or stem(each) in SPACES | NUMBERED_SPACES for each in unknown)
         if format != "jepsen" or is_named or not (has_keys and any(columns.input) and any(columns.output)):
             return False
-    for f, kind in kinds.items():
-        if kind in ("cas", "transfer", "read", "get", "dequeue", "pop"):
-            rows = rows_with(columns.f, {f})
-            inputs = [values[each] for each in distinct(picked(columns.input, rows)) if each]
-            if kind in READING:
-                are_keys = all(len(each) <= 1 if type(each) is tuple else each and type(each) is str for each in inputs)
-                are_accounts = "transfer" in kinds.values() and len(inputs) == 1 and any(picked(columns.output, rows))
-                may_be_answers = format == "paired" and inputs != [""] and not are_accounts
-                if inputs and format != "jepsen" and (are_keys or may_be_answers):
-                    return False
-            elif not inputs or any(type(each) is not tuple or all(map(_is_field, each)) for each in inputs):
+    for f, kind in [each for each in kinds.items() if each[1] in ("cas", "transfer", "read", "get", "dequeue", "pop")]:
+        rows = rows_with(columns.f, {f})
+        inputs: Any = [values[each] for each in distinct(picked(columns.input, rows)) if each or kind not in READING]
+        if kind not in READING and not all(_are_parts(each, kind) for each in inputs):
+            return False
+        if kind in READING and inputs and format != "jepsen":
+            are_keys = all(len(each) <= 1 if type(each) is tuple else each and type(each) is str for each in inputs)
+            are_accounts = "transfer" in kinds.values() and len(inputs) == 1 and any(picked(columns.output, rows))
+            if are_keys or (format == "paired" and inputs != [""] and not are_accounts):  # they may be answers
                 return False
     return True
 
 
-def _is_field(value: Value) -> bool:
-    return type(value) is tuple and len(value) == 2 and type(value[0]) is str
+def _are_parts(value: Any, kind: str) -> bool:
+    """Whether this is the list of the inputs of a cas or a transfer, and no map of them."""
+    is_list = type(value) is tuple and (kind != "cas" or len(value) == 2)
+    return is_list and not all(type(v) is tuple and len(v) == 2 and type(v[0]) is str for v in value)
 
 
 def read_natively(data: bytes, format: str) -> History | None:

@@ -39,8 +39,9 @@ def read_ours(data: bytes, begin: int) -> tuple[Columns, list[bytes]] | None:
 def to_columns(raw: Sequence[bytes]) -> Columns:
     """The columns that native code gave, with the values that their numbers stand for. Raises one of `NOT_PLAIN`."""
     values = msgspec.json.decode(raw[-1], type=list[RawValue])
-    fields: list[Any] = [*map(array, "qiiiiBiiqqii", raw)]
-    return Columns(*fields, values if ATOMS.issuperset(map(type, values)) else [*map(to_value, values)])
+    values = values if ATOMS.issuperset(map(type, values)) else [*map(to_value, values)]
+    fields: list[Any] = [*map(array, "qiiiiBiiqqii", raw), values]
+    return Columns(*fields)
 
 
 def others(data: bytes, raw: Sequence[bytes]) -> list[bytes]:
