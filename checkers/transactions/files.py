@@ -12,7 +12,7 @@ from ...errors import HistoryError
 from ...histories import files, store
 from ...histories.columns import OUTCOMES, Columns
 from ...histories.event import NemesisEvent
-from ...histories.formats.head import Head
+from ...histories.formats.detect import first_object, is_edn
 from ...histories.history import History, InColumns
 from ...histories.operation import Operation, Outcome
 from ...histories.reading import NO_OPTIONS, Options, Reading
@@ -64,7 +64,7 @@ def _reader_of_sessions(begin: bytes) -> Callable[[str, bytes], History] | None:
 def _may_have_transactions(begin: bytes) -> bool:
     if b"append" not in begin and b"txn" not in begin and b'"ops"' not in begin and not _has_steps(begin):
         return False
-    first = Head(begin).object
+    first = first_object(begin)
     return first.get("op", first.get("f")) not in ("get", "put", "append") or b"[" in begin  # else appends stand alone
 
 
@@ -108,11 +108,11 @@ class TransactionFile(InColumns):
     @cached_property
     def reading(self) -> Reading | None:  # type: ignore[override]
         """The constant reading of the file, if it is in a format of Jepsen."""
-        head = Head(self.data[:BEGINNING])
-        if not head.is_edn and "process" not in head.object:
+        in_edn = is_edn(self.data)
+        if not in_edn and "process" not in first_object(self.data[:BEGINNING]):
             return None
-        records = self.data.count(b":process " if head.is_edn else b'"process"')
-        return Reading("jepsen" if head.is_edn else "elle", records=records) if records else None
+        records = self.data.count(b":process " if in_edn else b'"process"')
+        return Reading("jepsen" if in_edn else "elle", records=records) if records else None
 
     @cached_property
     def whole(self) -> History:

@@ -16,7 +16,7 @@ import msgspec
 from msgspec.structs import replace
 
 from ...histories.columns import NO_TIME
-from ...histories.formats.head import Head
+from ...histories.formats.detect import is_edn
 from ...histories.garbage_collection import without_collector
 from ...histories.operation import Value
 from ...histories.value import to_value
@@ -45,7 +45,7 @@ def _read(data: bytes) -> Transactions | None:
             return _in_text("ours", data, ours.end())
         if data.lstrip()[:2] in (b'{"', b"[{"):
             return _in_text("json", data, 0)
-        return _in_text("edn", data, 0) if Head(data[:1000]).is_edn else None
+        return _in_text("edn", data, 0) if is_edn(data[:1000]) else None
     if not ours:
         return None
     with suppress(msgspec.DecodeError, UnicodeDecodeError, _NotPlainError), without_collector():

@@ -3,20 +3,23 @@
 import re
 from contextlib import suppress
 from itertools import chain, islice
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
 from ...errors import HistoryError, UsageError
 from ..history import History
 from ..reading import Options
-from .head import Head
+from .notations.lines import UNDECODABLE
 
 if TYPE_CHECKING:
     from .rows.table import Table
 
 FORMATS: Final = ("splitbrain", "paired", "events", "elle", "jepsen", "jepsen-log", "etcd")
 """The formats that are known exactly. Every other file with records has the format `records`."""
+
+SIZE: Final = 1 << 16
+"""How many bytes at the beginning are looked at, beyond the first line."""
 
 _EXAMPLE: Final = '{"client": 0, "op": "write", "value": 3, "start": 1000, "end": 2000}'
 
@@ -51,47 +54,38 @@ def records_in(path: str, data: bytes, format: str, options: Options) -> "Histor
 
 def detect(path: str, data: bytes) -> str:
     """The name of the format that the beginning of the bytes shows. Raises `HistoryError` if it shows none."""
-    head = Head(data)
-    names = head.object.keys()
-    if "format" in names and (head.object["format"] == "splitbrain" or names <= {"format", "version"}):
+    first, text, number = first_object(data), data.lstrip()[:SIZE].decode(errors="replace"), first_line(data)[0]
+    if "format" in first and (first["format"] == "splitbrain" or first.keys() <= {"format", "version"}):
         return "splitbrain"
-    if names >= {"client", "call"} and type(head.object["call"]) is int:
+    if "client" in first and type(first.get("call")) is int:
         return "paired"
-    if names >= {"process", "type"}:
-        return "events" if "t" in names else "elle"
-    if head.is_edn and ":valid?" in head.text and not re.search(r":type[\s,]+:invoke.*\n\s*[#{]", head.text):
-        raise HistoryError(
-            "results of Jepsen are in none of the known formats: name its history.edn", path, head.number
-        )
-    if head.is_edn:
+    if "process" in first and "type" in first:
+        return "events" if "t" in first else "elle"
+    if is_edn(data):
+        if ":valid?" in text and not re.search(r":type[\s,]+:invoke.*\n\s*[#{]", text):
+            raise HistoryError("results of Jepsen are in none of the known formats: name its history.edn", path, number)
         return "jepsen"
     from .jepsen.log import LINE
     from .notations.records import Records, beginning, is_yaml
 
-    if is_yaml(head.text):
+    if is_yaml(text):
         return "records"
-    if (
-        not names
-        and ":" in head.text
-        and any(map(LINE.search, re.findall(r"(?m)^.*:(?:invoke|ok|fail|info)\s.*", head.text)))
-    ):
+    if not first and any(map(LINE.search, re.findall(r"(?m)^.*:(?:invoke|ok|fail|info)\s.*", text))):
         return "jepsen-log"
     fields = {str(name) for record in beginning(data) for name in record}
-    if head.text[0] not in "{[" and any(map(str.isdecimal, fields)):
-        why = "the table has no header: put one above it, as in client,op,key,value,start,end"
-    elif len(fields) > 2 or any(isinstance(each, dict) for each in head.object.values()):
-        return "records"
-    elif "\0" in head.text:
+    if len(fields) <= 2 and text.startswith("{"):  # one large object, or a fault that the reader can name
+        fields = {*next(iter(source := Records(path, data)), ())}
+        if source.torn:
+            raise source.torn
+    if "\0" in (text.strip("\0")[:100] if len(fields) > 2 else text):  # an archive may have records inside
         why = "this is no text: save the history as JSON Lines or CSV"
+    elif text[0] not in "{[" and any(map(str.isdecimal, fields)):
+        why = "the table has no header: put one above it, as in client,op,key,value,start,end"
+    elif len(fields) > 2 or any(isinstance(each, dict) for each in first.values()):
+        return "records"
     else:
-        with suppress(msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-            if isinstance(msgspec.json.decode(data), dict):
-                head.why_not_json = ""  # it is about the first line alone
-                if len(next(iter(Records(path, data)), {})) > 2:
-                    return "records"
-        what = f"{head.why_not_json}: it" if head.why_not_json else "the line"
-        why = f"{what} is in none of the known formats: write a line for each operation, as in {_EXAMPLE}"
-    raise HistoryError(why, path, head.number)
+        why = f"the line is in none of the known formats: write a line for each operation, as in {_EXAMPLE}"
+    raise HistoryError(why, path, number)
 
 
 def has_operations(path: str, data: bytes) -> bool:
@@ -101,9 +95,34 @@ def has_operations(path: str, data: bytes) -> bool:
     except HistoryError:
         return False
     if format == "jepsen":
-        return re.search(r":(?:type|f|op|operation)[\s,]+[:\"]", Head(data).text) is not None
+        return re.search(rb":(?:type|f|op|operation)[\s,]+[:\"]", data.lstrip()[:SIZE]) is not None
     if format != "records":
         return True
     from .notations.records import are_operations, beginning
 
     return are_operations(beginning(data))
+
+
+def first_line(data: bytes) -> tuple[int, bytes, int]:
+    """The number (from 1) and the bytes of the first line that is not blank, and the place after it."""
+    begin = len(data) - len(data.lstrip())
+    end = data.find(b"\n", begin) + 1 or len(data)
+    return data.count(b"\n", 0, begin) + 1, data[begin:end].rstrip(b"\n"), end
+
+
+def first_object(data: bytes) -> dict[str, Any]:
+    """The JSON object in the first line, or the first in the array; an empty one if there is none."""
+    line = first_line(data)[1]
+    with suppress(*UNDECODABLE):
+        if not line.startswith(b"["):
+            return msgspec.json.decode(line, type=dict)
+        from json import JSONDecoder  # slow to load
+
+        found = JSONDecoder().raw_decode(data.lstrip()[1:SIZE].decode(errors="replace").lstrip())[0]
+        return found if isinstance(found, dict) else {}
+    return {}
+
+
+def is_edn(data: bytes) -> bool:
+    """Whether the bytes begin with a map in EDN. No file of JSON begins like that, and Ruby has arrows."""
+    return re.match(rb"(?:[\s,\[(]|;[^\n]*\n|\#[\w.]+)*+\{[\s,]*:(?!\w+\s*=>)", data) is not None

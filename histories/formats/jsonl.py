@@ -13,33 +13,37 @@ Version 2 adds first values that differ between keys. Only histories that have t
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import Final, TypeAlias
+from typing import Annotated, Any, Final, TypeAlias
 
 import msgspec
-from msgspec.structs import asdict
+from msgspec.structs import asdict, astuple
 
 from ...errors import HistoryError
 from ..event import Completion, Event, Invocation, NemesisEvent
 from ..history import History
 from ..operation import BY_KEY, Outcome, Value
 from ..value import ATOMS, to_value
-from .head import Head
-from .notations.lines import Int64, Lines, RawValue, Source, describe
+from .detect import first_line
+from .notations.lines import UNDECODABLE, RawValue, Source, describe
 from .rows.plain import read_ours
 
 VERSIONS: Final = (1, 2)
 
+Int64: TypeAlias = Annotated[int, msgspec.Meta(ge=-(2**63), le=2**63 - 1)]
 
-class Header(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, omit_defaults=True):
-    """The first line."""
 
+class _Line(msgspec.Struct, omit_defaults=True, forbid_unknown_fields=True, gc=False):
+    """A line of the file. The field `type` of an event has the tag of its class."""
+
+
+class _Header(_Line):
     format: str
     version: int
     warnings: tuple[str, ...] = ()
     initial: RawValue = None
 
 
-class _Invoke(msgspec.Struct, tag_field="type", tag="invoke", omit_defaults=True, forbid_unknown_fields=True, gc=False):
+class _Invoke(_Line, tag="invoke"):
     operation: Int64
     process: Int64
     time: Int64
@@ -49,7 +53,7 @@ class _Invoke(msgspec.Struct, tag_field="type", tag="invoke", omit_defaults=True
     node: str | None = None
 
 
-class _Ok(msgspec.Struct, tag_field="type", tag="ok", omit_defaults=True, forbid_unknown_fields=True, gc=False):
+class _Ok(_Line, tag="ok"):
     operation: Int64
     process: Int64
     time: Int64
@@ -57,17 +61,7 @@ class _Ok(msgspec.Struct, tag_field="type", tag="ok", omit_defaults=True, forbid
     error: str | None = None
 
 
-class _Fail(_Ok, tag="fail", gc=False):
-    pass
-
-
-class _Info(_Ok, tag="info", gc=False):
-    pass
-
-
-class _Nemesis(
-    msgspec.Struct, tag_field="type", tag="nemesis", omit_defaults=True, forbid_unknown_fields=True, gc=False
-):
+class _Nemesis(_Line, tag="nemesis"):
     what: str
     time: Int64
     unit: Int64 | None = None
@@ -76,15 +70,13 @@ class _Nemesis(
     detail: str | None = None
 
 
-_Line: TypeAlias = _Invoke | _Ok | _Fail | _Info | _Nemesis
-
+_Fail: Any = msgspec.defstruct("_Fail", (), bases=(_Ok,), tag="fail")
+_Info: Any = msgspec.defstruct("_Info", (), bases=(_Ok,), tag="info")
 _COMPLETIONS: Final[dict[Outcome, type[_Ok]]] = {"ok": _Ok, "fail": _Fail, "info": _Info}
 _OUTCOMES: Final = {kind: outcome for outcome, kind in _COMPLETIONS.items()}
 
 _encode = msgspec.json.Encoder().encode
-_decode_header = msgspec.json.Decoder(Header).decode
-_decode = msgspec.json.Decoder(_Line).decode
-_decode_nemesis = msgspec.json.Decoder(_Nemesis).decode
+_decode = msgspec.json.Decoder(_Invoke | _Ok | _Fail | _Info | _Nemesis).decode
 
 
 def read(path: str, data: bytes) -> History:
@@ -92,27 +84,36 @@ def read(path: str, data: bytes) -> History:
 
     Raises `HistoryError` with path, line and reason.
     """
-    head = Head(data)
-    source = Source(path, head.number)
+    number, line, end = first_line(data)
+    source = Source(path, number)
     try:
-        header = _decode_header(head.line)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise source.blame(describe(error, head.line)) from None
+        header = msgspec.json.decode(line, type=_Header)
+    except UNDECODABLE as error:
+        raise source.blame(describe(error, line)) from None
     if header.format != "splitbrain":
         raise source.blame(f"the format is {header.format!r}, not 'splitbrain'")
     if header.version not in VERSIONS:
         raise source.blame(f"version {header.version} of the format, but the newest known is {VERSIONS[-1]}: upgrade")
-    if plain := read_ours(data, head.end):
-        with suppress(msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-            nemesis = [NemesisEvent(**asdict(_decode_nemesis(line))) for line in plain[1]]
+    if plain := read_ours(data, end):
+        with suppress(*UNDECODABLE):
+            nemesis = [NemesisEvent(**asdict(msgspec.json.decode(each, type=_Nemesis))) for each in plain[1]]
             return History.from_columns(plain[0], nemesis, header.warnings, initial=to_value(header.initial))
-    lines = Lines(path, data, _decode, first=head.number + 1)
-    lines.warnings.extend(header.warnings)
+    source.warnings += header.warnings
     try:
-        history = History.from_events(map(_to_event, lines), lines.warnings)
+        history = History.from_events(map(_to_event, source.lines(data, _decode, number + 1)), source.warnings)
     except HistoryError as error:  # the event at fault is the one that was read last
-        raise (error if error.path else lines.blame(error.reason)) from None
+        raise source.blame(error.reason) from None
     return history if header.initial is None else replace(history, initial=to_value(header.initial))
+
+
+def _to_event(line: _Line) -> Event:
+    if isinstance(line, _Invoke):
+        number, process, time, f, key, given, node = astuple(line)
+        return Invocation(operation=number, process=process, f=f, key=key, input=given, time=time, node=node)
+    if isinstance(line, _Ok):
+        outcome, (number, process, time, output, error) = _OUTCOMES[type(line)], astuple(line)
+        return Completion(operation=number, process=process, outcome=outcome, output=output, time=time, error=error)
+    return NemesisEvent(**asdict(line))
 
 
 def write(history: History) -> bytes:
@@ -123,56 +124,23 @@ def write(history: History) -> bytes:
 def to_header(warnings: Sequence[str] = (), initial: Value = None) -> bytes:
     """The first line of a file, with its newline."""
     version = 2 if isinstance(initial, tuple) and initial[:1] == (BY_KEY,) else 1
-    return _encode(Header(format="splitbrain", version=version, warnings=tuple(warnings), initial=initial)) + b"\n"
+    return _encode(_Header("splitbrain", version, tuple(warnings), initial)) + b"\n"
 
 
 def to_line(event: Event) -> bytes:
     """The event as one line, with its newline. Raises `HistoryError` if it holds something that is not a value."""
+    if isinstance(event, Invocation):
+        key = event.key if type(event.key) in ATOMS else to_value(event.key)
+        given = event.input if type(event.input) in ATOMS else to_value(event.input)
+        line: _Line = _Invoke(event.operation, event.process, event.time, event.f, key, given, event.node)
+    elif isinstance(event, Completion):
+        output = event.output if type(event.output) in ATOMS else to_value(event.output)
+        line = _COMPLETIONS[event.outcome](event.operation, event.process, event.time, output, event.error)
+    else:
+        line = _Nemesis(**asdict(event))
     try:
-        return _encode(_from_event(event)) + b"\n"
+        return _encode(line) + b"\n"
     except UnicodeEncodeError:
         raise HistoryError("a string holds half of a surrogate pair, which is not text: replace it") from None
     except ValueError:
         raise HistoryError("an integer has more than 4300 digits: use a string") from None
-
-
-def _from_event(event: Event) -> _Line:
-    if isinstance(event, Invocation):
-        key, given = event.key, event.input
-        return _Invoke(
-            event.operation,
-            event.process,
-            event.time,
-            event.f,
-            key if type(key) in ATOMS else to_value(key),
-            given if type(given) in ATOMS else to_value(given),
-            event.node,
-        )
-    if isinstance(event, Completion):
-        output = event.output if type(event.output) in ATOMS else to_value(event.output)
-        kind = _COMPLETIONS[event.outcome]
-        return kind(event.operation, event.process, event.time, output, event.error)
-    return _Nemesis(**asdict(event))
-
-
-def _to_event(line: _Line) -> Event:
-    if isinstance(line, _Invoke):
-        return Invocation(
-            operation=line.operation,
-            process=line.process,
-            f=line.f,
-            key=line.key,
-            input=line.input,
-            time=line.time,
-            node=line.node,
-        )
-    if isinstance(line, _Nemesis):
-        return NemesisEvent(**asdict(line))
-    return Completion(
-        operation=line.operation,
-        process=line.process,
-        outcome=_OUTCOMES[type(line)],
-        output=line.output,
-        time=line.time,
-        error=line.error,
-    )

@@ -258,10 +258,10 @@ def test_a_torn_end_is_left_out(loaded: Loaded) -> None:
     for text in (whole[:-5], "[" + whole[:-5]):
         history = loaded(text)
         assert [op.outcome for op in history] == ["info"]
-        assert history.warnings == (
-            "the file is torn on line 2, its end was left out: cut off: the map that begins on line 2 never ends",
-        )
+        assert history.warnings == ("the file is torn on line 2, its end was left out: cut off: } is missing",)
     assert len(loaded("[" + whole).warnings) == 1
+    for end in range(whole.index("\n") + 2, len(whole) - 1):  # also inside a keyword or a number
+        assert [op.outcome for op in loaded(whole[:end])] == ["info"]
 
 
 def test_the_end_of_a_log(loaded: Loaded) -> None:
@@ -351,16 +351,16 @@ GOOD_LOG = "1\t:invoke\t:read\tnil\n"
         ),
         (GOOD + "{:type :info, :process :nemesis :what 1}", ":2: what the nemesis did makes no sense: "),
         (GOOD + "}", ":2: not EDN: } closes nothing"),
-        (GOOD.replace("}", "") + GOOD * 3, ":5: cut off: the map that begins on line 1 never ends"),
-        (GOOD + GOOD.replace("}", ' "}') + GOOD * 3, ":2: cut off: a string never ends"),
+        (GOOD.replace("}", "") + GOOD * 3, ":5: cut off: } is missing, in the form that begins on line 1"),
+        (GOOD + GOOD.replace("}", ' "}') + GOOD * 3, ":2: cut off: the string "),
         ("; c\n[#a.B {:type :ok :f 5/}", ":2: not EDN: 5/ is no number"),
         (GOOD_LOG + "1\t:ok\tread\tnil\n", ":2: an operation is `process :type :f value`"),
-        (GOOD_LOG + "1\t:ok\t:read\t[\n", ":2: cut off: the vector that begins on line 2 never ends"),
+        (GOOD_LOG + "1\t:ok\t:read\t[\n", ":2: cut off: ] is missing"),
         (GOOD_LOG + "1\t:ok\t:read\t1]\n1\t:ok\t:read\t2\n", ":3: ok of process 1, which has no operation open"),
         (GOOD_LOG + "12345678901234567890\t:ok\t:read\t1\n", ":2: an operation is `process :type :f value`"),
         ('[{"type":"invoke","process":0,"f":"read"},\n\n{"type":"ok"}]', ":3: an operation without `process`"),
         ('[{"type":"invoke","process":0,"f":"read"},\n5]', ":2: 5 is no object with fields"),
-        ('[{"type":"invoke","process":0,"f":"read"},\n{]', ":2: not JSON: object keys must be strings (byte 1)"),
+        ('[{"type":"invoke","process":0,"f":"read"},\n{]', ":2: not JSON: Expecting property name"),
         ('[{"type":"invoke","process":0,"f":"read"},\n{', ":2: not JSON: cut off"),
         ('{"type":"ok","process":0,"f":"read"}\n', ":1: ok of process 0, which has no operation open"),
     ],

@@ -60,6 +60,21 @@ def test_a_printed_record_without_its_end(tmp_path: Path, capsys: pytest.Capture
     assert "printed:2: the record has no end" in capsys.readouterr().err
 
 
+@pytest.mark.parametrize(
+    "second", ["Op(client=0, op=write, value=2, start=6,", "Op(client=0, op=write, value=2, start=6, end=8, client=1),"]
+)
+def test_a_damaged_record_does_not_swallow_the_next(
+    second: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    first, last = (
+        "[Op(client=0, op=write, value=1, start=0, end=5),",
+        "Op(client=1, op=read, value=1, start=9, end=12)]",
+    )
+    (tmp_path / "printed").write_text("\n".join((first, second, last)))
+    assert run(["check", str(tmp_path / "printed")]) == 254
+    assert "printed:2: the record has no end" in capsys.readouterr().err
+
+
 class Kind(Enum):
     ADD = 1
     READ = 2

@@ -136,12 +136,30 @@ PAIRS = [" ".join(f"{name}={value}" for name, value in each.items()) for each in
         f"I saw this:\n\n```json\n{json.dumps(STALE, indent=1)}\n```\nIs it a bug?",
         f"the test failed:\n{json.dumps(STALE, indent=1)}\ndone",
         "".join(map(json.dumps, STALE)),
+        "\n".join(f"INFO done {json.dumps(each, indent=1)}" for each in STALE),
+        json.dumps(dict(enumerate(STALE))),
+        json.dumps({"setup": {"ops": [{"a": 1}]}, "ops": STALE}),
     ],
 )
 def test_no_record_is_lost(text: str, tmp_path: Path) -> None:
     (tmp_path / "history").write_text(text)
     assert len(splitbrain.load(tmp_path / "history")) == 3
     assert splitbrain.check(tmp_path / "history").validity == "invalid"
+
+
+@pytest.mark.parametrize(
+    ("write", "read", "options"),
+    [
+        ("put object", "get object", []),
+        ("get and set", "get", []),
+        ("write\tmore", "read", ["--f", "write\tmore=write"]),
+    ],
+)
+def test_a_name_of_several_words_is_no_call(write: str, read: str, options: list[str], tmp_path: Path) -> None:
+    for code, last in enumerate((2, 1)):
+        rows = [f"0,{write},1,,0,5", f"0,{write},2,{'1' * ('set' in write)},10,15", f"1,{read},,{last},20,25"]
+        (tmp_path / "h.csv").write_text("\n".join(["client,op,input,output,start,end", *rows]))
+        assert run(["check", str(tmp_path / "h.csv"), *options]) == code
 
 
 def test_a_rare_word_late_in_a_long_file_is_noticed(tmp_path: Path) -> None:

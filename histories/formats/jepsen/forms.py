@@ -5,8 +5,6 @@ forms pairs of tag and value.
 """
 
 from collections.abc import Iterable
-from decimal import Decimal
-from fractions import Fraction
 from typing import Any
 
 import msgspec
@@ -15,7 +13,7 @@ from ....errors import HistoryError
 from ...event import NemesisEvent
 from ...operation import Value
 from ...value import ATOMS, MAX_DEPTH
-from ..notations.edn import Keyword, Symbol, Tagged, write
+from ..notations.edn import Keyword, Tagged, write
 
 _FIELDS = (":process", ":type", ":outcome", ":f", ":key", ":value", ":time", ":index", ":node", ":error")
 
@@ -30,8 +28,6 @@ def value_of(form: Any, depth: int = MAX_DEPTH) -> Value:
         return tuple([item if type(item) in ATOMS else value_of(item, depth - 1) for item in form])
     if isinstance(form, Keyword):
         return form[1:]
-    if isinstance(form, Symbol | Decimal | Fraction):
-        return str(form)
     if isinstance(form, frozenset | set):
         return _sorted(value_of(item, depth - 1) for item in form)
     if isinstance(form, dict):

@@ -1,10 +1,10 @@
-"""Records in lines of a log, whatever stands before them: objects of JSON or Python, or pairs of name and value.
+"""Records among other words: objects of JSON, structures as programs print them, or pairs of name and value.
 
     2024-05-01 12:00:00,123 INFO client-1: {"op": "write", "value": 3}
     time=2024-05-01T12:00:00Z level=info msg=done op=write value=3
-    Done(client=1, op='write', value=3)
+    [Done(client=1, op='write', value=3), Done(client=2, op='read', value=3)]
 
-A line may hold several records.
+A line may hold several records, and a record may go on for several lines. The other words are its field `logged`.
 """
 
 import json
@@ -13,47 +13,12 @@ from collections.abc import Iterator
 from itertools import pairwise
 from typing import Any, Final
 
-from ....errors import HistoryError
 from . import printed
-from .lines import Source, describe, left_out
-from .tables import nested, value_of
+from .lines import UNDECODABLE, Record, Source, describe, left_out
+from .tables import header_of, nested, value_of
 
 LOOKED_AT: Final = 500
 """How many lines show whether there are records in a log."""
-
-
-def has_records(text: str) -> bool:
-    """Whether this is a log with records, and no table with a column of such."""
-    lines = text.split("\n", LOOKED_AT)[:LOOKED_AT]
-    found = next((line for line in lines if _OBJECT.search(line) or len(_PAIR.findall(line)) >= _FEWEST), None)
-    return found is not None and (
-        found is lines[0] or not any(lines[0].count(each) == found.count(each) > 1 for each in "\t;|")
-    )
-
-
-def records(source: Source, text: str) -> Iterator[dict[str, Any]]:
-    """The records. While one is looked at, `source.number` is its line. Other lines are left out, with a warning.
-
-    Raises `HistoryError` for a record that cannot be read, unless it is in the last line.
-    """
-    others: list[int] = []
-    lines = text.rstrip("\r\n").split("\n")
-    for source.number, line in enumerate(lines, 1):
-        try:
-            found = records_in(line)
-        except UNREADABLE as error:
-            why = describe(error, line.encode()) if isinstance(error, json.JSONDecodeError) else "the record has no end"
-            if source.number < len(lines) or len(_OBJECT.findall(line)) > _FEWEST:
-                raise source.blame(why) from None
-            source.leave_torn(why)
-            continue
-        yield from found
-        if not found and line.strip():
-            others.append(source.number)
-    source.warnings += left_out(others)
-
-
-UNREADABLE: Final = (ValueError, TypeError, SyntaxError, RecursionError, MemoryError, HistoryError)
 
 _FEWEST: Final = 3
 """How many pairs of name and value make a record."""
@@ -61,51 +26,101 @@ _FEWEST: Final = 3
 _OBJECT: Final = re.compile(r"""(?<!["'{])\{\s*(?:"(?!")|')""")
 """How an object begins. In a cell of a table it stands in quotation marks, or has two of them."""
 
+LOGGED: Final = re.compile(
+    rf"""(?m)$|="(?:[^"\\\n]|\\.)*"|(?P<record>{_OBJECT.pattern}|[\[({{] *[A-Za-z_][\w-]*=(?![=>]))"""
+)
+PRINTED: Final = re.compile(rf"(?m)$|(?P<record>{printed.BEGIN.pattern})")
+"""What ends a line or begins a record. In a log of objects or pairs, other structures and quoted texts are words."""
+
+_JOINED: Final = re.compile(
+    rf"(?:(?:\w+\s*=\s*)?(?:\w*[\[({{]\s*)+(?:\w+\s*(?:=>|:)\s*)?|(?=.*[,\[({{]\s*\n))[\w.:&]*\s*{printed.BEGIN.pattern}"
+)
+"""How a text begins that has several printed records in one line, or one in several lines."""
+
 _PAIR: Final = re.compile(
     r"""(?<![\w.-])([A-Za-z_][\w.-]*)=(?!>)("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|\[[^\]]*\]|\([^)]*\)|\{[^}]*\}|<[^<>]*>|[^\s,;)\]}]*)"""
 )
 _from_json: Final = json.JSONDecoder().raw_decode
 
 
-def records_in(line: str) -> list[dict[str, Any]]:
-    """All records in the line, each with the pairs and the other words around it. Raises one of `UNREADABLE`."""
-    objects: list[dict[str, Any]] = []
-    fields: dict[str, Any] = {}
-    rest, at, line = "", 0, line if '{"' in line else printed.with_literals(line)
-    while begin := _BEGIN.search(line, at):
-        if begin["quoted"]:
-            rest, at = rest + line[at : begin.end()], begin.end()
+def notation_of(text: str) -> re.Pattern[str] | None:
+    """`LOGGED` or `PRINTED`; None if the text has no records, or is a table with a column of them."""
+    if _JOINED.match(text := text.lstrip()[: 1 << 18]):
+        return PRINTED
+    first, *_ = lines = re.sub(r"\{\s+", "{", text).split("\n")
+    for line in lines[:LOOKED_AT]:
+        if _OBJECT.search(line) or len(_PAIR.findall(line)) >= _FEWEST:
+            is_table = line != first and any(first.count(each) == line.count(each) > 1 for each in "\t;|")
+            return None if is_table else LOGGED
+    begin = printed.BEGIN.search(text)
+    return PRINTED if begin and not header_of(text[: begin.start()].rpartition("\n")[0]) else None
+
+
+def records(source: Source, text: str, notation: re.Pattern[str]) -> Iterator[Record]:
+    """The records. While one is looked at, `source.number` is its line. Other lines are left out, with a warning.
+
+    Raises `HistoryError` for a record that cannot be read, unless it is in the last line.
+    """
+    text = printed.with_literals(text.rstrip())
+    others, at, source.number = [], 0, 1
+    while at < len(text):
+        try:
+            found, end = in_line(text, at, notation)
+        except UNDECODABLE as error:
+            why = describe(error, text[at:].encode()) if isinstance(error, json.JSONDecodeError) else str(error)
+            source.refuse(why, is_torn="\n" not in text[at:] and len(notation.findall(text, at)) <= _FEWEST + 1)
+            break
+        yield from found
+        if not found and (not at or text[at - 1] == "\n") and re.search(r"[\w\0]", text[at:end]):
+            others.append(source.number)
+        source.number, at = source.number + text.count("\n", at, end), end
+    source.warnings += left_out(others)
+
+
+def in_line(text: str, at: int = 0, notation: re.Pattern[str] = LOGGED) -> tuple[list[Record], int]:
+    """The records from here to the end of the line, and the place after it; of printed ones only the first.
+
+    Raises one of `UNDECODABLE`.
+    """
+    objects: list[Record] = []
+    words, start = "", at
+    while (begin := notation.search(text, at)) and begin[0]:
+        if not begin["record"]:
+            words, at = words + text[at : begin.end()], begin.end()
             continue
-        before = line[at : begin.start()]
-        found, at = (
-            _from_json(line, begin.start()) if begin[0].endswith('"') else printed.record_at(line, begin.start())
-        )
+        before, shown = text[at : begin.start()], printed.BEGIN.match(text, begin.start())
+        if shown or not begin[0].endswith('"'):
+            found, at = printed.inside(text, begin.start() + 1, shown["sign"] if shown else ":")
+        else:
+            found, at = _from_json(text, begin.start())
+        if notation is PRINTED:
+            return [_logged(before) | found], at
         name = re.search(r"([\w.-]+)=[\w.&]*$", before[-100:])
-        rest += before.removesuffix(name[0]) if name else before
-        if name and name[1] not in fields:
-            fields[name[1]] = found
-        elif name:
-            raise ValueError(name[1])
-        elif isinstance(found, dict):
-            objects.append(found)
-    rest += line[at:]
-    pairs = [(name, _value(text)) for name, text in _PAIR.findall(rest)]
+        words += before.removesuffix(name[0]) if name else before
+        objects += [{name[1]: found}] if name else [found] if isinstance(found, dict) else []
+    end = text.find("\n", at) + 1 or len(text)
+    words += text[at:end].rstrip("\n")
+    return _assembled(objects, words, is_object=bool(_OBJECT.search(text, start, end))), end
+
+
+def _assembled(objects: list[Record], words: str, *, is_object: bool) -> list[Record]:
+    """The records of a line, each with the pairs and words around it. Objects with other fields are parts of one."""
+    pairs = [(name, _value(text)) for name, text in _PAIR.findall(words)]
     names = [name for name, _ in pairs]
     if len(names) - len({*names}) >= _FEWEST:  # several records, each of which begins with the same name
         first = next(name for name in names if names.count(name) > 1)
         begins = [place for place, name in enumerate(names) if name == first]
         objects += [nested(dict(pairs[begin:end])) for begin, end in pairwise((*begins, len(pairs)))]
         pairs = pairs[: begins[0]]
-    fields |= nested(dict(pairs))
-    if not any(len(a.keys() & b.keys()) > 1 or a.keys() == b.keys() for a, b in pairwise(objects)):  # parts of one
+    fields = nested(dict(pairs))
+    if len({*map(frozenset, objects)}) == len(objects) and all(len(a.keys() & b) < 2 for a, b in pairwise(objects)):
         merged = {name: value for each in objects for name, value in each.items()}
-        has_record = len(merged | fields) >= _FEWEST or _OBJECT.search(line)
-        objects = [merged] if has_record else []
-    logged = {"logged": text[:200]} if (text := _PAIR.sub("", rest)).strip("[], \t\r") else {}
-    return [logged | fields | each for each in objects]
+        objects = [merged] if len(merged | fields) >= _FEWEST or is_object else []
+    return [_logged(_PAIR.sub("", words)) | fields | each for each in objects]
 
 
-_BEGIN: Final = re.compile(rf"""(?P<quoted>="(?:[^"\\]|\\.)*")|{_OBJECT.pattern}|[\[({{]\s*[A-Za-z_][\w-]*=(?![=>])""")
+def _logged(words: str) -> Record:
+    return {"logged": words[:200]} if words.strip("[]<>, \t\r") else {}
 
 
 def _value(text: str) -> Any:

@@ -2,11 +2,10 @@
 
 import re
 from collections.abc import Collection
-from datetime import date
+from datetime import datetime
 from decimal import Decimal
-from functools import lru_cache
 from itertools import pairwise
-from math import inf
+from math import inf, isfinite
 from typing import Any, Final
 
 from ....errors import HistoryError
@@ -14,8 +13,8 @@ from ...units import SECOND
 from ..vocabulary import UNITS, known_meaning
 
 _DATE: Final = re.compile(
-    r"""(?:(\d{4}[-/]\d\d?[-/]\d\d?|\d\d?\.\d\d?\.\d{4})(?:T|,?\s+))? (\d\d?):(\d\d)(?::(\d\d))? (?:[.,](\d{1,9})\d*)?
-        \s*([AP]M)? \s*(Z|[+-]\d\d(?::?\d\d)?)? (?:\s.*)?""",
+    r"""(?:(\d{4}[-/]\d\d?[-/]\d\d?|\d\d?\.\d\d?\.\d{4})(?:T|,?\s+))? (\d\d?):(\d\d)(?::([0-5]\d|60))?
+        (?:[.,](\d{1,9})\d*)? \s*([AP]M)? \s*(Z|[+-]\d\d(?::?\d\d)?)? (?:\s.*)?""",
     re.IGNORECASE | re.VERBOSE,
 )
 """A time of day, after a date with the year first, or with points, which has the day first."""
@@ -23,24 +22,12 @@ _DATE: Final = re.compile(
 _EITHER: Final = re.compile(r"\d\d?/\d\d?/(?:\d\d){1,2}\b.*")
 """A date of which nobody can tell whether the day or the month is first."""
 
-_SPAN: Final = re.compile(r"(?:PT)?((?:\d+(?:\.\d+)?(?:h|m|s|ms|us|µs|μs|ns))+)", re.IGNORECASE)
-_PART_OF_SPAN: Final = re.compile(r"(\d+(?:\.\d+)?)([a-zµμ]+)")
-_CLOCK: Final = re.compile(r"(\d+):(\d\d):(\d\d(?:\.\d+)?)")
-_LONG: Final = {"h": 3600 * 10**9, "m": 60 * 10**9, "μs": 1000, "µs": 1000, **UNITS}
-
-_NUMBER: Final = re.compile(r"-?\d{1,19}(?:\.\d+)?")
-
 ROUNDED: Final = re.compile(r"[0-9][.,][0-9]{1,5}E\+(?:0[6-9]|[1-9][0-9])")
 """What spreadsheets write for a large number in a narrow column."""
 
-_SINCE_1970: Final = ((10**9, "s"), (10**12, "ms"), (10**15, "us"))
-"""Between the number and twice that are times of our days, since 1970, in this unit."""
-
-_HOURS: Final = 24
-_HOUR: Final = re.compile(r"\d\d?:")
-
-_WHOLE: Final = 10**11
-"""From here on whole numbers are no seconds, also if somebody has written them with a point."""
+_SPAN: Final = re.compile(r"(?:PT)?((?:\d+(?:\.\d+)?(?:h|m|s|ms|us|µs|μs|ns))+)", re.IGNORECASE)
+_LONG: Final = {"h": 3600 * SECOND, "m": 60 * SECOND, "μs": 1000, "µs": 1000, **UNITS}
+_NUMBER: Final = re.compile(r"-?\d{1,19}(?:\.\d+)?")
 
 FASTEST: Final = 2_000
 """How many nanoseconds there are at least between two events of a history, on average."""
@@ -85,24 +72,21 @@ def unit_of(times: Collection[Any]) -> str:
     nanoseconds, they would also follow each other faster than anybody can record them. Raises `HistoryError` for times
     in several units, or of two days that do not say which.
     """
-    hours = [int(time.partition(":")[0]) for time in times if isinstance(time, str) and _HOUR.match(time)]
-    if any(earlier - later > _HOURS // 2 for earlier, later in pairwise(hours)):
+    hours = [int(hour[1]) for time in times if isinstance(time, str) and (hour := re.match(r"(\d\d?):", time))]
+    if any(earlier - later > 12 for earlier, later in pairwise(hours)):
         raise HistoryError("the times go past midnight, and have no date: write one before them")
-    numbers = [time for time in map(_number, times) if isinstance(time, int | float) and abs(time) < 2**64]
-    if not numbers:
-        return "ns"
-    fractions = any(isinstance(time, float) for time in numbers)
-    least, largest = min(numbers), max(numbers)
-    if fractions and largest >= _WHOLE and all(time == int(time) for time in numbers):
-        fractions = False
-    return unit_between(least, largest, len(numbers), fractions=fractions)
+    numbers = [time for time in map(_number, times) if isinstance(time, int | float) and abs(time) < 2**64] or [0]
+    is_whole = max(numbers) >= 10**11 and not any(time % 1 for time in numbers)  # no seconds, even with a point
+    return unit_between(
+        min(numbers), max(numbers), len(numbers), fractions=float in map(type, numbers) and not is_whole
+    )
 
 
 def unit_between(least: float, largest: float, count: int, *, fractions: bool = False) -> str:
     """The same of so many times, of which some may be fractions."""
     if SECOND <= least < SECOND * SECOND <= largest:
         raise HistoryError(f"times are in different units: {least} and {largest}")
-    for size, unit in _SINCE_1970:
+    for size, unit in ((10**9, "s"), (10**12, "ms"), (10**15, "us")):  # our days lie between the size and twice that
         if size <= least <= largest < 2 * size and (fractions or largest - least < FASTEST * count):
             return unit
     return "s" if fractions else "ns"
@@ -111,18 +95,12 @@ def unit_between(least: float, largest: float, count: int, *, fractions: bool = 
 def nanoseconds(time: Any, unit: int) -> int:
     """The time in nanoseconds. Raises `HistoryError` if it is none, or has more than 64 bits."""
     time = _number(time)
-    if isinstance(time, str):
+    if type(time) is int or (type(time) is float and isfinite(time)):
+        found = int(time // 1) * unit + round(time % 1 * unit)
+    elif isinstance(time, str):
         found = span(time, unit) if _SPAN.fullmatch(time) else _of_date(time)
-    elif isinstance(time, bool) or not isinstance(time, int | float):
-        raise HistoryError(f"{time!r} is no time")
-    elif isinstance(time, int):
-        found = time * unit
     else:
-        try:
-            whole = int(time // 1)
-        except (OverflowError, ValueError):
-            raise HistoryError(f"{time!r} is no time") from None
-        found = whole * unit + round((time - whole) * unit)
+        raise HistoryError(f"{time!r} is no time")
     if not -(2**63) <= found < 2**63:
         raise HistoryError(f"the time {time} has more than 64 bits")
     return found
@@ -130,12 +108,12 @@ def nanoseconds(time: Any, unit: int) -> int:
 
 def span(duration: Any, unit: int) -> int:
     """How many nanoseconds the duration has: a number of units, or a text such as `1m2.5s` or `0:01:02.5`."""
-    text = duration.strip() if isinstance(duration, str) else ""
-    if clock := _CLOCK.fullmatch(text):
-        text = "{}h{}m{}s".format(*clock.groups())
+    text = (
+        re.sub(r"^(\d+):(\d\d):(\d\d(?:\.\d+)?)$", r"\1h\2m\3s", duration.strip()) if isinstance(duration, str) else ""
+    )
     if not (parts := _SPAN.fullmatch(text)):
         return nanoseconds(duration, unit)
-    return sum(round(Decimal(number) * _LONG[name]) for number, name in _PART_OF_SPAN.findall(parts[1].lower()))
+    return sum(round(Decimal(number) * _LONG[name]) for number, name in re.findall(r"([\d.]+)(\D+)", parts[1].lower()))
 
 
 def _of_date(text: str) -> int:
@@ -143,22 +121,13 @@ def _of_date(text: str) -> int:
         raise HistoryError(f"{text} has lost its digits in a spreadsheet: show the times as numbers, and save it again")
     if _EITHER.fullmatch(text):
         raise HistoryError(f"{text!r}: is the day first, or the month? Write dates as in 2024-05-31 12:00:00")
-    parts = _DATE.fullmatch(text)
-    if parts is None:
+    if not (parts := _DATE.fullmatch(text.upper())):
         raise HistoryError(f"{text!r} is no time")
-    day, hour, minute, second, fraction, half, zone = parts.groups(default="")
-    hours = int(hour) % 12 + 12 * (half.upper() == "PM") if half else int(hour)
-    if hours >= _HOURS or minute >= "60" or second > "60":
-        raise HistoryError(f"{text!r} is no time: a day has 24 hours")
-    ahead = int(zone[:3]) * 60 + int(zone[0] + (zone[3:].lstrip(":") or "0")) if zone[1:] else 0
-    minutes = ((_days(day) if day else 0) * _HOURS + hours) * 60 + int(minute) - ahead
-    return (minutes * 60 + int(second or 0)) * SECOND + int(fraction.ljust(9, "0"))
-
-
-@lru_cache(1024)
-def _days(day: str) -> int:
-    """How many days after the beginning of 1970 the day begins."""
+    date, hour, minute, second, fraction, half, zone = parts.groups(default="")
+    year, month, day = date.split(".")[::-1] if "." in date else (date or "1970-1-1").replace("/", "-").split("-")
+    hours = int(hour) % 12 + 12 * (half == "PM") if half else int(hour)
     try:
-        return (date(*map(int, day.split(".")[::-1] if "." in day else re.split("[-/]", day))) - date(1970, 1, 1)).days
+        moment = datetime.fromisoformat(f"{year}-{month:0>2}-{day:0>2}T{hours:02}:{minute}{zone or 'Z'}")
     except ValueError as error:
-        raise HistoryError(f"{day!r} is no time: {error}") from None
+        raise HistoryError(f"{text!r} is no time: {error}") from None
+    return (int(moment.timestamp()) + int(second or 0)) * SECOND + int(fraction.ljust(9, "0"))
