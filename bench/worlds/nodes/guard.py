@@ -55,12 +55,15 @@ class Guard:
 
     def __init__(self) -> None:
         self._within = False
+        self.lasting = False
+        """Whether its owner holds the modules all the time, so that each step need not."""
 
     def __enter__(self) -> None:
         thread = get_ident()
         self._within = thread in _handling  # what runs this simulation is itself simulated
         try:
-            hold(self)
+            if not self.lasting:
+                hold(self)
             _handling.add(thread)
         except KeyboardInterrupt:
             self.__exit__()
@@ -76,7 +79,8 @@ class Guard:
     def _leave(self) -> None:
         if not self._within:
             _handling.discard(get_ident())
-        release(self)
+        if not self.lasting:
+            release(self)
 
 
 def hold(holder: object) -> None:

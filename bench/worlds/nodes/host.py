@@ -54,7 +54,7 @@ class Part:
         self.instance = instance
         self.handlers = functions_of(type(instance))
         self.timers: dict[str, tuple[str, Handler]] = {}
-        self.context = NodeContext(host, self)
+        self.context: NodeContext = host.context(host, self)
 
     def timer(self, name: str) -> tuple[str, Handler]:
         """What a timer is called among those of the whole node, and the method that it calls: both found for the first
@@ -71,8 +71,8 @@ class Host:
     """One node as the world sees it. `make` gives its memory afresh at every boot; `world` is the right clock."""
 
     __slots__ = (
-        "__dict__", "_seed", "_world", "backlog", "blocked", "clock", "disk", "epoch", "held", "is_client", "key",
-        "last_sync", "let_go", "lines", "links", "make", "mark", "name", "open", "outputs", "parts", "role",
+        "__dict__", "_seed", "_world", "backlog", "blocked", "clock", "context", "disk", "epoch", "held", "is_client",
+        "key", "last_sync", "let_go", "lines", "links", "make", "mark", "name", "open", "outputs", "parts", "role",
         "stopped_by", "syncs", "tickets", "timers", "wrong",
     )  # fmt: skip
 
@@ -99,6 +99,7 @@ class Host:
         """The operation that it works on, if it is a client."""
         self.let_go: Callable[[], None] = _nothing
         """Lets what the present handler has asked for leave before its end, where a world can do that."""
+        self.context = NodeContext
         self._seed = seed
         self.stop()
 
@@ -126,7 +127,7 @@ class Host:
     def believes(self) -> str:
         """The role that the node says it has; only while it is up."""
         try:
-            return self.node.role()
+            return self.parts[""].instance.role()
         except Exception as error:
             raise ContractError(f"{self.name}: role() raised {type(error).__name__}: {error}") from error
 
@@ -178,6 +179,8 @@ class NodeContext:
     Messages, timers and answers are collected in the node's outputs. The world lets them go after the handler, since a
     handler is atomic, and after its sync, if it asked for one.
     """
+
+    __slots__ = ("_host", "_part", "_path", "_prefix", "epoch", "id", "storage")
 
     def __init__(self, host: "Host", part: "Part") -> None:
         self.id = host.name

@@ -7,7 +7,7 @@ one fault leaves the draws of all the others alone.
 
 import zlib
 from dataclasses import dataclass
-from functools import cache
+from functools import cache, lru_cache
 from operator import itemgetter
 from typing import Any
 
@@ -73,10 +73,7 @@ class Link:
 
         Raises ContractError if the class may not be sent at all.
         """
-        if not issubclass(message, Message):
-            raise ContractError(f"a {message.__qualname__} cannot be sent: it is not a Message")
-        check_message(message)
-        key = self.keys[message] = [zlib.crc32(f"{self.src} {self.dst} {tag(message)}".encode()), 0]
+        key = self.keys[message] = [_identity(self.src, self.dst, message), 0]
         return key
 
     def cut(self, effect: Effect) -> None:
@@ -148,6 +145,14 @@ class Link:
             else:
                 copies.append(int(amount * (fault.delay or DUPLICATE_AFTER)))
         return [extra, *copies]
+
+
+@lru_cache(4096)
+def _identity(src: str, dst: str, message: type[Message]) -> int:
+    if not issubclass(message, Message):
+        raise ContractError(f"a {message.__qualname__} cannot be sent: it is not a Message")
+    check_message(message)
+    return zlib.crc32(f"{src} {dst} {tag(message)}".encode())
 
 
 def chance(*identity: int) -> float:

@@ -31,6 +31,8 @@ class EventLog:
         self._compressed: list[bytes] = []
         self._count = 0
         self._hash = hashlib.blake2b(digest_size=16)
+        self._digest = -1, ""
+        """The last result of `hexdigest`, after the number of events at that time."""
         self._encode = msgspec.msgpack.Encoder().encode
 
     def flush(self) -> None:
@@ -50,9 +52,11 @@ class EventLog:
 
     def hexdigest(self) -> str:
         """The hash of everything up to now."""
-        whole = self._hash.copy()
-        whole.update(self._bytes())
-        return whole.hexdigest()
+        if self._digest[0] != len(self):
+            whole = self._hash.copy()
+            whole.update(self._bytes())
+            self._digest = len(self), whole.hexdigest()
+        return self._digest[1]
 
     @property
     def kept(self) -> Iterator[Record]:

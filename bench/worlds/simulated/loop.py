@@ -14,17 +14,25 @@ from ....systems.node import Message
 from ....systems.system import Monitor, Platform
 from ...actions import Completed, Report
 from ..faults import Faults
-from ..nodes.host import SEND, SET, Handler, HandlerError, Held, Host, Outputs
+from ..nodes.host import SEND, SET, Handler, HandlerError, Held, Host, NodeContext, Outputs
 from ..nodes.links import JITTER, STEPS, Link, NetworkProfile, log_uniform, pick
 from .livelock import Pace
 from .log import CHUNK, EventLog
 from .monitors import Monitors
+
+
+class NativeContext(NodeContext):
+    """A context whose `send` and `set_timer` are native code."""
+
+    __slots__ = ()
+
 
 try:
     from ._native import _loop
 except ImportError:
     NATIVE = False
 else:
+    _loop.add_twins(NativeContext)
     NATIVE = os.environ.get("SPLITBRAIN_KERNEL") != "python"
 """Whether native code is used."""
 
@@ -45,7 +53,10 @@ class Loop:
     methods of the same names here, to which it leaves the rest.
     """
 
-    __slots__ = ("__dict__", "_sequence", "now")
+    __slots__ = (
+        "__dict__", "_armed", "_delays", "_heap", "_hosts", "_moments", "_monitors", "_pending", "_pickle_nodes",
+        "_root", "_sequence", "_syncs", "codec", "now", "reports",
+    )  # fmt: skip
 
     _native = NATIVE
     _held = Held
@@ -65,7 +76,10 @@ class Loop:
         self._hosts = hosts
         self.reports: list[Report] = []
         self.codec: Codec | None = None
-        self._heap: list[tuple[Any, ...]] = []
+        self._heap: list[tuple[Any, ...]] = _loop.Heap() if self._native else []
+        self._heappush = _loop.heappush if self._native else heapq.heappush
+        self.context = NativeContext if self._native else NodeContext
+        """The class of the contexts that handlers get."""
         self._sequence = 0
         """The number of the last event. It orders those of one time, so that the same seed gives the same run."""
         self._log = log
@@ -174,11 +188,11 @@ class Loop:
 
     def _settle(self, host: Host, event: object) -> None:
         """After a handler: let its outputs go, or hold them."""
+        if self._native:
+            _loop.settle(self, host, event)
+            return
         if self._watched or self._armed:
             self._watch(host, event)
-        self._pass_on(host, event)
-
-    def _pass_on(self, host: Host, event: object) -> None:
         if host.mark is not None or host.held or host.blocked:
             self._hold(host, event)
         elif not self._moments.isdisjoint(AT_OUTPUTS):
@@ -194,11 +208,7 @@ class Loop:
         if host.is_client:
             return
         self._monitors.look(host, event)
-        if self._armed:
-            self._see_role(host)
-
-    def _see_role(self, host: Host) -> None:
-        if (role := host.believes()) != host.role:
+        if self._armed and (role := host.believes()) != host.role:
             host.role = role
             self._faults.fire("role", role, host)
 
@@ -223,13 +233,13 @@ class Loop:
                     self._send_along(link, message, path, identity, n, due)
                 else:
                     self._sequence += 1
-                    heapq.heappush(self._heap, (due, self._sequence, MESSAGE, link, message, path, now))
+                    self._heappush(self._heap, (due, self._sequence, MESSAGE, link, message, path, now))
             elif kind == SET:
                 _, name, ticket, delay = output
                 if host.wrong is not None:
                     delay = host.wrong.takes(delay)
                 self._sequence += 1
-                heapq.heappush(self._heap, (now + delay, self._sequence, TIMER, host, name, ticket))
+                self._heappush(self._heap, (now + delay, self._sequence, TIMER, host, name, ticket))
             else:
                 self._answer(host, *output[1:])
         outputs.clear()
@@ -251,7 +261,7 @@ class Loop:
         if link.ordered:
             due = link.in_order(due)
         self._sequence += 1
-        heapq.heappush(self._heap, (due, self._sequence, MESSAGE, link, message, path, sent))
+        self._heappush(self._heap, (due, self._sequence, MESSAGE, link, message, path, sent))
 
     def _hold(self, host: Host, event: object) -> None:
         """Keep a handler's outputs until its sync is done, and until those of earlier handlers have left.
@@ -274,7 +284,7 @@ class Loop:
         if done > host.last_sync:
             host.last_sync = done
         self._sequence += 1
-        heapq.heappush(self._heap, (host.last_sync, self._sequence, SYNC, host, host.epoch, mark))
+        self._heappush(self._heap, (host.last_sync, self._sequence, SYNC, host, host.epoch, mark))
         if self._armed:
             self._fire("sync_start", event, host)
 
@@ -391,6 +401,6 @@ class Loop:
 
 def _type_of(event: object) -> str:
     """What a trigger calls the event: a message's class, an operation's f, a timer's name, or "start"."""
-    if isinstance(event, Invocation):
-        return event.f
-    return type(event).__name__ if isinstance(event, Message) else str(event)
+    if isinstance(event, Message):
+        return type(event).__name__
+    return event.f if isinstance(event, Invocation) else str(event)

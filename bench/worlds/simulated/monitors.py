@@ -15,6 +15,8 @@ class Monitors:
     `failed` gives the error to raise where a monitor has raised one itself.
     """
 
+    __slots__ = ("_failed", "_reports", "_watches")
+
     def __init__(
         self,
         monitors: Sequence[Monitor],

@@ -1,6 +1,5 @@
 """The actions that clients and faults apply to simulated nodes, such as invoke, kill and pause."""
 
-import heapq
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from functools import partial
@@ -46,7 +45,7 @@ class Simulator(Loop):
     def call(self, delay: int, function: Callable[..., None], *arguments: object) -> None:
         """Call the function after `delay` nanoseconds, between two events."""
         self._sequence += 1
-        heapq.heappush(self._heap, (self.now + delay, self._sequence, CALL, function, arguments))
+        self._heappush(self._heap, (self.now + delay, self._sequence, CALL, function, arguments))
 
     def kill(self, host: Host, family: Family = "kill") -> None:
         """Take a node's memory, timers and held outputs, and of its unsynced writes none or all after some point.
@@ -68,12 +67,13 @@ class Simulator(Loop):
     def drift(self, host: Host, gain: int) -> None:
         """Have a node's clock run faster than time, by parts per billion, from now on; its timers run on it."""
         clock = host.go_wrong()
-        mine = [index for index, event in enumerate(self._heap) if event[2] == TIMER and event[3] is host]
-        left = [clock.passes(self._heap[index][0] - self.now) for index in mine]
+        events = list(self._heap)
+        left = {event[1]: clock.passes(event[0] - self.now) for event in events if event[2:4] == (TIMER, host)}
         clock.run(gain)
-        for index, time in zip(mine, left, strict=True):
-            self._heap[index] = (self.now + clock.takes(time), *self._heap[index][1:])
-        heapq.heapify(self._heap)
+        self._heap.clear()
+        for event in events:
+            moved = (self.now + clock.takes(left[event[1]]), *event[1:]) if event[1] in left else event
+            self._heappush(self._heap, moved)
         self._note("clock", host, gain)
 
     def jump(self, host: Host, step: int) -> None:

@@ -1,6 +1,5 @@
 """A simulator in which a trace, or a search, decides which message arrives and which timer fires next."""
 
-import heapq
 import random
 from collections import defaultdict
 from collections.abc import Callable, Sequence
@@ -237,4 +236,4 @@ class Steering(Simulator):
             for name, (ticket, *_) in host.timers.items():
                 self._sequence += 1
                 due = self.now + self.alarms[host.name, name][0]
-                heapq.heappush(self._heap, (due, self._sequence, TIMER, host, name, ticket))
+                self._heappush(self._heap, (due, self._sequence, TIMER, host, name, ticket))

@@ -95,6 +95,7 @@ class Simulation(BaseWorld[Simulator]):
         for name, make in makers.items():
             host = Host(name, make, seed, self._controls, is_client=name not in deployment.servers)
             host.let_go = partial(self._controls.let_go, host)
+            host.context = self._controls.context
             self._hosts[name] = host
         self._clients = [self._hosts[name] for name in threads]
         for host in self._hosts.values():
@@ -109,19 +110,23 @@ class Simulation(BaseWorld[Simulator]):
             self._controls.follow(parse(moves))
         nodes = [part.instance for host in self._hosts.values() for part in host.parts.values()]
         self._shared = Shared(makers.values(), nodes, trusted=[_OURS])
+        self._check_every = min(4 + self._shared.size // 16, 50)
         self._unseen = 0
 
     def __enter__(self) -> Self:
         """Keep handlers from the machine's clock and randomness for a whole run: quicker than anew at each step."""
         self._collections.__enter__()
-        if self._platform is None:
+        if isinstance(self._guard, Guard):
             hold(self)
+            self._guard.lasting = True
         return self
 
     def __exit__(self, *_: object) -> None:
         self._collections.__exit__(None, None, None)
-        if self._platform is None:
+        if isinstance(self._guard, Guard):
+            self._guard.lasting = False
             release(self)
+        if self._platform is None:
             return
         try:
             self._remarks = self._platform.close(self.nodes.values())
@@ -150,7 +155,7 @@ class Simulation(BaseWorld[Simulator]):
         """
         controls = self._controls
         self._unseen += 1
-        if self._unseen > min(4 + self._shared.size // 16, 50):
+        if self._unseen > self._check_every:
             self._unseen = 0
             self._shared.check()
         if not controls.reports:

@@ -10,18 +10,54 @@ from splitbrain import Test, run
 from splitbrain.bench import registry
 from splitbrain.bench.actions import Arm
 from splitbrain.bench.worlds.simulated.loop import NATIVE, Loop
+from splitbrain.nemesis.fault import Effect
 
 
 @pytest.mark.skipif(not NATIVE, reason="native code was not built, or is turned off")
 @pytest.mark.parametrize("system", registry.SYSTEMS)
 def test_both_loops_do_the_same(system: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    def runs() -> list[tuple[str, str, int]]:
+    def runs() -> list[tuple[object, ...]]:
         records = [run(Test(system=system, seed=seed)) for seed in range(2)]
-        return [(one.record.event_log, one.record.grade, one.events) for one in records]
+        return [(one.record.event_log, one.record.grade, one.events, one.record.effects) for one in records]
 
     natively = runs()
     monkeypatch.setattr(Loop, "_native", False)
     assert runs() == natively
+
+
+@pytest.mark.skipif(not NATIVE, reason="native code was not built, or is turned off")
+@pytest.mark.parametrize("system", ["raft", "snapshot"])  # the links of the second keep their order
+@pytest.mark.parametrize("faults", ["messages.hold,links.hold", "messages.loss,messages.delay,messages.duplicate"])
+def test_faults_do_the_same_to_messages_in_both(system: str, faults: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    def runs() -> list[tuple[str, tuple[Effect, ...]]]:
+        tests = [Test(system=system, seed=seed, faults=faults, beyond_tolerance=True) for seed in range(3)]
+        return [(record.event_log, record.effects) for record in (run(test).record for test in tests)]
+
+    natively = runs()
+    assert any(effect.count for _, effects in natively for effect in effects)
+    monkeypatch.setattr(Loop, "_native", False)
+    assert runs() == natively
+
+
+class ByName(Scripted):
+    """Gives the arguments of the context's methods by name."""
+
+    def on_timer_say(self, ctx: Any, word: str) -> None:
+        ctx.send(self.boss, msg=Said(word))
+        ctx.set_timer(name="again", delay=1)
+
+    def on_timer_again(self, ctx: Any) -> None:
+        ctx.send(dst=self.boss, msg=Said("again"))
+
+
+@pytest.mark.parametrize("native", [False, True])
+def test_arguments_may_be_given_by_name(native: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Loop, "_native", native and NATIVE)
+    monkeypatch.setattr(scripted, "Scripted", ByName)
+    world = World()
+    world.tell("s1", "timer first 5")
+    world.run(20)
+    assert sorted(word for word, _ in world.said()) == ["again", "first"]
 
 
 @pytest.mark.parametrize("native", [False, True])

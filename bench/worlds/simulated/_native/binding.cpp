@@ -1,5 +1,6 @@
 // What the simulator does for nearly every event, as a Python module: the twin of the methods of the same names in
 // loop.py, to which it leaves all that is rare.
+#include "heap.hpp"
 #include "objects.hpp"
 
 namespace {
@@ -7,17 +8,21 @@ namespace {
 // The names of attributes and methods, made once.
 struct Names {
 #define NAME(name) name { #name }
-    Name NAME(_answer), NAME(_armed), NAME(_copied), NAME(_cut), NAME(_delays), NAME(_deliver), NAME(_drain),
-        NAME(_expire), NAME(_failed), NAME(_fire), NAME(_flush), NAME(_heap), NAME(_held), NAME(_hosts),
-        NAME(_monitors), NAME(_pending), NAME(_pickle_nodes), NAME(_root), NAME(_send_along), NAME(_sequence),
-        NAME(_settle), NAME(_syncs), NAME(_watches), NAME(append), NAME(blocked), NAME(codec), NAME(context),
-        NAME(cuts), NAME(deliver), NAME(disk), NAME(dst), NAME(epoch), NAME(event), NAME(faulty), NAME(finish),
-        NAME(handlers), NAME(held), NAME(instance), NAME(is_client), NAME(key), NAME(last_sync), NAME(mark),
-        NAME(name), NAME(now), NAME(observe), NAME(ordered), NAME(outputs), NAME(parts), NAME(popleft),
-        NAME(reports), NAME(src), NAME(state), NAME(sync), NAME(sync_done), NAME(syncs), NAME(takes), NAME(timer),
-        NAME(timers), NAME(update), NAME(waiting), NAME(wrong), NAME(_moments), NAME(_pass_on), NAME(_see_role),
-        NAME(before_send), NAME(after_send), NAME(complete), NAME(sync_start), NAME(latest);
+    Name NAME(_answer), NAME(_armed), NAME(_copied), NAME(_cut), NAME(_delays), NAME(_expire), NAME(_failed),
+        NAME(_faults), NAME(_fire), NAME(_flush), NAME(_heap), NAME(_held), NAME(_host), NAME(_hosts), NAME(_miss),
+        NAME(_moments), NAME(_monitors), NAME(_part), NAME(_path), NAME(_pending), NAME(_pickle_nodes), NAME(_root),
+        NAME(_sequence), NAME(_syncs), NAME(_unhandled), NAME(_watch), NAME(_watches), NAME(after_send), NAME(append),
+        NAME(appendleft), NAME(before_send), NAME(believes), NAME(blocked), NAME(codec), NAME(complete), NAME(context),
+        NAME(count), NAME(cuts), NAME(delay), NAME(deliver), NAME(disk), NAME(drop), NAME(dst), NAME(epoch),
+        NAME(event), NAME(family), NAME(faulty), NAME(finish), NAME(fire), NAME(handlers), NAME(held), NAME(hold),
+        NAME(instance), NAME(is_client), NAME(kept), NAME(key), NAME(key_of), NAME(keys), NAME(last_sync), NAME(latest),
+        NAME(links), NAME(mark), NAME(name), NAME(now), NAME(observe), NAME(ordered), NAME(outputs), NAME(parts),
+        NAME(popleft), NAME(rate), NAME(reports), NAME(role), NAME(rules), NAME(setdefault), NAME(src), NAME(state),
+        NAME(sync), NAME(sync_done), NAME(sync_start), NAME(syncs), NAME(takes), NAME(tickets), NAME(timer),
+        NAME(timers), NAME(type), NAME(update), NAME(waiting), NAME(wrong);
 #undef NAME
+    // A name remembers one class only, so these are apart from those of Host.
+    Name timers_of_part{"timers"}, outputs_held{"outputs"};
     PyObject* const whole = PyUnicode_InternFromString("");  // the path of a node itself among its parts
 };
 
@@ -28,95 +33,50 @@ enum Event : long { message_event, timer_event, sync_event };
 enum Output : long { send_output, set_output };
 
 // As in links.py and log.py.
-constexpr Py_hash_t steps = 4095, jitter = 1023;
+constexpr Py_hash_t steps = 4095, jitter = 1023, fraction = (1LL << 53) - 1;
+constexpr long long duplicate_after = 20'000'000;
 constexpr Py_ssize_t chunk = 1024;
 
-// The events that are yet to come: a heap as heapq keeps it, of tuples that begin with a time and their own number.
-class Heap {
-public:
-    explicit Heap(PyObject* list) : list_(list) {}
+bool is(PyObject* text, const char* word) { return !PyUnicode_CompareWithASCIIString(text, word); }
 
-    Py_ssize_t size() const { return PyList_Size(list_); }
+bool equal(PyObject* one, PyObject* other) {
+    const int truth = PyObject_RichCompareBool(one, other, Py_EQ);
+    if (truth < 0) throw PythonError{};
+    return truth;
+}
 
-    void push(Ref event) {
-        if (PyList_Append(list_, event) < 0) throw PythonError{};
-        rise(size() - 1, std::move(event));
-    }
+void append(PyObject* list, PyObject* last) {
+    if (PyList_Append(list, last) < 0) throw PythonError{};
+}
 
-    Ref pop() {
-        const Py_ssize_t last = size() - 1;
-        Ref event = Ref::to(PyList_GetItem(list_, last));
-        if (PyList_SetSlice(list_, last, last + 1, nullptr) < 0) throw PythonError{};
-        if (!last) return event;
-        Ref first = Ref::to(PyList_GetItem(list_, 0));
-        rise(gap(last), std::move(event));
-        return first;
-    }
+Ref tuple_of(PyObject* const* items, Py_ssize_t count) {
+    Ref made(PyTuple_New(count));
+    for (Py_ssize_t place = 0; place < count; ++place) PyTuple_SetItem(made, place, Ref::to(items[place]).release());
+    return made;
+}
 
-private:
-    // Put the event where it belongs between this place and the top.
-    void rise(Py_ssize_t place, Ref event) {
-        const Key key = key_of(event);
-        while (place) {
-            const Py_ssize_t parent = (place - 1) / 2;
-            PyObject* const above = PyList_GetItem(list_, parent);
-            if (!(key < key_of(above))) break;
-            put(place, Ref::to(above));
-            place = parent;
-        }
-        put(place, std::move(event));
-    }
-
-    // Move up what comes first below the top, and so on; the place at the bottom that this leaves. What is put there comes
-    // from the end of the list, and seldom rises far.
-    Py_ssize_t gap(Py_ssize_t size) {
-        Py_ssize_t place = 0;
-        for (Py_ssize_t child; (child = 2 * place + 1) < size; place = child) {
-            PyObject* first = PyList_GetItem(list_, child);
-            if (child + 1 < size) {
-                PyObject* const other = PyList_GetItem(list_, child + 1);
-                if (key_of(other) < key_of(first)) {
-                    ++child;
-                    first = other;
-                }
-            }
-            put(place, Ref::to(first));
-        }
-        return place;
-    }
-
-    using Key = std::pair<long long, long long>;
-    static Key key_of(PyObject* event) { return {moment(item(event, 0)), number(item(event, 1))}; }
-
-    void put(Py_ssize_t place, Ref event) {
-        if (PyList_SetItem(list_, place, event.release()) < 0) throw PythonError{};
-    }
-
-    PyObject* list_;
-};
+double real(PyObject* object) {
+    const double value = PyFloat_AsDouble(object);
+    if (value == -1 && PyErr_Occurred()) throw PythonError{};
+    return value;
+}
 
 // What a simulator is asked for; each method is the twin of the one of its name in loop.py.
 class Simulator {
 public:
     explicit Simulator(PyObject* self)
-        : self_(self), events_(get(self, names->_heap)), heap_(events_), armed_(get(self, names->_armed)),
+        : self_(self), events_(get(self, names->_heap)), heap_(Heap::of(events_)), armed_(get(self, names->_armed)),
           pending_(get(self, names->_pending)), now_(get(self, names->now)), root_(get(self, names->_root)),
-          delays_(get(self, names->_delays)), codec_(get(self, names->codec)) {}
+          delays_(get(self, names->_delays)), codec_(get(self, names->codec)), moments_(get(self, names->_moments)),
+          monitors_(get(self, names->_monitors)), watches_(get(monitors_, names->_watches)),
+          pickles_(has(self, names->_pickle_nodes)) {}
 
     void run(PyObject* until) {
         const long long end = moment(until);
         const Ref hosts = get(self_, names->_hosts), reports = get(self_, names->reports);
-        moments_ = get(self_, names->_moments);
-        pickles_ = has(self_, names->_pickle_nodes);
-        monitors_ = get(self_, names->_monitors);
-        watches_ = get(monitors_, names->_watches);
-        while (heap_.size()) {
-            Ref event = heap_.pop();
+        while (heap_.has_by(end)) {
+            const Ref event = heap_.pop();
             PyObject* const time = item(event, 0);
-            if (moment(time) > end || moment(time) == never) {
-                heap_.push(std::move(event));
-                return;
-            }
             set(self_, names->now, time);
             now_ = Ref::to(time);
             PyObject* const whose = item(event, 3);
@@ -138,46 +98,115 @@ public:
     }
 
     void emit(PyObject* host, PyObject* outputs) {
-        const Ref wrong = get(host, names->wrong);
-        for (Py_ssize_t place = 0; place < PyList_Size(outputs); ++place) {
-            const Ref output = Ref::to(PyList_GetItem(outputs, place));
-            switch (number(item(output, 0))) {
-                case send_output: {
-                    PyObject* const link = item(output, 1);
-                    PyObject* const path = item(output, 3);
-                    PyObject* const key = item(output, 4);
-                    const Ref identity = Ref::to(PyList_GetItem(key, 0)), n = Ref::to(PyList_GetItem(key, 1));
-                    if (PyList_SetItem(key, 1, integer(number(n) + 1).release()) < 0) throw PythonError{};
-                    const Py_hash_t draw = PyObject_Hash(tuple(identity, n, root_));
-                    const long long delay = number(item(delays_, draw & steps)) + (draw >> 12 & jitter);
-                    const Ref due = integer(number(now_) + delay);
-                    PyObject* const given = item(output, 2);
-                    const Ref message = codec_ == Py_None ? Ref::to(given) : call(self_, names->_copied, host, given);
-                    if (has(link, names->faulty))
-                        call(self_, names->_send_along, link, message, path, identity, n, due);
-                    else
-                        heap_.push(tuple(arrival(link, due), next(), integer(message_event), link, message, path, now_));
-                    break;
-                }
-                case set_output: {
-                    PyObject* const name = item(output, 1);
-                    PyObject* const ticket = item(output, 2);
-                    PyObject* const delay = item(output, 3);
-                    const Ref takes = wrong == Py_None ? Ref::to(delay) : call(wrong, names->takes, delay);
-                    const Ref due(PyNumber_Add(now_, takes));
-                    heap_.push(tuple(due, next(), integer(timer_event), host, name, ticket));
-                    break;
-                }
-                default: {
-                    PyObject* const op = item(output, 1);
-                    call(self_, names->_answer, host, op, item(output, 2), item(output, 3), item(output, 4));
-                }
-            }
-        }
-        if (PyList_SetSlice(outputs, 0, PyList_Size(outputs), nullptr) < 0) throw PythonError{};
+        for (Py_ssize_t place = 0; place < PyList_Size(outputs); ++place)
+            emit_one(host, Ref::to(PyList_GetItem(outputs, place)));
+        clear(outputs);
+    }
+
+    void settle(PyObject* host, PyObject* event) {
+        watch(host, event);
+        const Ref outputs = get(host, names->outputs);
+        if (get(host, names->mark) != Py_None || has(host, names->held) || has(host, names->blocked))
+            hold(host, event);
+        else if (awaits_outputs())
+            release(host, outputs);
+        else if (PyList_Size(outputs))
+            emit(host, outputs);
     }
 
 private:
+    void emit_one(PyObject* host, PyObject* output) {
+        switch (number(item(output, 0))) {
+            case send_output: {
+                PyObject* const link = item(output, 1);
+                PyObject* const path = item(output, 3);
+                PyObject* const key = item(output, 4);
+                const Ref identity = Ref::to(PyList_GetItem(key, 0)), n = Ref::to(PyList_GetItem(key, 1));
+                if (PyList_SetItem(key, 1, integer(number(n) + 1).release()) < 0) throw PythonError{};
+                const Py_hash_t draw = PyObject_Hash(tuple(identity, n, root_));
+                const Ref due = integer(number(now_) + number(item(delays_, draw & steps)) + (draw >> 12 & jitter));
+                PyObject* const given = item(output, 2);
+                const Ref message = codec_ == Py_None ? Ref::to(given) : call(self_, names->_copied, host, given);
+                if (has(link, names->faulty))
+                    send_along(link, message, path, identity, n, due);
+                else
+                    push(link, message, path, due);
+                break;
+            }
+            case set_output: {
+                PyObject* const delay = item(output, 3);
+                const Ref wrong = get(host, names->wrong);
+                const Ref takes = wrong == Py_None ? Ref::to(delay) : call(wrong, names->takes, delay);
+                const Ref due(PyNumber_Add(now_, takes));
+                heap_.push(tuple(due, next(), integer(timer_event), host, item(output, 1), item(output, 2)));
+                break;
+            }
+            default:
+                call(self_, names->_answer, host, item(output, 1), item(output, 2), item(output, 3), item(output, 4));
+        }
+    }
+
+    void send_along(PyObject* link, PyObject* message, PyObject* path, PyObject* key, PyObject* n, PyObject* due) {
+        const Ref extras = copies(link, message, path, key, n);
+        if (PyUnicode_Check(extras)) {
+            next();
+            record(tuple(now_, extras, get(link, names->dst), get(link, names->src), message, now_));
+            return;
+        }
+        const Ref first(PyNumber_Add(due, PyList_GetItem(extras, 0)));
+        for (Py_ssize_t place = 1; place < PyList_Size(extras); ++place)
+            push(link, message, path, Ref(PyNumber_Add(first, PyList_GetItem(extras, place))));
+        push(link, message, path, first);
+    }
+
+    Ref parcel(PyObject* message, PyObject* path) { return tuple(get(self_, names->_sequence), message, path, now_); }
+
+    // As Link.copies.
+    Ref copies(PyObject* link, PyObject* message, PyObject* path, PyObject* key, PyObject* n) {
+        if (has(link, names->cuts)) return call(link, names->drop, parcel(message, path));
+        const Ref rules = get(link, names->rules), kept = get(link, names->kept);
+        const auto keep = [&](PyObject* unit) {
+            append(call(kept, names->setdefault, unit, Ref(PyList_New(0))), parcel(message, path));
+            return Ref::to(names->hold);
+        };
+        const auto count = [](PyObject* effect) {
+            set(effect, names->count, integer(number(get(effect, names->count)) + 1));
+        };
+        PyObject *unit, *rule;
+        for (Py_ssize_t place = 0; PyDict_Next(rules, &place, &unit, &rule);) {
+            if (!is(get(item(rule, 0), names->family), "links.hold")) continue;
+            count(item(rule, 1));
+            return keep(unit);
+        }
+        const Ref name(PyType_GetName(Py_TYPE(message)));
+        Ref extra = integer(0), extras(PyList_New(0));
+        for (Py_ssize_t place = 0; PyDict_Next(rules, &place, &unit, &rule);) {
+            PyObject* const fault = item(rule, 0);
+            const auto chance = [&](long which) {
+                return (PyObject_Hash(tuple(key, n, root_, unit, integer(which))) & fraction) / (fraction + 1.0);
+            };
+            const Ref type = get(fault, names->type);
+            const bool follows = has(link, names->ordered) && found(kept, unit);
+            if (is_true(type) && !equal(type, name)) continue;
+            if (chance(0) >= real(get(fault, names->rate)) && !follows) continue;
+            count(item(rule, 1));
+            const Ref family = get(fault, names->family);
+            if (is(family, "messages.loss")) return Ref::to(names->drop);
+            if (is(family, "messages.hold")) return keep(unit);
+            const double delay = real(get(fault, names->delay));
+            if (is(family, "messages.delay"))
+                extra = Ref(PyNumber_Add(extra, Ref(PyLong_FromDouble(chance(1) * delay))));
+            else
+                append(extras, Ref(PyLong_FromDouble(chance(1) * (delay ? delay : duplicate_after))));
+        }
+        if (PyList_Insert(extras, 0, extra) < 0) throw PythonError{};
+        return extras;
+    }
+
+    void push(PyObject* link, PyObject* message, PyObject* path, PyObject* due) {
+        heap_.push(tuple(arrival(link, due), next(), integer(message_event), link, message, path, now_));
+    }
+
     // As Link.in_order, for links that keep their order.
     static Ref arrival(PyObject* link, PyObject* due) {
         if (!has(link, names->ordered)) return Ref::to(due);
@@ -190,15 +219,17 @@ private:
     void deliver(PyObject* hosts, PyObject* link, PyObject* message, PyObject* path, PyObject* sent) {
         const Ref src = get(link, names->src), dst = get(link, names->dst);
         PyObject* const host = found(hosts, dst);
+        if (awaits(names->deliver) && !has(host, names->blocked)) fire(names->deliver, message, host);
+        if (has(host, names->blocked)) {
+            call(self_, names->_miss, host, src, message, path, sent);
+            return;
+        }
+        record(tuple(now_, names->deliver, dst, src, message, sent));
         const Ref parts = get(host, names->parts);
         PyObject* const part = found(parts, path);
         const Ref handlers = part ? get(part, names->handlers) : Ref();
         PyObject* const handler = part ? found(handlers, reinterpret_cast<PyObject*>(Py_TYPE(message))) : nullptr;
-        if (!handler || awaits(names->deliver) || has(host, names->blocked)) {
-            call(self_, names->_deliver, host, src, message, path, sent);
-            return;
-        }
-        if (PyList_Append(pending_, tuple(now_, names->deliver, dst, src, message, sent)) < 0) throw PythonError{};
+        if (!handler) raise(call(self_, names->_unhandled, host, src, message, path));
         const Ref instance = get(part, names->instance), context = get(part, names->context);
         handled(host, handler,
                 PyObject_CallFunctionObjArgs(handler, static_cast<PyObject*>(instance), static_cast<PyObject*>(context),
@@ -240,29 +271,27 @@ private:
         Py_XDECREF(traceback);
         const Ref said = call(self_, names->_failed, host, function, cause);
         PyException_SetCause(said, Ref::to(cause).release());
-        PyErr_SetObject(reinterpret_cast<PyObject*>(Py_TYPE(static_cast<PyObject*>(said))), said);
+        raise(said);
+    }
+
+    [[noreturn]] static void raise(PyObject* error) {
+        PyErr_SetObject(reinterpret_cast<PyObject*>(Py_TYPE(error)), error);
         throw PythonError{};
     }
 
-    void settle(PyObject* host, PyObject* event) {
-        if (pickles_ || has(host, names->blocked)) {
-            call(self_, names->_settle, host, event);
+    void watch(PyObject* host, PyObject* event) {
+        if (pickles_) {
+            call(self_, names->_watch, host, event);
             return;
         }
+        if (has(host, names->is_client) || !is_up(host)) return;
         PyObject* const watches = found(watches_, reinterpret_cast<PyObject*>(Py_TYPE(event)));
-        if (watches && !has(host, names->is_client)) look(Ref::to(watches), host, event);
-        if (PyList_Size(armed_)) {
-            if (!has(host, names->is_client)) call(self_, names->_see_role, host);
-            if (has(host, names->blocked) || awaits(names->sync_start) || awaits_outputs()) {
-                call(self_, names->_pass_on, host, event);
-                return;
-            }
-        }
-        const Ref outputs = get(host, names->outputs);
-        if (get(host, names->mark) != Py_None || has(host, names->held))
-            hold(host, event);
-        else if (PyList_Size(outputs))
-            emit(host, outputs);
+        if (watches) look(Ref::to(watches), host, event);
+        if (!PyList_Size(armed_)) return;
+        const Ref role = call(host, names->believes);
+        if (equal(role, get(host, names->role))) return;
+        set(host, names->role, role);
+        call(get(self_, names->_faults), names->fire, names->role, role, host);
     }
 
     // The twin of the method in monitors.py.
@@ -282,6 +311,7 @@ private:
     }
 
     void hold(PyObject* host, PyObject* event) {
+        if (!is_up(host)) return;
         const Ref mark = get(host, names->mark), outputs = get(host, names->outputs);
         set(host, names->mark, Py_None);
         set(host, names->outputs, Ref(PyList_New(0)));
@@ -297,10 +327,11 @@ private:
         if (done > number(get(host, names->last_sync))) set(host, names->last_sync, integer(done));
         const Ref due = get(host, names->last_sync), epoch = get(host, names->epoch);
         heap_.push(tuple(due, next(), integer(sync_event), host, epoch, mark));
+        fire(names->sync_start, event, host);
     }
 
     void synced(PyObject* host, PyObject* epoch, PyObject* mark) {
-        if (number(get(host, names->epoch)) != number(epoch) || !PyDict_Size(get(host, names->parts))) return;
+        if (number(get(host, names->epoch)) != number(epoch) || !is_up(host)) return;
         call(get(host, names->disk), names->finish, mark);
         note(names->sync, host, mark);
         const Ref held = get(host, names->held);
@@ -308,19 +339,48 @@ private:
         while (!has(entry(held, place), names->waiting)) ++place;
         const Ref done = entry(held, place);
         set(done, names->waiting, Py_False);
-        if (awaits(names->sync_done)) call(self_, names->_fire, names->sync_done, get(done, names->event), host);
+        fire(names->sync_done, get(done, names->event), host);
         drain(host, held);
     }
 
     void drain(PyObject* host, PyObject* held) {
-        if (awaits_outputs()) {
-            call(self_, names->_drain, host);
-            return;
-        }
+        const bool armed = awaits_outputs();
         while (is_true(held) && !has(host, names->blocked) && !has(entry(held, 0), names->waiting)) {
             const Ref first = call(held, names->popleft);
-            emit(host, get(first, names->outputs));
+            if (armed)
+                release(host, get(first, names->outputs_held));
+            else
+                emit(host, get(first, names->outputs_held));
         }
+    }
+
+    void release(PyObject* host, PyObject* outputs) {
+        for (Py_ssize_t place = 0; place < PyList_Size(outputs);) {
+            const Ref output = Ref::to(PyList_GetItem(outputs, place));
+            const bool sends = number(item(output, 0)) == send_output;
+            if (sends) fire(names->before_send, item(output, 2), host);
+            if (!has(host, names->blocked)) {
+                emit_one(host, output);
+                ++place;
+                if (sends) fire(names->after_send, item(output, 2), host);
+            }
+            if (!has(host, names->blocked)) continue;
+            const Ref rest(PyList_GetSlice(outputs, place, PY_SSIZE_T_MAX));
+            if (is_up(host) && PyList_Size(rest))
+                call(get(host, names->held), names->appendleft, call(self_, names->_held, Py_False, rest, Py_None));
+            break;
+        }
+        clear(outputs);
+    }
+
+    void fire(PyObject* moment, PyObject* event, PyObject* host) {
+        if (awaits(moment)) call(self_, names->_fire, moment, event, host);
+    }
+
+    static bool is_up(PyObject* host) { return PyDict_Size(get(host, names->parts)); }
+
+    static void clear(PyObject* list) {
+        if (PyList_SetSlice(list, 0, PY_SSIZE_T_MAX, nullptr) < 0) throw PythonError{};
     }
 
     // Whether a trigger waits for this moment.
@@ -331,7 +391,13 @@ private:
 
     void note(PyObject* kind, PyObject* host, PyObject* subject) {
         const Ref name = get(host, names->name);
-        if (PyList_Append(pending_, tuple(now_, kind, name, Py_None, subject, now_)) < 0) throw PythonError{};
+        record(tuple(now_, kind, name, Py_None, subject, now_));
+    }
+
+    // Add to the log. A record is part of no cycle, so the garbage collector need not look at it.
+    void record(PyObject* event) {
+        PyObject_GC_UnTrack(event);
+        append(pending_, event);
     }
 
     // The number of the next event.
@@ -343,10 +409,9 @@ private:
 
     PyObject* self_;
     Ref events_;
-    Heap heap_;
-    Ref armed_, pending_, now_, root_, delays_, codec_;
-    Ref moments_, monitors_, watches_;  // while it runs
-    bool pickles_ = false;
+    Heap& heap_;
+    Ref armed_, pending_, now_, root_, delays_, codec_, moments_, monitors_, watches_;
+    bool pickles_;
 };
 
 template <class Body>
@@ -371,9 +436,77 @@ PyObject* emit(PyObject*, PyObject* arguments) {
     return guarded([&] { Simulator(self).emit(host, outputs); });
 }
 
+PyObject* settle(PyObject*, PyObject* arguments) {
+    PyObject *self, *host, *event;
+    if (!PyArg_ParseTuple(arguments, "OOO", &self, &host, &event)) return nullptr;
+    return guarded([&] { Simulator(self).settle(host, event); });
+}
+
+PyObject* heappush(PyObject*, PyObject* arguments) {
+    PyObject *heap, *event;
+    if (!PyArg_ParseTuple(arguments, "OO", &heap, &event)) return nullptr;
+    return guarded([&] { Heap::of(heap).push(Ref::to(event)); });
+}
+
+// The twins of two methods of NodeContext in host.py. They leave to those what is new or wrong.
+PyObject* in_python(PyObject* context, const char* method, PyObject* const* given, Py_ssize_t count, PyObject* keywords) {
+    return guarded([&] {
+        const Ref base(PyObject_GetAttrString(reinterpret_cast<PyObject*>(Py_TYPE(context)), "__base__"));
+        const Ref arguments(PySequence_Concat(tuple(context), tuple_of(given, count))), named(PyDict_New());
+        for (Py_ssize_t place = 0; keywords && place < PyTuple_Size(keywords); ++place)
+            if (PyDict_SetItem(named, item(keywords, place), given[count + place]) < 0) throw PythonError{};
+        const Ref done(PyObject_Call(Ref(PyObject_GetAttrString(base, method)), arguments, named));
+    });
+}
+
+PyObject* send(PyObject* context, PyObject* const* given, Py_ssize_t count, PyObject* keywords) try {
+    const Ref host = get(context, names->_host);
+    PyObject* const link = count == 2 && !keywords ? found(get(host, names->links), given[0]) : nullptr;
+    if (!link) return in_python(context, "send", given, count, keywords);
+    PyObject* const kind = reinterpret_cast<PyObject*>(Py_TYPE(given[1]));
+    PyObject* const known = found(get(link, names->keys), kind);
+    const Ref key = known ? Ref::to(known) : call(link, names->key_of, kind);
+    append(get(host, names->outputs), tuple(integer(send_output), link, given[1], get(context, names->_path), key));
+    Py_RETURN_NONE;
+} catch (const PythonError&) {
+    return nullptr;
+}
+
+PyObject* set_timer(PyObject* context, PyObject* const* given, Py_ssize_t count, PyObject* keywords) try {
+    const Ref host = get(context, names->_host), part = get(context, names->_part);
+    const bool plain = count >= 2 && !keywords && PyLong_CheckExact(given[1]) && moment(given[1]) != never;
+    PyObject* const known = plain && moment(given[1]) >= 0 ? found(get(part, names->timers_of_part), given[0]) : nullptr;
+    if (!known) return in_python(context, "set_timer", given, count, keywords);
+    const Ref ticket = integer(number(get(host, names->tickets)) + 1);
+    set(host, names->tickets, ticket);
+    const Ref timer = tuple(ticket, part, item(known, 1), tuple_of(given + 2, count - 2));
+    if (PyDict_SetItem(get(host, names->timers), item(known, 0), timer) < 0) throw PythonError{};
+    append(get(host, names->outputs), tuple(integer(set_output), item(known, 0), ticket, given[1]));
+    Py_RETURN_NONE;
+} catch (const PythonError&) {
+    return nullptr;
+}
+
+PyObject* add_twins(PyObject*, PyObject* kind) {
+    constexpr int flags = METH_FASTCALL | METH_KEYWORDS;
+    static PyMethodDef twins[] = {
+        {"send", reinterpret_cast<PyCFunction>(reinterpret_cast<void*>(send)), flags, nullptr},
+        {"set_timer", reinterpret_cast<PyCFunction>(reinterpret_cast<void*>(set_timer)), flags, nullptr},
+    };
+    return guarded([&] {
+        for (PyMethodDef& twin : twins) {
+            const Ref method(PyDescr_NewMethod(reinterpret_cast<PyTypeObject*>(kind), &twin));
+            if (PyObject_SetAttrString(kind, twin.ml_name, method) < 0) throw PythonError{};
+        }
+    });
+}
+
 PyMethodDef methods[] = {
     {"run", run, METH_VARARGS, "Handle the events of a simulator in order, up to a time."},
     {"emit", emit, METH_VARARGS, "Send the messages and set the timers that a handler has asked for."},
+    {"settle", settle, METH_VARARGS, "Let the outputs of a handler go, or hold them."},
+    {"heappush", heappush, METH_VARARGS, "Put an event into a Heap."},
+    {"add_twins", add_twins, METH_O, "Give a subclass of NodeContext native methods."},
     {nullptr, nullptr, 0, nullptr},
 };
 
@@ -385,5 +518,6 @@ PyModuleDef definition = {PyModuleDef_HEAD_INIT, "_loop", "The simulator's loop.
 PyMODINIT_FUNC PyInit__loop() {
     static Names made;
     names = &made;
-    return PyModule_Create(&definition);
+    PyObject* const module = PyModule_Create(&definition);
+    return module && PyModule_AddObjectRef(module, "Heap", Heap::make_class()) == 0 ? module : nullptr;
 }

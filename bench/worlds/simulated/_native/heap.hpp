@@ -1,0 +1,110 @@
+// The events that are yet to come, as a Python object: the twin of a list that heapq keeps in order.
+#pragma once
+
+#include "objects.hpp"
+
+#include <algorithm>
+#include <vector>
+
+// Events are tuples that begin with a time and their own number.
+class Heap {
+public:
+    // The class of such objects in Python, which have a length, items and `clear` as a list has.
+    static PyObject* make_class() {
+        static PyMethodDef methods[] = {
+            {"clear", empty, METH_NOARGS, nullptr},
+            {nullptr, nullptr, 0, nullptr},
+        };
+        static PyType_Slot slots[] = {
+            {Py_tp_new, reinterpret_cast<void*>(create)},
+            {Py_tp_dealloc, reinterpret_cast<void*>(destroy)},
+            {Py_tp_traverse, reinterpret_cast<void*>(traverse)},
+            {Py_tp_clear, reinterpret_cast<void*>(clear)},
+            {Py_tp_methods, methods},
+            {Py_sq_length, reinterpret_cast<void*>(length)},
+            {Py_sq_item, reinterpret_cast<void*>(at)},
+            {0, nullptr},
+        };
+        static PyType_Spec spec = {"_loop.Heap", sizeof(Heap), 0, Py_TPFLAGS_DEFAULT | Py_TPFLAGS_HAVE_GC, slots};
+        return class_ = PyType_FromSpec(&spec);
+    }
+
+    static Heap& of(PyObject* object) {
+        if (reinterpret_cast<PyObject*>(Py_TYPE(object)) == class_) return self(object);
+        PyErr_SetString(PyExc_TypeError, "the native loop needs its own heap");
+        throw PythonError{};
+    }
+
+    // Whether the first event is due at this time.
+    bool has_by(long long time) const { return !events_.empty() && events_[0].time <= time && events_[0].time != never; }
+
+    void push(Ref event) {
+        events_.push_back({moment(item(event, 0)), number(item(event, 1)), event});
+        event.release();
+        std::push_heap(events_.begin(), events_.end(), Later());
+    }
+
+    Ref pop() {
+        std::pop_heap(events_.begin(), events_.end(), Later());
+        Ref first(events_.back().tuple);
+        events_.pop_back();
+        return first;
+    }
+
+private:
+    struct Event {
+        long long time, number;
+        PyObject* tuple;
+    };
+
+    struct Later {
+        bool operator()(const Event& one, const Event& other) const {
+            return one.time == other.time ? one.number > other.number : one.time > other.time;
+        }
+    };
+
+    static Heap& self(PyObject* object) { return *reinterpret_cast<Heap*>(object); }
+
+    static PyObject* create(PyTypeObject* type, PyObject*, PyObject*) {
+        PyObject* const object = PyType_GenericAlloc(type, 0);
+        if (object) new (&self(object).events_) std::vector<Event>();
+        return object;
+    }
+
+    static void destroy(PyObject* object) {
+        PyObject_GC_UnTrack(object);
+        clear(object);
+        self(object).events_.~vector();
+        PyObject_GC_Del(object);
+        Py_DECREF(class_);
+    }
+
+    static int traverse(PyObject* object, visitproc visit, void* arg) {
+        for (const Event& event : self(object).events_) Py_VISIT(event.tuple);
+        Py_VISIT(class_);
+        return 0;
+    }
+
+    static int clear(PyObject* object) {
+        for (const Event& event : std::exchange(self(object).events_, {})) Py_DECREF(event.tuple);
+        return 0;
+    }
+
+    static PyObject* empty(PyObject* object, PyObject*) {
+        clear(object);
+        Py_RETURN_NONE;
+    }
+
+    static Py_ssize_t length(PyObject* object) { return self(object).events_.size(); }
+
+    static PyObject* at(PyObject* object, Py_ssize_t place) {
+        if (0 <= place && place < length(object)) return Ref::to(self(object).events_[place].tuple).release();
+        PyErr_SetNone(PyExc_IndexError);
+        return nullptr;
+    }
+
+    static inline PyObject* class_ = nullptr;
+
+    PyObject head_;
+    std::vector<Event> events_;
+};
