@@ -7,12 +7,12 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Sequence
-from contextlib import suppress
+from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from types import TracebackType
-from typing import IO, Final
+from typing import IO, Final, TypeAlias
 
 import msgspec
 
@@ -21,6 +21,7 @@ from ..crash import cause_of, ending
 from ..interrupts import blocked
 from ..worlds.processes.launch import search_path
 from ..worlds.processes.workspace import clean, cpu_of
+from .forked import Forked
 from .job import Job, without_result
 from .row import DIED, OUT_OF_MEMORY, TIMED_OUT, Row
 
@@ -32,6 +33,8 @@ CHANCES: Final = 2
 GRACE: Final = 1.0
 """Seconds that a process has to end once it has closed its output."""
 MODULE: Final = f"{__package__}.worker"
+
+Forking: TypeAlias = Callable[[], AbstractContextManager[object]]
 
 
 @dataclass(frozen=True)
@@ -52,9 +55,14 @@ def cores() -> int:
 
 
 class Pool:
-    """So many processes, which are started when they are needed. To be used in a `with` statement, by one thread."""
+    """So many processes, which are started when they are needed. To be used in a `with` statement, by one thread.
 
-    def __init__(self, processes: int, limits: Limits | None = None) -> None:
+    With `forking`, they are copies of this process where that is possible, and need not load any modules. It gives a
+    context in which no other thread holds a lock, because a copy would wait for such a lock for ever.
+    """
+
+    def __init__(self, processes: int, limits: Limits | None = None, forking: Forking | None = None) -> None:
+        self._forking = forking if sys.platform == "linux" and not sys.flags.hash_randomization else None
         self._limits = limits or Limits()
         self._free: list[_Worker] = []
         self._working: list[_Worker] = []
@@ -89,7 +97,7 @@ class Pool:
         if self._free:
             worker = self._free.pop()
         else:
-            worker = _Worker()
+            worker = _Worker(self._forking)
             self._selector.register(worker.answers, selectors.EVENT_READ, worker)
         self._working.append(worker)
         worker.begin(job)
@@ -163,19 +171,15 @@ class _Worker:
     begun: float
     chances: int
 
-    def __init__(self) -> None:
+    def __init__(self, forking: Forking | None) -> None:
         self._log = tempfile.TemporaryFile()  # noqa: SIM115 (closed in end)
-        fixed = {"PYTHONHASHSEED": "0", "PYTHONPATH": search_path()}
-        before = msgspec.json.encode({name: os.environ.get(name) for name in fixed}).decode()
+        self._process: subprocess.Popen[bytes] | Forked
         with blocked():  # until it runs a test: a starting Python would show a traceback
-            self._process = subprocess.Popen(
-                [sys.executable, "-m", MODULE, str(os.getpid()), before],
-                stdin=subprocess.PIPE,
-                stdout=subprocess.PIPE,
-                stderr=self._log,
-                env={**os.environ, **fixed},
-                start_new_session=True,  # Ctrl-C is for the campaign
-            )
+            if forking is None:
+                self._process = _started(self._log)
+            else:
+                with forking():
+                    self._process = Forked(self._log)
         assert self._process.stdin is not None
         assert self._process.stdout is not None
         self._jobs: IO[bytes] = self._process.stdin
@@ -218,3 +222,17 @@ class _Worker:
         said = cause_of(Path(f"/dev/fd/{self._log.fileno()}")) if self._log.seek(0, os.SEEK_END) else ""
         self._log.close()
         return code, said
+
+
+def _started(log: IO[bytes]) -> "subprocess.Popen[bytes]":
+    """A worker in a new Python."""
+    fixed = {"PYTHONHASHSEED": "0", "PYTHONPATH": search_path()}
+    before = msgspec.json.encode({name: os.environ.get(name) for name in fixed}).decode()
+    return subprocess.Popen(
+        [sys.executable, "-m", MODULE, str(os.getpid()), before],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        stderr=log,
+        env={**os.environ, **fixed},
+        start_new_session=True,  # Ctrl-C is for the campaign
+    )

@@ -38,6 +38,7 @@ def main(parent: int, variables: Mapping[str, str | None]) -> None:
     for line in jobs:
         answers.write(as_json(_row(decoder.decode(line))) + b"\n")
         answers.flush()
+        gc.collect(0)  # Later the garbage of this test would not be in the processor's cache, and take twice as long.
 
 
 def _row(job: Job) -> Row:

@@ -24,6 +24,7 @@ from ..campaign.tally import Tally
 from ..directories.directory import link_latest, place
 from ..exits import INVALID, NOT_A_PASS, worst
 from ..interrupts import PRESSES
+from ..registry import SYSTEMS
 from ..run import Progress, RunResult
 from ..test import Test
 from .common_options import draw_seed, runs_dir, shrinking
@@ -128,7 +129,8 @@ def run_many(job: Job, series: "Series", runs: Path, drawn: str) -> None:
         work_off(islice(jobs, 1 if many else None), here, tell, more)  # what is wrong with all of them is told at once
         if many and more():
             progress(Progress("running", 0, 0))
-            with Pool(cores()) as pool:
+            own = test.system in SYSTEMS and ":" not in test.workload  # other code may have threads or connections
+            with Pool(cores(), forking=progress.silent if own else None) as pool:
                 try:
                     work_off(jobs, pool, tell, more)
                 except KeyboardInterrupt:

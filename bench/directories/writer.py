@@ -14,7 +14,6 @@ from ...histories.formats import jsonl
 from ...histories.history import History
 from ...histories.journal import Journal
 from ...reports.judged_run import JudgedRun
-from ...reports.page import render
 from ...reports.record import RunRecord
 from ...reports.server_record import ServerRecord
 from ..campaign.cause import cause
@@ -127,6 +126,8 @@ class Keeper:
         try:
             PRESSES.hear()
             self._complete_journal(played.history)
+            from ...reports.page import render  # Most runs of a series are not kept, and do without Jinja.
+
             compressed = world.compressed_trace
             self._write(lambda place: place.write(REPORT, render(record, played.history, judged.verdicts, servers)))
             self._write(lambda place: place.write_lines(FAULTS, rows))

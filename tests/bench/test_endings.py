@@ -162,7 +162,7 @@ def test_ctrl_c_after_the_verdict_does_not_change_it(
     def interrupted(*_: object) -> str:
         raise KeyboardInterrupt
 
-    monkeypatch.setattr("splitbrain.bench.directories.writer.render", interrupted)
+    monkeypatch.setattr("splitbrain.reports.page.render", interrupted)
     assert main.run(FAILING) == 1
     assert "interrupted before all files were written" in capsys.readouterr().out
 

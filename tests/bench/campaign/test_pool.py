@@ -2,6 +2,7 @@
 
 import os
 import signal
+import subprocess
 import sys
 from collections import Counter
 from pathlib import Path
@@ -13,6 +14,7 @@ from splitbrain.bench.campaign.loop import work_off
 from splitbrain.bench.campaign.pool import Limits, Pool
 from splitbrain.bench.campaign.row import Row
 from splitbrain.bench.test import Test
+from splitbrain.bench.worlds.processes.launch import search_path
 from splitbrain.bench.worlds.processes.throttling import tree
 
 
@@ -79,3 +81,30 @@ def test_tests_in_real_time_run_alone() -> None:
         pool.begin(Job(test=simulated))
         assert pool.takes(Job(test=simulated))
         assert not pool.takes(Job(test=local))
+
+
+FORKING = """
+import contextlib, os, sys
+from splitbrain import Test
+from splitbrain.bench.campaign import job, loop, pool
+
+pool.MODULE = "no_such_module"  # a copy of this process needs none
+tests = [Test(system="deadly_systems:ends", seed=seed, faults="none", operations=5) for seed in range(6)]
+print("begun")
+with pool.Pool(2, forking=contextlib.nullcontext) as workers:
+    jobs = [job.Job(number=number, test=test) for number, test in enumerate(tests)]
+    loop.work_off(jobs, workers, lambda row: print(row.number, row.grade, row.sentence), lambda: True)
+"""
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="workers are forked on Linux only")
+def test_a_forked_worker_that_ends_costs_its_own_test_only() -> None:
+    variables = {**os.environ, "PYTHONHASHSEED": "0", "PYTHONPATH": search_path()}
+    done = subprocess.run([sys.executable, "-c", FORKING], env=variables, capture_output=True, text=True, check=True)
+    first, *lines = done.stdout.splitlines()
+    rows = sorted(line.split(" ", 2) for line in lines)
+    assert (first, [row[0] for row in rows]) == ("begun", [*"012345"])
+    assert {grade for _, grade, _ in rows} == {"valid", "died"}
+    assert {said for _, grade, said in rows if grade == "died"} == {
+        "the process ended with code 7: panic: out of ideas"
+    }

@@ -1,0 +1,61 @@
+"""A worker process that is a copy of this one, and so has its modules loaded already."""
+
+import os
+import signal
+import sys
+import time
+import traceback
+from typing import IO, NoReturn
+
+from .worker import main
+
+
+class Forked:
+    """A worker that writes its errors to `log`. It has the methods of `subprocess.Popen` that the pool uses."""
+
+    def __init__(self, log: IO[bytes]) -> None:
+        parent, (jobs, to_worker), (from_worker, answers) = os.getpid(), os.pipe(), os.pipe()
+        sys.stdout.flush()  # or the copy would print it again
+        self.pid = os.fork()
+        if not self.pid:
+            _serve(parent, (jobs, answers, log.fileno()))
+        os.close(jobs)
+        os.close(answers)
+        self.stdin, self.stdout = os.fdopen(to_worker, "wb"), os.fdopen(from_worker, "rb")
+        self._code: int | None = None
+
+    def send_signal(self, number: int) -> None:
+        if self._code is None:
+            os.kill(self.pid, number)
+
+    def kill(self) -> None:
+        self.send_signal(signal.SIGKILL)
+
+    def wait(self, timeout: float | None = None) -> int:
+        """The exit code, or 0 if the worker still runs after so many seconds."""
+        end = time.monotonic() + (timeout or 0)
+        while self._code is None:
+            ended, status = os.waitpid(self.pid, 0 if timeout is None else os.WNOHANG)
+            if ended:
+                self._code = os.waitstatus_to_exitcode(status)
+            elif time.monotonic() >= end:
+                return 0
+            else:
+                time.sleep(0.01)
+        return self._code
+
+
+def _serve(parent: int, streams: tuple[int, int, int]) -> NoReturn:
+    """Be a worker with these standard streams, and never return to the code that the parent is in."""
+    try:
+        os.setsid()  # Ctrl-C is for the parent
+        for number in (signal.SIGTERM, signal.SIGHUP):
+            signal.signal(number, signal.SIG_DFL)
+        for standard, stream in enumerate(streams):
+            os.dup2(stream, standard)
+        main(parent, {})
+    except BaseException:
+        traceback.print_exc()
+        sys.stderr.flush()
+    finally:
+        os._exit(1)
