@@ -50,7 +50,7 @@ DONE: Final = Done()
 Step: TypeAlias = Request | Wait | Done
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True, unsafe_hash=True)  # Each call gets its own, and a frozen one takes three times as long to make.
 class Context:
     """The moment at which a generator is asked: `free` threads (not empty, longest free first), out of `threads`."""
 
@@ -68,7 +68,7 @@ class Context:
         )
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True, unsafe_hash=True)
 class Update:
     """A request was invoked (`completion` is None) or completed."""
 
@@ -234,23 +234,24 @@ class Stagger:
         self._shortest = interval * self.SPREAD / 999
         self._random = random
         self._generator = generator
-        self._due: int | None = None
+        self._wait = Wait()
 
     def next(self, context: Context) -> Step:
-        if self._due is None:
-            self._due = context.now + self._gap()
-        if context.now < self._due:
-            return Wait(self._due)
+        due = self._wait.until
+        if context.now < (self._leave_gap(context.now) if due is None else due):
+            return self._wait
         step = self._generator.next(context)
         if isinstance(step, Request):
-            self._due = context.now + self._gap()
+            self._leave_gap(context.now)
         return step
 
     def update(self, update: Update) -> None:
         self._generator.update(update)
 
-    def _gap(self) -> int:
-        return round(self._shortest * math.exp(self.SPREAD * self._random.random()))
+    def _leave_gap(self, now: int) -> int:
+        due = now + round(self._shortest * math.exp(self.SPREAD * self._random.random()))
+        self._wait = Wait(due)
+        return due
 
 
 class Phases:

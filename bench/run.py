@@ -146,7 +146,7 @@ def run(
     say = progress or (lambda _: None)
     PRESSES.taken()  # Ctrl-C that nobody has taken yet was meant for the run before
     with Keeper(place, lambda: recorded_now(prepared.test, prepared.system), late=late) as keeper:
-        driven = _drive(prepared, keeper, say, pcap, keep_data)
+        driven = _drive(prepared, keeper, progress, pcap, keep_data)
         judging = _Judging(prepared, driven, keeper, say, tell, recording)
         left = judging.judge(budget_of(budget))
         servers = judging.explain(left, tried=keep_valid and trials) if keeper.path is not None else None
@@ -179,9 +179,12 @@ class _Driven:
     watch: Watch | None
 
 
-def _drive(prepared: Prepared, keeper: Keeper, say: Callable[[Progress], None], pcap: bool, keep_data: bool) -> _Driven:
+def _drive(
+    prepared: Prepared, keeper: Keeper, progress: Callable[[Progress], None] | None, pcap: bool, keep_data: bool
+) -> _Driven:
     """Start the nodes, and let clients and faults go on until the end."""
     test, system, workload = prepared.test, prepared.system, prepared.workload
+    say = progress or (lambda _: None)
     watched = bool(system.monitors) and test.world == "simulated"
     watch = Watch(workload.checkers, watched) if test.stop_on_violation else None
     with closing(Record(keeper.journal, watch)) as events:
@@ -201,7 +204,7 @@ def _drive(prepared: Prepared, keeper: Keeper, say: Callable[[Progress], None], 
                     say=lambda waits: say(Progress("starting", 0, 0, waits)),
                 ) as world,
             ):
-                interrupted = drive(runner, world, watch, say, test)
+                interrupted = drive(runner, world, watch, progress, test)
                 findings = world.findings() if runner.done and not interrupted else ()
         except SystemExit:
             raise ContractError(f"the code of {test.system} called sys.exit") from None

@@ -18,7 +18,7 @@ import heapq
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import TypeVar
+from typing import Final, TypeVar
 
 from msgspec import Struct
 
@@ -74,6 +74,9 @@ from .workloads.workload import Calls, Workload
 T = TypeVar("T")
 R = TypeVar("R")
 
+_NEVER: Final = 1 << 200
+"""Later than any deadline (nanoseconds)."""
+
 
 class Phase(Struct, frozen=True):
     """A generator, and until when an operation has time that a thread invokes now."""
@@ -117,6 +120,13 @@ class Runner:
     Raises ContractError for an answer that is none, and if the workload's own code raises.
     """
 
+    __slots__ = (
+        "_answered", "_armed", "_begun", "_bound", "_clients", "_count", "_crashes", "_drawn", "_due", "_findings",
+        "_free", "_healed_at", "_healing", "_journal", "_late", "_left", "_lost", "_next_deadline", "_now", "_open",
+        "_outbox", "_phases", "_probed", "_probes", "_process", "_promised", "_respite", "_threads", "_timeouts",
+        "_undo", "_units", "_wait", "_waited", "_workload", "script",
+    )  # fmt: skip
+
     def __init__(self, test: Test, system: System, workload: Workload, plan: Sequence[Fault], journal: Journal) -> None:
         promised = None if test.beyond_tolerance else system.fault_model.liveness
         self._promised = promised is not None
@@ -137,6 +147,7 @@ class Runner:
         self._process = list(range(test.clients))
         self._free = list(range(test.clients))
         self._open: dict[int, Open] = {}
+        self._next_deadline = _NEVER
         self._answered: set[str] = set()
         self._count = 0
         self._due = [(fault.begins, fault.unit, fault) for fault in plan]
@@ -187,18 +198,18 @@ class Runner:
     @property
     def wake(self) -> int | None:
         """When to call `next` again at the latest, if nothing is reported before (nanoseconds)."""
-        if self.done:
+        if not self._phases:
             return self._now
-        times = [self._deadline(one) for one in self._open.values()]
-        if self._wait is not None:
-            times.append(self._wait)
-        if self._due and not self._waiting:
-            times.append(self._due[0][0] + self._late)
+        wake = self._next_deadline
+        if self._wait is not None and self._wait < wake:
+            wake = self._wait
+        if self._undo and self._undo[0][0] < wake:
+            wake = self._undo[0][0]
+        if self._due and self._due[0][0] + self._late < wake and not self._waiting:
+            wake = self._due[0][0] + self._late
         if self._respite is not None and not self._waiting and (self._undo or self._armed):
-            times.append(self._respite.until)
-        if self._undo:
-            times.append(self._undo[0][0])
-        return min(times) if times else None
+            wake = min(wake, self._respite.until)
+        return None if wake == _NEVER else wake
 
     @property
     def summary(self) -> Summary:
@@ -220,7 +231,8 @@ class Runner:
     def next(self, now: int) -> list[Action]:
         """What the world has to do at this time, in order."""
         self._pass(now)
-        self._expire(now)
+        if self._next_deadline <= now:
+            self._expire(now)
         if not self._healing and self._healed_at is None:
             self._schedule_faults(now)
         if not self._healing:
@@ -243,10 +255,10 @@ class Runner:
         """Take in what happened in the world, at this time."""
         self._pass(now)
         match report:
-            case Completed(operation, outcome, output, error):
-                if operation in self._open:
-                    said = None if error is None else encodable(error)
-                    self._complete(operation, outcome, self._value(operation, output), said, now)
+            case Completed():
+                if (operation := report.operation) in self._open:
+                    said = None if report.error is None else encodable(report.error)
+                    self._complete(operation, report.outcome, self._value(operation, report.output), said, now)
             case Injected(unit, since):
                 self._units[unit.fault.unit] = unit
                 self._armed.pop(unit.fault.unit, None)
@@ -256,6 +268,7 @@ class Runner:
                     self._outbox.append(Undo(unit.fault.unit))
                 if unit.fault.family == "clients.timeout":
                     self._timeouts[unit.fault.unit] = unit.fault.delay
+                    self._find_next_deadline()
                 effect = begin(unit, now)
                 self._journal.write(
                     NemesisEvent(
@@ -268,7 +281,8 @@ class Runner:
                     )
                 )
             case Undone(unit, since):
-                self._timeouts.pop(unit, None)
+                if self._timeouts.pop(unit, None) is not None:
+                    self._find_next_deadline()
                 family = self._units[unit].fault.family
                 self._journal.write(NemesisEvent(what="stop", time=since or now, unit=unit, fault=family))
             case FaultsOver() if self.phase == "faults":
@@ -277,6 +291,7 @@ class Runner:
                 self._healing = False
                 self._healed_at = now
                 self._timeouts.clear()
+                self._find_next_deadline()
                 self._undo.clear()
                 self._journal.write(NemesisEvent(what="heal", time=now))
             case Lost(server, reason):
@@ -310,7 +325,7 @@ class Runner:
 
     def _pass(self, now: int) -> None:
         """Time has passed: the plan's stands still while faults wait."""
-        if self._waiting and self._healed_at is None:
+        if self._respite is not None and self._waiting and self._healed_at is None:
             self._waited += now - self._now
             self._late += now - self._now
         self._now = now
@@ -322,6 +337,12 @@ class Runner:
 
     def _deadline(self, one: Open) -> int:
         return min(one.deadline, one.op.time + min(self._timeouts.values())) if self._timeouts else one.deadline
+
+    def _find_next_deadline(self) -> None:
+        self._next_deadline = _NEVER
+        for one in self._open.values():
+            if (deadline := self._deadline(one)) < self._next_deadline:
+                self._next_deadline = deadline
 
     def _expire(self, now: int) -> None:
         for operation, one in list(self._open.items()):
@@ -352,7 +373,7 @@ class Runner:
             if self._armed.pop(unit, None):
                 self._left.add(unit)
             self._outbox.append(Undo(unit))
-        while self._due and not self._waiting and self._due[0][0] + self._late <= now:
+        while self._due and self._due[0][0] + self._late <= now and not self._waiting:
             fault = heapq.heappop(self._due)[2]
             if fault.unit in self._units:
                 continue  # Its trigger came while it was being disarmed.
@@ -408,7 +429,9 @@ class Runner:
             node=f"c{thread}",
         )
         self._count += 1
-        self._open[op.operation] = Open(thread, op, phase.deadline(thread, now), phase.generator)
+        one = self._open[op.operation] = Open(thread, op, phase.deadline(thread, now), phase.generator)
+        if (deadline := self._deadline(one)) < self._next_deadline:
+            self._next_deadline = deadline
         try:
             self._journal.write(op)
         except HistoryError as problem:
@@ -418,6 +441,8 @@ class Runner:
 
     def _complete(self, operation: int, outcome: Outcome, output: Value, error: str | None, now: int) -> None:
         one = self._open.pop(operation)
+        if self._deadline(one) == self._next_deadline:
+            self._find_next_deadline()
         completion = Completion(
             operation=operation, process=one.op.process, outcome=outcome, output=output, time=now, error=error
         )

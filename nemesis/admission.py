@@ -1,15 +1,12 @@
 """Decides whether a fault may fire now, so that no more servers are stopped than the fault model allows."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from dataclasses import replace
 
 from ..systems.system import FaultModel
 from .cluster import Cluster
 from .family import KILLS, Family
 from .selection import limit
-
-COUNTED: Sequence[Family] = ("kill", "pause", "crash", "disk.loss")
-"""The families whose numbers have limits of their own."""
 
 
 def admit(
@@ -68,7 +65,7 @@ def _too_many(family: Family, name: str, cluster: Cluster, model: FaultModel) ->
     group = cluster.groups[name]
     members = {member for member, its in cluster.groups.items() if its == group}
     tolerance = model.tolerance(group)
-    kill, pause, crash, lose = (limit(each, tolerance) for each in COUNTED)
+    kill, pause = limit("kill", tolerance), limit("pause", tolerance)
     starting = cluster.starting - {name}  # which takes programs of others longer than it takes until the next fault
     down, stopped = members - cluster.up | members & starting, members & cluster.paused
     whom = f"the {len(members)} servers" if members == {*cluster.groups} else f"the {len(members)} in group {group}"
@@ -85,13 +82,14 @@ def _too_many(family: Family, name: str, cluster: Cluster, model: FaultModel) ->
     if len(down | stopped | {name}) > most:
         return f"only {most} of {whom} may be down or paused at once"
     # Who has lost its disk may have to wait for everybody else before it counts again.
-    if family == "crash" and len(members & (cluster.crashed | cluster.lost) - {name}) >= crash:
-        return f"only {crash} of {whom} may stop for good or lose a disk"
+    most = limit(family, tolerance)
+    if family == "crash" and len(members & (cluster.crashed | cluster.lost) - {name}) >= most:
+        return f"only {most} of {whom} may stop for good or lose a disk"
     if family == "disk.loss":
         # A system that can tell which disk it can spare knows whose state is restored; any other is asked once.
         lost = members & cluster.lost if cluster.spare_disk is None else down & cluster.lost
-        if len(lost) >= lose:
-            return f"only {lose} of {whom} may be without a disk"
-    if family in ("disk.reorder", "disk.torn") and not limit(family, tolerance):
+        if len(lost) >= most:
+            return f"only {most} of {whom} may be without a disk"
+    if family in ("disk.reorder", "disk.torn") and not most:
         return f"the disk of {name} keeps writes in order and whole"
     return ""

@@ -10,7 +10,7 @@ PRIMARY_ROLES = frozenset({"primary", "leader"})
 """The roles that the selector `primaries` looks for."""
 
 
-@dataclass(frozen=True)
+@dataclass(slots=True)  # A frozen one takes four times as long to make, which every fault does.
 class Cluster:
     """The nodes at the moment at which a fault fires.
 

@@ -1,6 +1,7 @@
 """Counts and describes the effects of faults, and decides whether a run was inert."""
 
 from collections.abc import Iterable, Sequence
+from functools import lru_cache
 
 from ..histories.operation import Value
 from ..histories.units import MILLISECOND, SECOND
@@ -76,6 +77,7 @@ def in_words(given: Value) -> str:
     return " ".join(map(str, given)) if isinstance(given, tuple) else str(given)
 
 
+@lru_cache(64)
 def cut(links: Grudge) -> str:
     """Links (src, dst) that drop, in short: `s1 | s2 s3` for sides, `s2 s3 → s1` for one way, pairs otherwise."""
     found = sides(links)

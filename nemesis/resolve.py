@@ -1,6 +1,7 @@
 """Chooses the targets of a fault at the moment when it fires, from selectors, shapes and the fault model."""
 
 from collections.abc import Callable, Mapping, Sequence
+from functools import lru_cache
 from itertools import permutations
 from random import Random
 
@@ -134,7 +135,7 @@ def _disturb(fault: Fault, cluster: Cluster, model: FaultModel | None, random: R
         grudge = _links_of(nodes, fault.shape)
     kept = {name for name, group in cluster.groups.items() if model is not None and not model.tolerance(group).cut}
     spared = [name for name in sorted(kept) if any(name in link for link in grudge)]
-    allowed = tuple(filter(kept.isdisjoint, grudge))
+    allowed = tuple(filter(kept.isdisjoint, grudge)) if spared else grudge
     downgraded = f"not the links of {' '.join(spared)}, which the system relies on" if spared else ""
     return Unit(fault=fault, grudge=allowed, chosen=nodes.chosen, downgraded=downgraded)
 
@@ -148,6 +149,7 @@ MESSAGES: Mapping[str, Callable[[bool, bool], bool]] = {
 """Which messages a message fault is about, by whether sender and receiver are clients, which never talk."""
 
 
+@lru_cache(64)
 def _links_of(nodes: Nodes, which: str) -> tuple[tuple[str, str], ...]:
     """Every link (src, dst) that ends at a chosen node and carries such messages."""
     everyone = sorted((*nodes.servers, *nodes.clients))

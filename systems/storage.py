@@ -1,6 +1,6 @@
 """A node's durable store as a pure data structure, which separates synced from unsynced writes."""
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 
 from .codec import check_value
 from .node import Message
@@ -67,10 +67,14 @@ class Disk:
     def finish(self, mark: int) -> None:
         """A sync is done: the writes before its mark are durable."""
         keys = self._chosen.pop(mark, None)
+        if keys is None and mark == self._last:
+            self._apply(self._unsynced.values())
+            self._unsynced.clear()
+            return
         done = [number for number in self._unsynced if number <= mark]
         if keys is not None:
             done = [number for number in done if self._unsynced[number][0] in keys]
-        self._apply([self._unsynced.pop(number) for number in done])
+        self._apply(map(self._unsynced.pop, done))
 
     @property
     def unsynced(self) -> int:
@@ -97,7 +101,7 @@ class Disk:
         self._chosen.clear()
         self.visible = dict(self._durable)
 
-    def _apply(self, writes: Sequence[tuple[str, object]]) -> None:
+    def _apply(self, writes: Iterable[tuple[str, object]]) -> None:
         for key, value in writes:
             if value is _DELETED:
                 self._durable.pop(key, None)

@@ -31,8 +31,8 @@ class BaseWorld(Generic[C]):
     def perform(self, action: Action) -> None:
         """Do what the runner decided, now; whatever there is to report comes with the next `advance`."""
         match action:
-            case Invoke(thread, op):
-                self._controls.invoke(self._clients[thread], op)
+            case Invoke():
+                self._controls.invoke(self._clients[action.thread], action.op)
             case Discard(thread):
                 self._faults.given_up()
                 self._controls.discard(self._clients[thread])

@@ -171,7 +171,8 @@ class Faults(Generic[T]):
 
     def undo(self, number: int) -> bool:
         """Disarm or end a unit; False if it was not in force, or never ends."""
-        self._keep_armed([one for one in self.armed if one.fault.unit != number])
+        if self.armed:
+            self._keep_armed([one for one in self.armed if one.fault.unit != number])
         self._waiting.discard(number)
         unit = self._active.get(number)
         if unit is None or (unit.fault.family == "crash" and unit.nodes):
@@ -182,7 +183,8 @@ class Faults(Generic[T]):
             link = self._hosts[src].links[dst]
             if parcels := link.mend(number):
                 self._controls.forward(link, number, parcels)
-        self._set_clocks(unit, back=True)
+        if unit.amounts:
+            self._set_clocks(unit, back=True)
         if unit.operation:
             self._give_up(number)
         for name in unit.nodes:
@@ -304,7 +306,8 @@ class Faults(Generic[T]):
 
     def _carry_out(self, unit: Unit, effect: Effect) -> None:
         family, number = unit.fault.family, unit.fault.unit
-        self._set_clocks(unit)
+        if unit.amounts:
+            self._set_clocks(unit)
         for name in unit.nodes if family not in CLOCKS else ():
             host = self._hosts[name]
             if family in PROCESSES:
@@ -379,16 +382,17 @@ class Faults(Generic[T]):
 
     def _cluster(self, trigger: str | None) -> Cluster:
         up = self._servers()
-        roles = self.roles()
+        roles = {host.name: host.believes() for host in up}
         for name in self._groups:
             self._see(name, roles.get(name, ""))
         wrong: defaultdict[str, frozenset[str]] = defaultdict(frozenset)
         for unit in self._active.values():
-            wrong[unit.fault.family] |= {*unit.nodes}
+            if unit.nodes:
+                wrong[unit.fault.family] |= {*unit.nodes}
         return Cluster(
             groups=self._groups,
             clients=self._clients,
-            up=frozenset(host.name for host in up),
+            up=frozenset(roles),
             paused=frozenset(host.name for host in up if host.blocked),
             roles=roles,
             leaders=tuple(self._leaders),
@@ -399,7 +403,7 @@ class Faults(Generic[T]):
             lost=self._lost,
             drifting=wrong["clock.drift"],
             jumped=wrong["clock.jump"],
-            hampered={family: wrong[family] for family in PROCESSES},
+            hampered={family: nodes for family, nodes in wrong.items() if family in PROCESSES},
             hit=self._hit,
             administer=self._drawing(up),
         )

@@ -1,6 +1,9 @@
 """Leader election (sections 5.2 and 5.4.1), with a vote before the vote (thesis, section 9.6)."""
 
+from collections.abc import Sequence
+
 from ..node import Context
+from ..replicated import Service, StateMachine
 from .messages import ELECTION, Outdated, RequestVote, Vote
 from .replication import Replication
 
@@ -8,8 +11,10 @@ from .replication import Replication
 class Election(Replication):
     """Stands for election when no leader is heard, and votes."""
 
-    votes: frozenset[str] = frozenset()
-    """Candidate: who has said yes to its request."""
+    def __init__(self, peers: Sequence[str], machine: StateMachine, service: Service) -> None:
+        super().__init__(peers, machine, service)
+        self.votes: frozenset[str] = frozenset()
+        """Candidate: who has said yes to its request."""
 
     def on_timer_election(self, ctx: Context) -> None:
         """Nobody leads: ask whether one would be elected. Nobody's term changes, so that it disturbs nobody."""

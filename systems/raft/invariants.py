@@ -158,9 +158,9 @@ class LeaderCompleteness:
             harmless = (known is None or known.last <= now.last) and now.holds(state.upto, state.term)
         elif replica.commit <= state.upto:
             return state
-        commit = min(replica.commit, log.last)
-        if commit > state.upto:
-            state.upto, state.term = commit, log.term(commit)
+        if replica.commit > state.upto < log.last:
+            state.upto = min(replica.commit, log.last)
+            state.term = log.term(state.upto)
         elif harmless:
             return state
         return self.usurped(state) or state
@@ -216,7 +216,7 @@ class Replicated:
         if type(event) is Appended and replica.state == "leader":
             for name, follower in replica.followers.items():
                 match, known = follower.match, state.get(name)
-                if known is not None and (known.term > term or (known.term == term and known.upto >= match)):
+                if known is not None and (known.upto >= match if known.term == term else known.term > term):
                     continue
                 if log.base <= match > 0:
                     state[name] = Matched(term, match, log.term(match))

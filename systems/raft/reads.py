@@ -18,7 +18,7 @@ class ReadService(Service, Protocol):
         ...
 
 
-@dataclass(frozen=True)
+@dataclass
 class Read:
     """A request that waits for answers to messages from this number on, and for an entry to be applied."""
 

@@ -1,9 +1,10 @@
 """Log replication (sections 5.3 and 5.4.2): a leader has the others' logs agree with its own."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from ..node import Context
-from ..replicated import Data
+from ..replicated import Data, Service, StateMachine
 from .messages import (
     BATCH,
     ELECTION,
@@ -37,14 +38,16 @@ class Follower:
 class Replication(Snapshots):
     """Appends commands to the log while it leads, and what the leader sends while it follows."""
 
-    followers: dict[str, Follower]
-    """Leader: the other members."""
-    first: int
-    """Leader: the index of the first entry of its term."""
-    sent: int
-    """Leader: how many messages it has sent to followers in this term; they are numbered."""
-    asked: int
-    """Leader: the first message whose answer proves to the latest read that this replica still leads."""
+    def __init__(self, peers: Sequence[str], machine: StateMachine, service: Service) -> None:
+        super().__init__(peers, machine, service)
+        self.followers: dict[str, Follower] = {}
+        """Leader: the other members."""
+        self.first = 0
+        """Leader: the index of the first entry of its term."""
+        self.sent = 0
+        """Leader: how many messages it has sent to followers in this term; they are numbered."""
+        self.asked = 0
+        """Leader: the first message whose answer proves to the latest read that this replica still leads."""
 
     # Leader
 

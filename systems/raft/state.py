@@ -94,7 +94,8 @@ class State(Node):
 
     def patience(self, ctx: Context) -> int:
         """How long to wait for a leader this time, nanoseconds."""
-        return ctx.random.randint(*ELECTION)
+        shortest, longest = ELECTION
+        return shortest + ctx.random.randrange(longest - shortest + 1)
 
     # The machine (section 5.3)
 

@@ -21,7 +21,7 @@ def deploy(servers: int, bug: str | None, administered: bool = False) -> Deploym
     if bug is not None and bug not in PLANTED:
         raise UsageError(f"raft has no planted bug {bug!r}; it has {', '.join(sorted(PLANTED))}")
     server = Server if bug is None else PLANTED[bug][0]
-    names = [f"s{number}" for number in range(1, servers + 1)]
+    names = tuple(f"s{number}" for number in range(1, servers + 1))
     return Deployment(
         servers=dict.fromkeys(names, partial(server, names)),
         groups=dict.fromkeys(names, "server"),

@@ -1,7 +1,9 @@
 """Leadership transfer (thesis, section 3.10): a leader hands over to a member of its choice."""
 
+from collections.abc import Sequence
+
 from ..node import Context
-from ..replicated import Data
+from ..replicated import Data, Service, StateMachine
 from .election import Election
 from .messages import ELECTION, TimeoutNow
 
@@ -9,8 +11,10 @@ from .messages import ELECTION, TimeoutNow
 class Transfer(Election):
     """Hands over the leadership, and takes it over."""
 
-    successor: str | None = None
-    """Leader: who is to lead next. Nothing is appended until that one leads, or has had its time."""
+    def __init__(self, peers: Sequence[str], machine: StateMachine, service: Service) -> None:
+        super().__init__(peers, machine, service)
+        self.successor: str | None = None
+        """Leader: who is to lead next. Nothing is appended until that one leads, or has had its time."""
 
     def transfer(self, ctx: Context, successor: str) -> bool:
         """Hand over to another member, if all goes well. False if this replica does not lead: nothing was done."""
