@@ -5,13 +5,13 @@ assumption.
 """
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 from typing import Final
 
 import msgspec
 
 from ..histories.history import History
 from ..histories.operation import Operation, Value
+from ..histories.quick_dataclasses import replace
 from ..histories.selection import on_keys
 from .checker import Budget, stages
 from .counters import CHANGES
@@ -48,9 +48,10 @@ def valid_instead(history: History, model: Model, verdict: Verdict, budget: Budg
     if model.name.partition(":")[0] == "kv" and _is_after_a_write(history, verdict.evidence[0]):
         return None
     seconds = SECONDS if budget.seconds is None else min(SECONDS, budget.seconds)
+    same_hints = model.access is not None or model.name.partition(":")[0] == "bank"
     for name in _others(model, verdict.evidence):
         other = by_name(name)
-        if model.access is not None and any(_proves(each, other) for each in verdict.evidence):
+        if same_hints and any(_proves(each, other) for each in verdict.evidence):
             continue
         adapted = other.adapt(other, history)
         # The verdict alone: nobody asks what would be wrong by a model that was only tried.
@@ -70,7 +71,7 @@ def _is_after_a_write(history: History, evidence: Evidence) -> bool:
 
 
 def _proves(evidence: Evidence, other: Model) -> bool:
-    """Whether the evidence stands by a model that differs only in the first value: what may be left out is the same."""
+    """Whether the evidence stands by a model with another first value or with overdraft, whose hints are the same."""
     return decide(other, evidence.constraints, Budget(seconds=LOOK)).validity is Validity.INVALID
 
 

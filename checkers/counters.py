@@ -8,9 +8,10 @@ separate counter.
 
 from bisect import bisect_left
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
 from itertools import accumulate
 from typing import Final
+
+from msgspec import Struct
 
 from ..histories.history import History
 from ..histories.operation import Operation, Value
@@ -21,8 +22,7 @@ from .verdict import Verdict
 CHANGES: Final = frozenset({"add", "inc", "decr"})
 
 
-@dataclass(frozen=True)
-class _Counter:
+class _Counter(Struct, frozen=True):
     name: str = "counter"
 
     def check(self, history: History, budget: Budget) -> Verdict:
@@ -40,8 +40,7 @@ counter: Checker = _Counter()
 """The checker of counters."""
 
 
-@dataclass(frozen=True)
-class Bounds:
+class Bounds(Struct, frozen=True):
     """Between which sums a read must lie."""
 
     lower: int

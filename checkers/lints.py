@@ -13,9 +13,8 @@ from ..histories.operation import Value, is_of_lock
 from .models.model import ANY, Anything
 from .models.values import all_canonical, canonical, show
 
-DOUBTFUL: Final = re.compile(
-    r"time[d -]*out|deadline|reset by peer|broken pipe|unexpected eof|connection (was )?(closed|lost|aborted)",
-    re.IGNORECASE,
+DOUBTFUL: Final = (
+    r"(?i)time[d -]*out|deadline|reset by peer|broken pipe|unexpected eof|connection (was )?(closed|lost|aborted)"
 )
 """What an error says when nobody knows whether the operation took effect."""
 
@@ -68,7 +67,7 @@ def timeouts_that_failed(columns: Columns) -> Iterator[str]:
 
 def _doubtful(columns: Columns) -> set[int]:
     said = {each: str(columns.values[each] or "") for each in distinct(columns.error)}
-    return {each for each, text in said.items() if DOUBTFUL.search(text) and not text.startswith(NOTHING_SENT)}
+    return {each for each, text in said.items() if re.search(DOUBTFUL, text) and not text.startswith(NOTHING_SENT)}
 
 
 def failures_at_the_deadline(columns: Columns) -> Iterator[str]:

@@ -24,9 +24,10 @@ number after an unknown outcome begins a new session.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
 from itertools import combinations, pairwise
 from typing import Final, Literal
+
+from msgspec import Struct
 
 from ..histories.history import History
 from ..histories.operation import Operation, Value
@@ -51,8 +52,7 @@ _STARTS: Final = 4
 """From how many of the versions on cycles a short cycle is looked for."""
 
 
-@dataclass(frozen=True, slots=True)
-class Step:
+class Step(Struct, frozen=True):
     """Because of `because`, the version that `older` wrote or found is not newer than that of `newer`.
 
     `because` is the title of a guarantee, `real-time`, `compare-and-set` or `initial`; of the last, `older` is None.
@@ -63,8 +63,7 @@ class Step:
     newer: Operation
 
 
-@dataclass(frozen=True, slots=True)
-class Broken:
+class Broken(Struct, frozen=True):
     """Guarantees of which not all can hold on this key, though any fewer can. `cycle` shows it.
 
     No guarantee at all: there is no such order of the versions, whatever is guaranteed.
@@ -159,8 +158,7 @@ def _because(why: int) -> str:
     return others.get(why) or Guarantee(why).title
 
 
-@dataclass(frozen=True)
-class _Sessions:
+class _Sessions(Struct, frozen=True):
     model: Model
     name: str = "session-guarantees"
 

@@ -21,8 +21,9 @@ are in no order; they are counted and, for the bounds, left out.
 from bisect import bisect_right, insort
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from itertools import accumulate
+
+from msgspec import Struct
 
 from ..histories.history import History
 from ..histories.operation import Operation, Value
@@ -34,8 +35,7 @@ from .orders.write_orders import Write, age, by_end, by_need, by_zone, no_older_
 from .verdict import Validity, Verdict
 
 
-@dataclass(frozen=True)
-class Staleness:
+class Staleness(Struct, frozen=True):
     """How stale the reads of one key were.
 
     In every order that respects real time some read is `least` writes old or older; in one of them none is older than
@@ -66,8 +66,7 @@ def measure(model: Model, history: History) -> tuple[Staleness, ...]:
     return tuple(measure_register(register) for register in versions(model, history))
 
 
-@dataclass(frozen=True, slots=True)
-class _Dated:
+class _Dated(Struct, frozen=True):
     """A write with the time (nanoseconds) at its end and the reads that found its value."""
 
     write: Write
@@ -166,8 +165,7 @@ def _first_ended(one: _Dated, two: _Dated) -> _Dated:
     return one if one.write.end < two.write.end else two
 
 
-@dataclass(frozen=True)
-class _Staleness:
+class _Staleness(Struct, frozen=True):
     model: Model
     allowed: int
     name: str = "staleness"

@@ -2,7 +2,6 @@
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
-from dataclasses import dataclass
 from functools import cached_property, partial
 from heapq import heappop, heappush
 from operator import itemgetter
@@ -16,7 +15,7 @@ from .columns import OUTCOMES, Columns
 from .event import Completion, Event, Invocation, NemesisEvent
 from .lazy_import import above
 from .operation import Operation, Outcome, Value, is_of_lock
-from .validation import built
+from .quick_dataclasses import dataclass
 from .value import ATOMS, to_key, to_value
 
 if TYPE_CHECKING:
@@ -63,6 +62,8 @@ class History:
         `call` and `return_` may be any numbers that tell what came before what, such as times. Raises UsageError for
         what holds no operations, `HistoryError` for those that cannot have happened.
         """
+        from .validation import built  # a loaded history does without it
+
         operations, coarse = built(_items("operations", self.operations))
         nemesis = tuple(_items("what the nemesis did in a list", self.nemesis))
         if not all(isinstance(event, NemesisEvent) for event in nemesis):

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Final
 from ..errors import HistoryError, RunDirectoryError, UsageError
 from . import files, output_file
 from .argument_errors import as_history, mistaken
-from .formats import jsonl
 from .formats.detect import detect, has_operations, records_in, require_format
 from .garbage_collection import without_collector
 from .history import History
@@ -64,6 +63,8 @@ def read(name: str, data: bytes, format: str | None, options: Options, more: Opt
                 return _foreign(name, data, format, options)
             if any(flag != "f" for flag, _ in options):
                 raise UsageError("--fields and --answers are for files of other recorders: leave them out for a run")
+            from .formats import jsonl
+
             return jsonl.read(name, data)
     except MemoryError:
         raise HistoryError("there is not enough memory for the history", name) from None

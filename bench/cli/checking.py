@@ -133,7 +133,7 @@ def _found(paths: Sequence[str]) -> tuple[list[tuple[str, str]], list[int]]:
             found += files.files
             if files.others:
                 echo(printable(f"splitbrain: {passed_over(files.others)}"), err=True)
-    if warning := parts(file for _, file in found):
+    if warning := parts([file for _, file in found]):
         echo(printable(f"splitbrain: {warning}"), err=True)
     return found, codes
 

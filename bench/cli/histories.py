@@ -2,7 +2,7 @@
 
 import os
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Final
 
 from msgspec import Struct
@@ -84,12 +84,12 @@ def _walk(folder: str) -> Iterator[tuple[str, str]]:
             yield path, path
 
 
-_OF_CLIENT: Final = re.compile(r"(?:client|worker|thread|process|proc)[-_. ]?\d+\D*", re.IGNORECASE)
+_OF_CLIENT: Final = r"(?i)(?:client|worker|thread|process|proc)[-_. ]?\d+\D*"
 
 
-def parts(files: Iterable[str]) -> str | None:
+def parts(files: Sequence[str]) -> str | None:
     """The warning that files are named after clients, which have no history each; None if there are not several."""
-    found = [file for file in files if _OF_CLIENT.fullmatch(os.path.basename(file))]
+    found = [file for file in files if len(files) > 1 and re.fullmatch(_OF_CLIENT, os.path.basename(file))]
     if len(found) <= 1:
         return None
     what = "if they are parts of one history, join them, each record with its client"

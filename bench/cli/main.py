@@ -48,13 +48,17 @@ def run(arguments: Sequence[str]) -> int:
         return _fail(f"internal error: {type(error).__name__}: {_one_line(error)} ({hint})", OWN_ERROR)
 
 
+def is_plain_check(arguments: Sequence[str]) -> bool:
+    """Whether the command is `check` with paths and without options."""
+    return len(arguments) > 1 and arguments[0] == "check" and not any(each.startswith("-") for each in arguments)
+
+
 def _command(arguments: Sequence[str]) -> int:
     """Run the command. A `check` without options needs no parser, which takes longer to load than a small check."""
-    command, *paths = arguments or [""]
-    if command == "check" and paths and not any(path.startswith("-") for path in paths):
+    if is_plain_check(arguments):
         with loading_modules():
             from .checking import check_paths
-        return check_paths(paths)
+        return check_paths(arguments[1:])
     with loading_modules():
         from .commands import dispatch
     return dispatch(arguments)

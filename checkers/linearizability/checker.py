@@ -3,10 +3,11 @@
 import os
 from array import array
 from collections.abc import Callable, Container, Iterator, Mapping, Sequence
-from dataclasses import replace
 from math import inf
 
 from msgspec import Struct, structs
+
+from ...histories.quick_dataclasses import replace
 
 try:  # hashlib loads OpenSSL, which takes longer than to judge a short history
     from _blake2 import blake2b
@@ -20,17 +21,14 @@ from ...histories.history import History
 from ...histories.operation import Operation, Value
 from ..checker import Budget, Checker, Stream
 from ..models.catalogue import model_of
-from ..models.model import Model
+from ..models.model import UNNAMED, Model
 from ..models.values import show
 from ..verdict import Evidence, Validity, Verdict
 from .engines import choose, kernel
 from .engines.engine import EngineResult, InapplicableError
-from .evidence.first_failure import CONFIGURATIONS, PER_OPERATION, culprit_of
 from .in_columns import FIRST_LOOK, MORE, Known, from_columns
 from .judgement import Judgement
-from .prepare import relevant
 from .remaining_budget import Clock
-from .verify import is_linearization
 
 REPORTED = 3
 """How many of the objects that are not linearizable get evidence."""
@@ -94,6 +92,8 @@ def _judged(model: Model, history: History, budget: Budget, engine: str | None) 
         if evidence:
             yield known.judgements(evidence)
             return
+    from .prepare import relevant
+
     objects = _objects(model, history, known)
     present = {key: relevant(model, operations) for key, operations in objects.items()}
     results = _first_look(model, present, known, clock, engine)
@@ -232,6 +232,8 @@ def decide(
     stop: bytearray | None = None,
 ) -> EngineResult:
     """Whether relevant operations of one object are linearizable. A linearization is verified before it is returned."""
+    from .verify import is_linearization
+
     result = choose.decide(model, operations, budget, engine, stop)
     if result.validity is Validity.VALID and not is_linearization(model, operations, result.order):
         reason = "the engine gave an order that is no linearization, which is a defect of the checker"
@@ -306,6 +308,8 @@ def _culprit(
     result: EngineResult,
     clock: Clock,
 ) -> Operation | None:
+    from .evidence.first_failure import CONFIGURATIONS, PER_OPERATION, culprit_of
+
     if result.conflict is not None:
         return max(result.conflict.operations, key=_return)
     return culprit_of(model, present, clock.limits(CONFIGURATIONS + PER_OPERATION * len(present)))
@@ -406,7 +410,7 @@ def _summary(judgements: Sequence[Judgement], evidence: Sequence[Evidence] | Non
     if invalid:
         sentence = f"{len(invalid)} {of} not linearizable"
         if evidence:
-            return Validity.INVALID, f"{sentence}; first: {evidence[0].anomaly}{_on(evidence[0].key)}"
+            return Validity.INVALID, f"{sentence}; first: {_named(evidence[0])}{_on(evidence[0].key)}"
         if evidence is not None:
             sentence += next((f";{_on(each.key)} {each.reason}" for each in invalid if each.reason), "")
             sentence += "; no evidence was found in the time for it, 2 s or a thirtieth of the budget"
@@ -415,6 +419,11 @@ def _summary(judgements: Sequence[Judgement], evidence: Sequence[Evidence] | Non
         return Validity.UNKNOWN, f"{len(unknown)} {of} undecided:{_on(unknown[0].key)} {unknown[0].reason}"
     total = sum(each.operations for each in judgements)
     return Validity.VALID, f"{_count(total, 'operation')} on {_count(len(judgements), 'key')} linearizable"
+
+
+def _named(evidence: Evidence) -> str:
+    """The name of the anomaly, or where it is if it has no name."""
+    return f"no order explains operation {evidence.culprit}" if evidence.anomaly == UNNAMED else evidence.anomaly
 
 
 def _count(number: int, what: str) -> str:

@@ -1,7 +1,6 @@
 """`Model` is a sequential specification, with optional properties that checkers may rely on."""
 
 from collections.abc import Callable, Hashable, Iterable, Sequence, Set
-from dataclasses import dataclass
 from typing import Any, Final, TypeAlias
 
 from msgspec import Struct
@@ -10,6 +9,7 @@ from ...errors import UsageError
 from ...histories.argument_errors import mistaken
 from ...histories.history import History
 from ...histories.operation import Operation, Value
+from ...histories.quick_dataclasses import dataclass
 from .values import canonical, same, show
 
 
@@ -56,10 +56,12 @@ def describe(operation: Operation) -> str:
 Anomaly: TypeAlias = tuple[str, tuple[Operation, ...]]
 """The name of what is wrong, a short noun phrase, and operations that help to see it."""
 
+UNNAMED: Final = "not linearizable"
+
 
 def unnamed(_culprit: Operation, _kept: Sequence[Operation], _operations: Sequence[Operation]) -> Anomaly:
     """The name of an anomaly for models that have no better one."""
-    return "not linearizable", ()
+    return UNNAMED, ()
 
 
 def one_object(_operation: Operation) -> None:

@@ -9,9 +9,10 @@ it changes nothing, so whatever follows is possible after it as well. Of operati
 """
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
-from dataclasses import dataclass
 from time import monotonic
 from typing import Final, TypeAlias
+
+from msgspec import Struct
 
 from ...histories.operation import Operation, Value
 from ..linearizability.engines.columns import NOWHERE, Table, TooManyStatesError
@@ -25,8 +26,7 @@ STATES: Final = 1_000_000
 """How many states the objects may have altogether."""
 
 
-@dataclass(frozen=True, slots=True)
-class Found:
+class Found(Struct, frozen=True):
     """`order`, of operation indexes, if there is one; `reason`, if that is not known."""
 
     order: tuple[int, ...] | None = None
@@ -87,6 +87,7 @@ class _Search:
         self.object = [objects.setdefault(model.partition(each), len(objects)) for each in self.operations]
         self.table = Table(model, STATES)
         self.code = [self.table.code(operation) for operation in self.operations]
+        self.call = [operation.call for operation in self.operations]
         self.pure = [model.is_read(operation) for operation in self.operations]
         self.start = (*starts, *[self.table.state((model.initial,))] * len(objects))
         number_of = {operation.index: number for number, operation in enumerate(self.operations)}
@@ -135,14 +136,14 @@ class _Search:
 
     def choices(self, now: Sequence[int]) -> Iterator[int]:
         """What may come next, the earliest call last."""
-        heads = [now[process] for process in range(self.processes) if now[process] < self.ends[process]]
-        for number in sorted(heads, key=lambda each: self.operations[each].call, reverse=True):
+        heads = [head for head, end in zip(now, self.ends, strict=False) if head < end]
+        for number in sorted(heads, key=self.call.__getitem__, reverse=True):
             possible = self.enabled(now, number) and self.step(now, number) != NOWHERE
             if possible and not (self.needs and self.needs.takes_away(now, number)):
                 yield number
 
     def enabled(self, now: Sequence[int], number: int) -> bool:
-        return all(now[self.process[each]] > each for each in self.before.get(number, ()))
+        return number not in self.before or all(now[self.process[each]] > each for each in self.before[number])
 
     def step(self, now: Sequence[int], number: int) -> int:
         state, code = now[self.processes + self.object[number]], self.code[number]

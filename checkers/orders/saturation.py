@@ -13,10 +13,11 @@ process, here of all operations. No cycle does not mean that there is an order.
 
 from bisect import bisect_left
 from collections.abc import Callable, Hashable, Iterator, Sequence
-from dataclasses import dataclass, field
 from itertools import pairwise
 from time import monotonic
 from typing import Final, Literal
+
+from msgspec import Struct
 
 from ...histories.operation import Operation
 from ..models.model import ANY
@@ -34,8 +35,7 @@ _STARTS: Final = 50
 """From how many operations on cycles a short one is looked for."""
 
 
-@dataclass(frozen=True, slots=True)
-class Link:
+class Link(Struct, frozen=True):
     """`before` comes before `after`; None stands for the initial values.
 
     `via` is the read that found what `after` wrote, of `found-later`; who wrote what `before` found, of
@@ -48,8 +48,7 @@ class Link:
     via: Operation | None = None
 
 
-@dataclass(frozen=True)
-class Saturation:
+class Saturation(Struct, frozen=True):
     """Links between processes, by operation indexes. If `cycle` is not empty there is no sequential order.
 
     `involved` holds the operations from which that follows, those of the cycle among them: they alone have none either.
@@ -86,12 +85,11 @@ def saturate(registers: Sequence[Versions], deadline: float | None = None, cells
     return Saturation(relation.links(), relation.writes() if complete else (), complete=complete)
 
 
-@dataclass
-class _Register:
+class _Register(Struct):
     """Where a key was written: in each process the positions of writes, and their numbers."""
 
-    positions: dict[int, list[int]] = field(default_factory=dict)
-    writes: dict[int, list[int]] = field(default_factory=dict)
+    positions: dict[int, list[int]] = {}
+    writes: dict[int, list[int]] = {}
 
     def last_before(self, process: int, position: int) -> int | None:
         """The last write of the process before that position."""

@@ -1,13 +1,14 @@
 """The graph of precedences that session guarantees and real time demand between the versions of a register."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
 from enum import IntFlag
 from functools import cached_property
 from heapq import heapify, heappop, heappush
 from math import inf
 from operator import itemgetter
 from typing import Final
+
+from msgspec import Struct
 
 from ...histories.operation import Operation
 from .graphs import components
@@ -44,8 +45,7 @@ Edge = tuple[int, int, Operation | None]
 """Where it leads, why (one bit), and the operation that found or wrote the version at that end which is one."""
 
 
-@dataclass
-class VersionGraph:
+class VersionGraph(Struct, dict=True):
     """Nodes are versions, and joints that stand for all versions before or after a point of time.
 
     A path from one version to another says that it is not newer. Versions have the numbers below `versions`, in the
@@ -53,7 +53,7 @@ class VersionGraph:
     """
 
     versions: int
-    edges: list[list[Edge]] = field(default_factory=list)
+    edges: list[list[Edge]] = []
 
     def __post_init__(self) -> None:
         self.edges += [[] for _ in range(self.versions)]

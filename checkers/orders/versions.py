@@ -6,7 +6,8 @@ memories", SIAM J. Comput. 1997, call that a read map), so other values constrai
 """
 
 from collections.abc import Hashable, Mapping, Sequence
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from ...errors import HistoryError, UsageError
 from ...histories.history import History
@@ -15,8 +16,7 @@ from ..models.model import ANY, Access, Model
 from ..models.values import canonical
 
 
-@dataclass(frozen=True)
-class Versions:
+class Versions(Struct, frozen=True):
     """The traceable values of one register. Values are in `canonical` form, operations in the order of their calls.
 
     `writers` names who wrote each value, None for the initial one. `readers` are operations `ok` that found the value,

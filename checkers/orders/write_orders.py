@@ -3,13 +3,13 @@
 from bisect import bisect_left
 from collections import deque
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from itertools import accumulate, islice, takewhile
 from typing import TypeAlias
 
+from msgspec import Struct
 
-@dataclass(frozen=True, slots=True)
-class Write:
+
+class Write(Struct, frozen=True):
     """A write that happened between the positions `call` and `end`; reads of its value were called up to `seen`.
 
     `end` is no later than the first return of such a read. `seen` is -1 if there is none. No two of the positions in a

@@ -49,6 +49,8 @@ def load(path: str | os.PathLike[str], format: str | None = None, options: Optio
 
 def _reader_of_sessions(begin: bytes) -> Callable[[str, bytes], History] | None:
     """The function that reads a text which lists transactions by session, if it begins like one."""
+    if begin.startswith(b"{") and b'"committed"' not in begin:  # the patterns below take a millisecond to compile
+        return None
     if re.match(rb"[-=\s]*[rw](\(\d+(, ?-?\d+){3}\)| \d+ \d+)\r?\n", begin):
         from .session_files import read_sessions
 
@@ -88,6 +90,8 @@ def _read(name: str, data: bytes, options: Options) -> History:
 
 def _has_steps(begin: bytes) -> bool:
     """Whether a text may have steps of transactions in it."""
+    if not any(map(begin.__contains__, (b"[[", b"[{", b"[ ", b"[\t", b"[\r", b"[\n"))):  # quicker than to compile
+        return False
     return re.search(rb'\[\s*(\[\s*[":]+[rw]|\{\s*")', begin) is not None
 
 

@@ -1,7 +1,7 @@
 """Converts the steps of `txn` operations in a history to columns."""
 
 from collections.abc import Callable, Hashable, Iterator, Sequence
-from typing import Any, Final, cast
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from msgspec.structs import replace
 
@@ -10,8 +10,10 @@ from ...histories.columns import NEVER, OUTCOMES, Columns
 from ...histories.history import History
 from ...histories.operation import Operation, Value
 from ..models.values import canonical, show
-from .assembly import Assembly
 from .columns import APPEND, FAIL, LIST, OK, READS, WRITES, Step, Transactions
+
+if TYPE_CHECKING:
+    from .assembly import Assembly
 
 STEPS: Final = {f"{colon}{f}": f for f in (*READS, *WRITES, APPEND) for colon in ("", ":")}
 """The names of steps. Keywords of EDN may keep their colon in JSON."""
@@ -42,6 +44,8 @@ def transactions_of(history: History) -> Transactions:
 
     Raises HistoryError for a transaction that is not a list of steps.
     """
+    from .assembly import Assembly  # every check loads this module
+
     known = vars(history).get("transactions")
     if isinstance(known, Transactions):  # of a file, in which they were read at once
         return known
@@ -119,7 +123,7 @@ def _by_times(columns: Columns) -> tuple[list[int], list[int]]:
     return positions
 
 
-def _by_answers(assembly: Assembly) -> list[int]:
+def _by_answers(assembly: "Assembly") -> list[int]:
     """The transactions that were ok as they were answered, then all others."""
     ok = [t for t, outcome in enumerate(assembly.outcome) if outcome == OK]
     ok.sort(key=assembly.return_.__getitem__)

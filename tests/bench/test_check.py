@@ -198,6 +198,15 @@ def test_nobody_waits_for_what_a_valid_history_does_not_need() -> None:
     assert loaded.isdisjoint({*heavy, *(f"splitbrain.{each}" for each in others)})
 
 
+def test_a_plain_check_does_without_the_slow_parts_of_the_standard_library() -> None:
+    Path("h.jsonl").write_text('{"client":0,"op":"write","key":"x","in":1,"out":null,"call":1,"return":2}\n')
+    command = [sys.executable, "-X", "importtime", "-m", "splitbrain", "check", "h.jsonl"]
+    ended = subprocess.run(command, capture_output=True, text=True, check=False)
+    loaded = {line.rpartition("|")[2].strip() for line in ended.stderr.splitlines()}
+    assert "1 operation on 1 key linearizable" in ended.stdout
+    assert loaded.isdisjoint({"dataclasses", "inspect", "click"})
+
+
 def test_answers_of_our_own_runs_are_values_whatever_they_say() -> None:
     """Other recorders write `timeout` where there was no answer; ours would have said so."""
     assert check(write("h.jsonl", OURS.replace('"output":1', '"output":"timeout"'))) == 1

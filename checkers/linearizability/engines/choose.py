@@ -3,7 +3,6 @@
 from array import array
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import replace as replace_data
 from importlib import import_module
 from types import FunctionType
 from typing import Final
@@ -11,18 +10,17 @@ from typing import Final
 from msgspec.structs import replace
 
 from ....histories.operation import Operation
+from ....histories.quick_dataclasses import replace as replace_data
 from ... import models
 from ...checker import Budget
 from ...models.model import Model
 from ...models.programs import Programmed
 from ...verdict import Validity
-from ..prepare import simplify
-from . import any_model, kernel
+from . import kernel
 from .answer import SearchResult
 from .columns import TooManyStatesError, register_columns
 from .engine import Conflict, EngineResult, InapplicableError, Specialist
 from .meter import Limits, SpentError
-from .porcupine_engine import search
 from .registers import Register
 
 _SEARCHES: Final = {"queues": "ranks", "counters": "sums"}
@@ -87,6 +85,8 @@ def decide(
     Setting the only byte of `stop` from another thread ends a search. Raises InapplicableError if the engine named
     does not apply.
     """
+    from . import any_model  # Most checks end in `in_columns`, and do without these engines.
+
     name = specialist_of(model)
     if engine is not None and engine != name:
         return replace(_forced(engine, model, operations, budget, stop), choice="it was asked for")
@@ -118,6 +118,8 @@ def _decide_by_its_own(
     engine: str, model: Model, operations: Sequence[Operation], budget: Budget, stop: bytearray | None
 ) -> EngineResult:
     """Decide by the search for this model, in half of the time at most, else by that for all models."""
+    from . import any_model
+
     limits = _limits(budget, stop)
     try:
         return _searched(engine, model, operations, replace(limits, seconds=limits.left and limits.left / 2))
@@ -144,6 +146,8 @@ def decide_columns(register: Register, limits: Limits) -> EngineResult:
     A linearization is verified before it counts. An undecided register gets no reason here: it is searched again, with
     its operations at hand. Raises SpentError.
     """
+    from . import any_model
+
     answer, engine, numbers = any_model.decide_register(register.columns, limits)
     validity: Validity = Validity.UNKNOWN
     order: tuple[int, ...] = ()
@@ -185,6 +189,10 @@ def _marked(result: EngineResult) -> EngineResult:
 def _forced(
     engine: str, model: Model, operations: Sequence[Operation], budget: Budget, stop: bytearray | None
 ) -> EngineResult:
+    from ..prepare import simplify
+    from . import any_model
+    from .porcupine_engine import search
+
     if engine == "porcupine":
         return replace(search(model, simplify(model, operations), budget), engine=engine)
     limits = _limits(budget, stop)

@@ -140,7 +140,9 @@ class Table(Struct):
 
     def state(self, states: tuple[State, ...]) -> int:
         """The number of this set of states."""
-        key = frozenset(map(canonical, states))
+        return self._number(frozenset(map(canonical, states)), states)
+
+    def _number(self, key: frozenset[Hashable], states: tuple[State, ...]) -> int:
         if key not in self._state_numbers:
             if len(self.states) >= self.limit:
                 raise TooManyStatesError
@@ -159,7 +161,7 @@ class Table(Struct):
         """The number of what may be the states after an operation with that code, or NOWHERE if there is none."""
         operation, after = self.operations[code], self.model.after
         found = {canonical(each): each for before in self.states[state] for each in after(before, operation)}
-        return self.state(tuple(found.values())) if found else NOWHERE
+        return self._number(frozenset(found), tuple(found.values())) if found else NOWHERE
 
 
 STATES: Final = 1_000_000

@@ -1,7 +1,7 @@
 """Finds the answers that an operation could have given, given all other answers up to its return."""
 
 from collections import deque
-from collections.abc import Iterator, Sequence
+from collections.abc import Hashable, Iterator, Sequence
 from json import dumps
 from typing import Final
 
@@ -20,6 +20,9 @@ WORK: Final = 20_000
 HOPELESS: Final = 4
 """The search goes breadth first, and ends early if at its pace it would need this many times as many steps."""
 
+BETWEEN_LOOKS: Final = 32
+"""Number of steps between two readings of the clock, each of which takes as long as a step."""
+
 LONGEST: Final = 2_000
 """Maximum number of operations of an object whose answers are searched."""
 
@@ -37,17 +40,21 @@ def allowed_answers(model: Model, operations: Sequence[Operation], culprit: Oper
     required = sum(1 << place for place, each in enumerate(before) if each.return_ is not None and each.return_ <= end)
     found: set[str] = set()
     seen: set[object] = set()
-    following: dict[object, tuple[State, ...]] = {}  # Many orders reach one state.
-    work: deque[tuple[int, State, str | None]] = deque([(0, model.initial, None)])
+    following: dict[object, list[tuple[int, State]]] = {}  # Many orders reach one state.
+    numbers: dict[Hashable, int] = {}
+
+    def numbered(state: State) -> tuple[int, State]:
+        return numbers.setdefault(canonical(state), len(numbers)), state
+
+    work: deque[tuple[int, tuple[int, State], str | None]] = deque([(0, numbered(model.initial), None)])
     for steps in range(WORK):
         if not work:
             return tuple(sorted(found, key=lambda text: (len(text), text)))
-        if len(found) > MOST or steps + len(work) > WORK or clock.spent():
+        if len(found) > MOST or steps + len(work) > WORK or (steps % BETWEEN_LOOKS == 0 and clock.spent()):
             break
-        done, state, answer = work.popleft()
+        done, (form, state), answer = work.popleft()
         if steps * len(before) > HOPELESS * WORK * (done.bit_count() + 1):
             break
-        form = canonical(state)
         if (configuration := (done, form, answer)) in seen:
             continue
         seen.add(configuration)
@@ -58,10 +65,10 @@ def allowed_answers(model: Model, operations: Sequence[Operation], culprit: Oper
             continue
         for place in _next(before, done):
             if before[place].index == culprit.index:
-                work += [(done | 1 << place, after, said) for said, after in _answers(model, state, culprit)]
+                work += [(done | 1 << place, numbered(after), said) for said, after in _answers(model, state, culprit)]
             else:
                 if (form, place) not in following:
-                    following[form, place] = model.after(state, before[place])
+                    following[form, place] = [*map(numbered, model.after(state, before[place]))]
                 work += [(done | 1 << place, after, answer) for after in following[form, place]]
     return ()
 

@@ -5,9 +5,10 @@ shows the state. If that operation is treated as a blind write of this state, al
 """
 
 from collections.abc import Callable, Iterator, Sequence, Set
-from dataclasses import dataclass
 from math import inf
 from typing import Final
+
+from msgspec import Struct
 
 from ....histories.operation import Operation, Value
 from ...models.model import ANY, Model
@@ -21,8 +22,7 @@ LOOK_BACK: Final = 200
 """How many operations before those are looked at for a point of certainty."""
 
 
-@dataclass(frozen=True)
-class Part:
+class Part(Struct, frozen=True):
     """Operations in the forms in which they are taken, by call; only what happened before `cut` (None: everything).
 
     `certain` is the point of certainty. With `elements`, all is narrowed to them.

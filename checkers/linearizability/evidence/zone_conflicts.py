@@ -16,10 +16,11 @@ looked at, nor are values that were written more than once, nor whatever followe
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Hashable, Iterator, Sequence, Set
-from dataclasses import dataclass, field
 from functools import cached_property
 from math import inf
 from typing import TypeAlias
+
+from msgspec import Struct
 
 from ....histories.operation import Operation
 from ...models.model import ANY, Access, Model
@@ -59,14 +60,13 @@ def conflicts(model: Model, operations: Sequence[Operation]) -> list[Conflict]:
     return [values.close(conflict) for conflict in sorted(found, key=links)[:ENOUGH]]
 
 
-@dataclass
-class _Values:
+class _Values(Struct):
     """The writers and the readers of each value; compare-and-sets that certainly happened are among both."""
 
     initial: Hashable
-    writers: dict[Hashable, list[Operation]] = field(default_factory=dict)
-    readers: dict[Hashable, list[Operation]] = field(default_factory=dict)
-    access: dict[int, Access] = field(default_factory=dict)
+    writers: dict[Hashable, list[Operation]] = {}
+    readers: dict[Hashable, list[Operation]] = {}
+    access: dict[int, Access] = {}
     """By operation index."""
 
     @classmethod
@@ -182,8 +182,7 @@ def _circles(values: _Values, follower: dict[Hashable, Hashable]) -> list[Confli
     return found
 
 
-@dataclass(frozen=True)
-class _Zone:
+class _Zone(Struct, frozen=True, dict=True):
     """`first`: when one of the block's operations had returned; `last`: when all of them had been called; and whose.
 
     `members` are those of its operations that returned, in the order of their calls.

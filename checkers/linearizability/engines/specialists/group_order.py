@@ -1,9 +1,10 @@
 """Decides whether real time allows the order that the answers force on groups of operations."""
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
 from math import inf
 from operator import attrgetter
+
+from msgspec import Struct
 
 from .....histories.operation import Operation
 
@@ -36,8 +37,7 @@ def first_disorder(layers: Iterable[Sequence[Operation]]) -> tuple[Operation, Op
     return None
 
 
-@dataclass(frozen=True)
-class Block:
+class Block(Struct, frozen=True):
     """Operations that belong together, in their order, nothing else between them.
 
     The block is there from `first`, when the first of them returned (-1 if it is there from the beginning), to `last`,
@@ -60,8 +60,7 @@ class Block:
         return min(self.operations, key=end_of), max(self.operations, key=call_of)
 
 
-@dataclass(frozen=True)
-class Exclusion:
+class Exclusion(Struct, frozen=True):
     """Two blocks that had to be there at the same moment."""
 
     one: Block

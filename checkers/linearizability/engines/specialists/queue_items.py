@@ -2,9 +2,10 @@
 
 from bisect import bisect_right
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
 from itertools import accumulate
 from math import inf
+
+from msgspec import Struct
 
 from .....histories.operation import Operation
 from .group_order import end_of
@@ -13,8 +14,7 @@ LATE = 2.0**60
 """Stands for the return of a dequeue that took effect and never returned: after all events, but not never."""
 
 
-@dataclass(slots=True)
-class Item:
+class Item(Struct):
     """A value: who put it in, and who got it out, if anybody."""
 
     enqueue: Operation

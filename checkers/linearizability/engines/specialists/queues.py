@@ -7,11 +7,11 @@ that the queue is empty needs a gap between events at which no value has to be i
 
 from bisect import bisect_left
 from collections.abc import Hashable, Iterator, Sequence
-from dataclasses import dataclass, field
 from heapq import heappop, heappush
 from math import inf
 from typing import TypeAlias
 
+from msgspec import Struct
 from msgspec.structs import replace
 
 from .....histories.operation import Operation
@@ -68,13 +68,12 @@ def placed(model: Model, operations: Sequence[Operation], *, in_order: bool) -> 
     return replace(conflict, operations=tuple(recorded[each.index] for each in conflict.operations))
 
 
-@dataclass(slots=True)
-class Contents:
+class Contents(Struct):
     """Values that were in the queue (enqueued for certain, or got), dequeues that found it empty, and pending ones."""
 
-    items: list[Item] = field(default_factory=list)
-    empties: list[Operation] = field(default_factory=list)
-    pending: list[Operation] = field(default_factory=list)
+    items: list[Item] = []
+    empties: list[Operation] = []
+    pending: list[Operation] = []
 
 
 def contents_of(operations: Sequence[Operation]) -> Contents | Conflict:
