@@ -29,10 +29,11 @@ class NativeContext(NodeContext):
 
 try:
     from ._native import _loop
+    from ._native._loop import add_twins  # fails too if it was built from older sources
 except ImportError:
     NATIVE = False
 else:
-    _loop.add_twins(NativeContext)
+    add_twins(NativeContext)
     NATIVE = os.environ.get("SPLITBRAIN_KERNEL") != "python"
 """Whether native code is used."""
 
