@@ -100,10 +100,10 @@ _ESCAPES.update(str.maketrans({'"': '\\"', "\\": "\\\\", "\n": "\\n", "\t": "\\t
 
 _CLOSES: Final = {"(": ")", "[": "]", "{": "}", "#{": "}"}
 _TOKENS: Final = re.compile(
-    r"""  "[^"\\]*+ (?: \\. [^"\\]*+ )*+ (?: " | \\?\Z )    # a string, perhaps one that never ends
-        | ;[^\n]*                                           # a comment
-        | \#[{_] | [()\[\]{}] | \Z                          # begins a set, discards a form; a bracket; the end
-        | (?: [^\s,\\] | \\.? ) [^\s,()\[\]{}";]*+          # a character, any other atom, or a tag
+    r"""  \#[{_] | [()\[\]{}]                               # begins a set, or discards a form; a bracket
+        | [^\s,";\\] [^\s,()\[\]{}";]*+                     # most atoms, and tags
+        | "[^"\\]*+ (?: \\. [^"\\]*+ )*+ (?: " | \\?\Z )    # a string, perhaps one that never ends
+        | \\.? [^\s,()\[\]{}";]*+ | ;[^\n]* | \Z            # a character; a comment; the end
     """,
     re.DOTALL | re.VERBOSE,
 )
