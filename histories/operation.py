@@ -24,8 +24,8 @@ def is_of_lock(f: str) -> bool:
     return f.lower().replace("_", "").replace("-", "") in _LOCKS
 
 
-ACQUIRES: Final = "lock trylock tryacquire getlock acquirelock"
-RELEASES: Final = "unlock releaselock"
+ACQUIRES: Final = "lock trylock tryacquire getlock acquirelock takelock obtain"
+RELEASES: Final = "unlock releaselock droplock relinquish"
 """What else recorders call the operations of a lock, in small letters alone."""
 
 _LOCKS: Final = frozenset(("acquire", "release", *ACQUIRES.split(), *RELEASES.split()))

@@ -12,7 +12,7 @@ import msgspec
 
 from ...errors import UsageError
 from ...histories.column_functions import distinct
-from ...histories.formats.vocabulary import WRITING
+from ...histories.formats.vocabulary import COUNTING, WRITING
 from ...histories.history import History
 from ...histories.operation import BY_KEY, Value
 from ...histories.reading import Reading
@@ -74,7 +74,9 @@ def recorded(history: History, reading: "Reading | None" = None) -> Model:
             return by_name("mutex:anybody")
         if reading and model.name == "kv" and reading.fields.get("found"):  # then "" does not stand for nothing
             return by_name("kv:null")
-        return model
+        is_counter = model.name == "rmw-register" and functions(history) <= COUNTING | READS | {"add"}
+        starts_at_zero = is_counter and not any(None in answers(history, f) for f in READS)
+        return by_name("rmw-register:0") if starts_at_zero else model
     is_by_key = isinstance(first, tuple) and first[0] == BY_KEY
     held = msgspec.json.encode({str(key): value for key, value in first[1]} if is_by_key else first).decode()
     try:

@@ -17,28 +17,32 @@ NEMESIS: Final = "nemesis"
 CONNECT_ERROR: Final = "connect-error"
 
 OPERATIONS: Final = {
-    "read": "r rd smembers members load fetch query lookup select retrieve balances",
+    "read": "r rd smembers members elements load fetch query lookup select retrieve balances getbalances",
     "write": "w wr set store update upsert overwrite",
-    "delete": "del remove erase",
-    "cas": "compareandset compareandswap compareandexchange compareexchange cmpxchg",
+    "delete": "del remove erase evict unset",
+    "cas": "compareandset compareandswap compareandexchange compareexchange cmpxchg setifequal conditionalput",
     "exchange": "getset getandset getandput xchg",
     "add": "sadd",
-    "inc": "increment incr incrby incrementby incrementandget addandget",
-    "decr": "decrement dec decrby decrementby decrementandget",
+    "inc": "increment incr incrby incrementby incrementandget addandget incandget addfetch increase",
+    "decr": "decrement dec decrby decrementby decrementandget decrease",
     "fetch-add": "fetchadd fetchandadd getandadd getandincrement faa",
-    "enqueue": "enq offer rpush send produce",
-    "dequeue": "deq poll lpop receive recv consume",
+    "enqueue": "enq offer rpush send produce pushback addlast offerlast",
+    "dequeue": "deq poll lpop receive recv consume popfront pollfirst removefirst shift",
     "acquire": ACQUIRES,
     "release": RELEASES,
     "txn": "transaction tx",
-    "transfer": "move pay",
+    "transfer": "move pay sendmoney",
     "get": "getnowait hget",
     "put": "putnowait hset",
-    **dict.fromkeys(("append", "drain", "generate", "push", "pop", "insert", "compare-exchange"), ""),
+    **dict.fromkeys(("append", "drain", "generate", "push", "pop", "take", "insert", "compare-exchange"), ""),
 }
 """For each operation of our models, other names for it."""
 
-READING: Final = words("read get dequeue drain pop peek take list scan size contains range generate")
+VAGUE: Final = {"read": words("snapshot audit current total value list"), "write": words("assign save")}
+"""Names that are reads or writes only if the file has no others. Else they may be the work of an administrator."""
+
+TAKING: Final = words("dequeue pop take drain")
+READING: Final = TAKING | words("read get peek list scan size contains range generate")
 WRITING: Final = words("write put append add enqueue insert push exchange")
 COUNTING: Final = words("inc decr fetch-add")
 COMPARING: Final = words("cas compare-exchange")
@@ -67,14 +71,14 @@ _WORDS: Final = {
     "ok": "ok okay success succeeded successful return returned returns ret response resp reply complete completed "
     "completion done end ended finish finished ack acked acknowledged committed commit applied stop stopped exit "
     "exited executed accepted stored swapped true yes y found hit created updated written deleted acquired granted "
-    "released unlocked removed noerror noerr good passed fulfilled confirmed persisted saved",
+    "released unlocked removed noerror noerr good passed fulfilled confirmed persisted saved served",
     "fail": "rejected reject refused aborted abort notapplied notstored rollback rolledback fail failed failure "
     "conflict mismatch preconditionfailed invalidargument failedprecondition alreadyexists permissiondenied "
     "unauthenticated outofrange version versionmismatch versionconflict wrongversion staleversion badversion "
     "insufficientfunds casfailed casmismatch denied declined",
     "info": "info unknown indeterminate ambiguous maybe pending open crash crashed lost err errored cancelled canceled "
     "disconnected interrupted notfinished inflight running false no n deadlineexceeded eof uncertain indoubt "
-    "unresolved hung",
+    "unresolved hung unanswered",
     "absent": "nokey notfound keynotfound nosuchkey keydoesnotexist missingkey keymissing keyerror empty queueempty "
     "emptyqueue miss missing absent novalue noentry norows nonode enoent nosuchelement",
     "null": "nil null none undefined nothing na nan",
@@ -85,7 +89,7 @@ _AFFIX: Final = r"^(?:op|k|err)(?=..)|(?<=...)(?:op|operation|request|req|comman
 
 FAILURE: Final = (
     r"(?i)\b(?:fail(?:ed|ure)?|\w*timed?[ _-]?out|\w*error|\w*exception|rejected|refused|aborted|unavailable|deadline"
-    r"|gave up|no (?:answer|reply|response)|connection (?:reset|closed|lost)|broken pipe|^err)\b"
+    r"|gave up|outcome unknown|no (?:answer|reply|response)|connection (?:reset|closed|lost)|broken pipe|^err)\b"
 )
 """The part of a sentence which reports that something went wrong."""
 
@@ -139,6 +143,8 @@ def known_meaning(value: object) -> str | None:
         return known_meaning(int(status[1]))
     if re.search(r"(?i)[:(].*(?:timed?[ _-]?out|deadline)", value):  # as in `failed: timeout`
         return "info"
+    if re.search(r"(?i)\b(?:rejected|not applied|(?:transaction|txn) aborted)$", value):
+        return "fail"
     head = re.search(r"\bcode = (\w+)", value) or re.match(r"([^(:]+)(?:\(|: )", value)
     name, *shorter = stems(value)
     shorter = [each for each in shorter if each not in ("no", "n")]  # `no value` is no refusal

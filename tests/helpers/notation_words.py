@@ -38,22 +38,22 @@ FIELDS: Final = _split(
 """What fields are called, by what they mean."""
 
 HELD_FIELDS: Final = _split(
-    client="agent task strand minion requester originator driver owner robot",
-    f="api rpc what verb_name activity instruction",
-    key="thing target leaf box shelf slot subject unit",
-    input="sent given stored submitted asked_for body",
-    answer="got seen fetched came_back reply_value found_value",
-    value="content datum figure",
+    client="citizen task strand minion patron originator driver owner robot",
+    f="deed errand what verb_name activity instruction",
+    key="thing target leaf box shelf bin subject unit",
+    input="supplied given stored tendered asked_for cargo",
+    answer="gleaned seen fetched came_back harvest found_value",
+    value="stuff datum figure",
     expected="was if_equals precondition",
-    new="becomes then replacement",
-    source="payer origin giver debit",
-    target="payee beneficiary taker credit",
-    amount="units cents quantity",
-    outcome="verdict fate disposition conclusion ended_as",
-    error="trouble problem complaint",
-    phase="moment edge half step",
+    new="becomes then successor",
+    source="sponsor origin giver debtor",
+    target="creditor beneficiary taker winner",
+    amount="units pennies coins",
+    outcome="ruling upshot resolution conclusion ended_as",
+    error="trouble hitch complaint",
+    phase="moment edge half leg",
     id="ticket corr token_id nonce",
-    time="clock when_ns instant stamp",
+    time="tock epoch_ns instant stamp",
     duration="cost service_time wait lasted",
     request="ask question call_info",
     response="told feedback answer_info",
@@ -81,7 +81,7 @@ TIMES: Final = (
 )
 """What the two times of an operation are called."""
 HELD_TIMES: Final = (
-    ("enter", "leave"),
+    ("onset", "leave"),
     ("opened", "closed"),
     ("departed", "arrived"),
     ("tic", "toc"),
@@ -113,9 +113,9 @@ FUNCTIONS: Final = _split(
 """What operations are called, by what they do."""
 HELD_FUNCTIONS: Final = _split(
     read="peek inspect show",
-    get="obtain peek find",
-    write="assign rewrite save",
-    put="save stash place",
+    get="consult peek find",
+    write="imprint rewrite record",
+    put="deposit stash place",
     delete="drop forget wipe",
     cas="replace_if swap_if cond_write",
     inc="bump up tick",
@@ -123,9 +123,9 @@ HELD_FUNCTIONS: Final = _split(
     add="include join_in admit",
     decr="down lower_by shrink",
     enqueue="append_tail submit feed",
-    dequeue="take pull shift",
-    acquire="grab enter_section take_lock",
-    release="give_back leave_section drop_lock",
+    dequeue="grab_next pull serve",
+    acquire="grab enter_section seize",
+    release="give_back leave_section let_go",
     transfer="wire remit shift_money",
 )
 
@@ -139,11 +139,11 @@ OUTCOMES: Final = _split(
 )
 """How operations ended. The last three are for recorders that have a word for each kind of operation."""
 HELD_OUTCOMES: Final = _split(
-    ok="fine sound served settled honoured",
+    ok="fine sound obliged settled honoured",
     fail="spurned bounced vetoed turned_down",
     info="silent limbo adrift unsure vanished",
     read="present seen retrieved",
-    nothing="absent missing vacant",
+    nothing="void barren vacant",
     changed="landed lodged kept",
 )
 
@@ -167,7 +167,7 @@ HELD_PHASES: Final = (("enter", "leave"), ("open", "close"), ("ask", "tell"), ("
 
 NOTHING: Final = ("null", "null", "", "nil", "N/A", "-", "none", "NULL", "None", "(nil)", "<nil>")
 """What stands for nothing; the first is null itself, where there is one."""
-HELD_NOTHING: Final = ("nothing", "~", "n.a.", "--", "void", "absent")
+HELD_NOTHING: Final = ("naught", "~", "zilch", "--", "void", "blank")
 
 ACKNOWLEDGEMENTS: Final[Sequence[str | bool]] = ("OK", True, "ok", "done", "stored", "ack", "success")
 HELD_ACKNOWLEDGEMENTS: Final[Sequence[str | bool]] = ("fine", "received", "roger", "yep", "kept")

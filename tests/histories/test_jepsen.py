@@ -387,7 +387,7 @@ def test_a_log_without_operations() -> None:
 
 def test_bytes_that_are_no_text() -> None:
     for format in (jepsen, jepsen_log):
-        with pytest.raises(HistoryError, match="h:2: not UTF-8 text: see byte"):
+        with pytest.raises(HistoryError, match="h:2: not UTF-8 text: save it as UTF-8"):
             format.read("h", GOOD.encode() + b"\xff")
     with pytest.raises(HistoryError, match="h:1: not UTF-8 text"):
         read("h", b'[{"type":"\xff"}]', "elle", {})

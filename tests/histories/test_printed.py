@@ -10,6 +10,7 @@ from pprint import pformat
 import pytest
 
 from splitbrain.bench.cli.main import run
+from splitbrain.histories.store import load
 
 GO = "{{ClientId:{who} Input:{{Op:{f} Key:a b Value:{given}}} Call:{at} Output:{found} Return:{end}}}"
 RUST = "Done {{ client: {who}, op: {rust}, result: Ok({found}), start: {at}, end: {end} }}"
@@ -111,3 +112,16 @@ def test_what_python_prints(shown: Callable[[list[Done]], str], tmp_path: Path) 
         added = [Done("w1", Kind.ADD, 1, None, at[2], at[3]), Done("w'2", Kind.ADD, 2, None, at[2], None)]
         file.write_text(shown([first, *added, Done("w1", Kind.READ, None, last, at[4], at[5])]))
         assert run(["check", str(file)]) == code
+
+
+@pytest.mark.parametrize(
+    ("text", "key", "value"),
+    [
+        ("{Client:0 Op:cas Args:[x [1 2]] Start:1 End:2}", "x", (1, 2)),
+        ("Op(client=0, op='write', key='x', value={0: 25, 1: 10}, start=1, end=2)", "x", (("0", 25), ("1", 10))),
+        ('Op { client: 0, op: Write, key: "x", value: {"a", "b"}, start: 1, end: 2 }', "x", ("a", "b")),
+    ],
+)
+def test_lists_and_maps_inside_a_record(text: str, key: str, value: object, tmp_path: Path) -> None:
+    (tmp_path / "history").write_text(f"the cluster is up\n{text}\n")
+    assert [(each.key, each.input) for each in load(tmp_path / "history")] == [(key, value)]

@@ -55,6 +55,10 @@ def test_python_has_the_reading_and_the_question(tmp_path: Path) -> None:
     [
         ("op,value,status write,1,ok write,2,zork read,1,ok", "zork=fail", "zork=ok"),
         ("op,value,error write,1, write,2,zork read,2,", "zork=info", "zork=fail"),
+        ("op,value,final write,1,aye write,2,nay read,1,aye", "outcome=final", "none=final"),
+        ("op,value,error enq,1, enq,2, deq,,connection_refused deq,2,", "refused=info", "refused=fail"),
+        ("op,value,error enq,1, enq,2, deq,,zork deq,2,", "zork=info", "zork=fail"),
+        ("op,zork inc,1 decr,0 inc,0", "none=zork", "output=zork"),
         ("op,value,zork write,1,aye write,2,nay read,1,aye", "outcome=zork", "none=zork"),
         ("op,value,zork write,1,0 write,2,14 read,1,0", "error=zork", "none=zork"),
         ("op,value,status,error write,1,failed,timeout read,1,ok,", "failed=info", "failed=fail"),
@@ -95,6 +99,14 @@ def test_questions(text: str, valid: str, invalid: str, tmp_path: Path, capsys: 
         ("op,result get, incr,1 get,{}", "", 1, ""),
         ("op,value read,{} write,full", "--model 'register:\"empty\"'", "empty", "full"),
         ("op,value read,0 write,1 read,{}", "--answers 0=null", 1, 0),
+        ("op,arg,result get,,0 fetch_add,4,0 get,,{}", "", 4, 0),
+        ("op,request_item,response_item offer,1, offer,2, poll,,{}", "", 1, 2),
+        ("client,op,payload 1,lock,true 2,lock,{}", "", "false", "true"),
+        ('op,args,result Put,"[""a"",1]", Put,"[""b"",2]", Take,"[""b""]",{}', "", 2, 1),
+        ('op,input,output put,5, cas,"[""5"",""2""]",true get,,{}', "", 2, 5),
+        ("op,val,compare,value put,1,, cas,CONFLICT,2,3 cas,OK,1,4 get,{},,", "", 4, 3),
+        ("op,value save,1 save,2 current,{}", "", 2, 1),
+        ("op,item_key,value put,a,1 put,b,2 get,b,2 get,a,{}", "", 1, ""),
         ("op,value,result write,40, incr,,41 getset,7,{}", "", 41, 40),
         ("op,old,new,result write,,5, cas,5,6,5 cas,5,7,{}", "", 6, 5),
         ("op,value push,1 push,2 peek,2 pop,{}", "--model stack", 2, 1),
@@ -110,6 +122,34 @@ def test_questions(text: str, valid: str, invalid: str, tmp_path: Path, capsys: 
 def test_verdicts(text: str, options: str, right: object, wrong: object, tmp_path: Path) -> None:
     for code, last in enumerate((right, wrong)):
         assert run(["check", table(tmp_path, text.format(last)), *shlex.split(options)]) == code
+
+
+def test_a_vague_name_beside_a_read_is_no_read(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    assert run(["check", table(tmp_path, "op,value write,1 snapshot, read,1")]) == 2
+    assert "--f snapshot=NAME" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("names", "extra", "times"),
+    [
+        ("timestamp took", {"request": (1, 2, 3)}, ("timestamp", "took")),
+        ("before took", {}, ("before", "took")),
+        ("submitted resolved", {"response": (None, None, 7000)}, ("submitted", "resolved")),
+    ],
+)
+def test_numbers_that_are_no_times(
+    names: str, extra: dict[str, tuple[int, ...]], times: tuple[str, str], tmp_path: Path
+) -> None:
+    first, second = names.split()
+    rows = [
+        {"client": 0, "op": f, "arg": given, first: 100 * at + 50, second: 60 if second == "took" else 100 * at + 110}
+        | {name: values[at] for name, values in extra.items()}
+        for at, (f, given) in enumerate((("write", 1), ("write", 7000), ("read", None)))
+    ]
+    (tmp_path / "history").write_text("\n".join(map(json.dumps, rows)))
+    reading = splitbrain.load(tmp_path / "history").reading
+    fields = reading.fields if reading else {}
+    assert (*fields["call"], *fields.get("return", ()), *fields.get("duration", ())) == times
 
 
 STALE = [
@@ -136,6 +176,8 @@ PAIRS = [" ".join(f"{name}={value}" for name, value in each.items()) for each in
         f"I saw this:\n\n```json\n{json.dumps(STALE, indent=1)}\n```\nIs it a bug?",
         f"the test failed:\n{json.dumps(STALE, indent=1)}\ndone",
         "".join(map(json.dumps, STALE)),
+        "\n# partition started\n".join(map(json.dumps, STALE)),
+        "ops:\n  # a comment\n" + "\n".join(f"  - {each}".replace("'", "") for each in STALE),
         "\n".join(f"INFO done {json.dumps(each, indent=1)}" for each in STALE),
         json.dumps(dict(enumerate(STALE))),
         json.dumps({"setup": {"ops": [{"a": 1}]}, "ops": STALE}),

@@ -9,7 +9,7 @@ from typing import Any
 
 from ...reading import field_option
 from ..vocabulary import CHANGING, COUNTING, FAILURE, READING, WRITING, known_meaning
-from .field_names import CIRCUMSTANCES, HARMLESS, MAYBE_KEYS, OFFICIAL, head, stem
+from .field_names import HARMLESS, MAYBE_KEYS, OFFICIAL, head, stem
 from .intervals import overlap
 from .sample import Field
 from .signs import elements, is_negative, types
@@ -23,7 +23,7 @@ class Accounting(Values):
         """Find every meaning that a field may still have, and ask if there are several."""
         draft, said = self.draft, field.answers()
         has_codes = 200 in said and all(map(known_meaning, said))  # of HTTP
-        has_words = types(said) == {str} and (self.is_late(field) or {*map(known_meaning, said)} & {"ok", "fail"})
+        has_words = types(said) == {str} and {*map(known_meaning, said)} & {"ok", "fail"}
         is_harmless = field.stem in HARMLESS or stem(field.name.partition(".")[0]) in ("debug", "context")
         found = [] if is_harmless or has_codes else [*self._as_value(field)]
         found += self._as_outcome(field) if not is_harmless or has_codes or has_words else ()
@@ -32,9 +32,9 @@ class Accounting(Values):
         are_failures = all(type(each) is str and (re.search(FAILURE, each) or is_negative(each)) for each in said)
         if "outcome" in found and self.is_surely_outcome(field):
             meanings = ["outcome"]
-        elif "error" in found and are_failures and field.answers(READING) and field.stem not in CIRCUMSTANCES:
+        elif "error" in found and are_failures and field.answers(READING) and not field.is_circumstance:
             meanings = ["error"]
-        elif "key" in found and head(field.name) in MAYBE_KEYS and not draft.having("key") and "output" not in found:
+        elif "key" in found and "output" not in found and self._is_surely_key(field):
             meanings = ["key"]
         elif found[:1] == ["output"] and self._lacks_answers(field) and field.answers(READING):
             fit, *others = map(self.fit_as_answer, (field, *self.free()))
@@ -67,6 +67,13 @@ class Accounting(Values):
         is_better = field.is_only_of(READING, answered=True) and elements(field.answers(READING)) & self.written()
         return not self.read() and bool(is_better or not may_be_null)
 
+    def _is_surely_key(self, field: Field) -> bool:
+        """Whether the name is one for keys, no other field is the key, and clients do not keep to one of its values."""
+        is_named = head(field.name) in MAYBE_KEYS or field.stem.endswith("key")
+        return (
+            is_named and not self.draft.having("key") and not self.determines(self.draft.having("client"), field.name)
+        )
+
     def is_surely_outcome(self, field: Field) -> bool:
         """Whether the field has words for failures, and one for success: a known one, or the one beside answers."""
         said, good = field.answers(), self.beside_answers(field)
@@ -81,19 +88,21 @@ class Accounting(Values):
         """A field may hold the answers or the inputs of operations that have none so far."""
         read, written, is_late = elements(field.answers(READING)), self.written(), self.is_late(field)
         is_given = self.draft.invocations and field.inputs(READING) >= field.answers(READING) != set()
-        if not is_late and (is_given or field.suggests("remark") or field.stem in CIRCUMSTANCES):
+        if not is_late and (is_given or field.suggests("remark") or field.is_circumstance):
             return
         is_varied = len({*field.answered}) > 1 and not field.suggests("remark", "id")
         is_unread, answered = elements(self.read()).isdisjoint(written), self.having("output", "swapped")
         silent = {kind for kind in self.present - (WRITING - {"add"}) if not answered.answers({kind})}
-        silent -= {kind for kind in READING if self.having("value").answers({kind})}
+        silent -= {kind for kind in READING | {"acquire"} if self.having("value").answers({kind})}
         own = field.answers(silent) if field.is_only_of(silent, answered=True) else set()
         are_sums = silent & COUNTING and types(own) == {int} and not field.suggests("index")
         is_read = is_unread and read & written and (is_late or read <= written)
         may_be_any = is_late or self.present.isdisjoint(WRITING - {"add"}) or field.is_only_of(READING, answered=True)
         is_the_only = self._lacks_answers(field) and read and may_be_any
         is_answer = is_varied and (is_read or is_the_only or are_sums or self.fit_as_answer(field))
-        yield from ["output"] * bool(is_answer or (own and is_late) or bool in types(own))
+        yield from ["output"] * bool(
+            is_answer or (own and is_late) or bool in types(own and field.answers(silent - READING))
+        )
         are_amounts = types(field.inputs(COUNTING)) == {int} and not self.having("input").inputs(COUNTING)
         is_written = is_unread and field.inputs(WRITING) & elements(self.read())
         yield from ["input"] * bool((are_amounts or is_written) and field.is_only_of(CHANGING))
@@ -105,7 +114,10 @@ class Accounting(Values):
         words, good = said - {None}, self.beside_answers(field)
         known = {known_meaning(each) for each in words if len(str(each)) > 1 or said == {"Y", "N"}} - {None}
         is_other = field.suggests("remark", "input", "key", "client", "value", "id")
-        if self.draft.fields.get("outcome") == () or is_other or (field.stem in CIRCUMSTANCES and not known):
+        is_other |= (
+            bool(self.draft.invocations) and None not in field.asked and len(field.inputs()) > 1
+        )  # known beforehand
+        if self.draft.fields.get("outcome") == () or is_other or (field.is_circumstance and not known):
             return
         kind = type(next(iter(words))) if len(types(words)) == 1 else None
         is_flag = kind is bool or (kind is str and len(words) == 2)
@@ -138,7 +150,7 @@ class Accounting(Values):
         if are_words or {"transfer", "txn"} & self.present or self.determines(keys, field.name):
             return
         inside, across = self._flows(cells)
-        if field.stem in CIRCUMSTANCES or (is_sequential and (across or not inside) and self._is_no_chance(len(said))):
+        if field.is_circumstance or (is_sequential and (across or not inside) and self._is_no_chance(len(said))):
             return
         is_phase = len([*groupby(cells)]) == len(said)
         if any(stem(each) in OFFICIAL or len(self.field(each).inputs()) > 1 for each in keys):

@@ -80,7 +80,7 @@ class _Search(Answers):
         for f in self.named({"pop"}):
             kinds = ["pop", "dequeue"] if "push" in self.kinds else ["dequeue" if "enqueue" in self.kinds else "pop"]
             self.rename(f, *kinds)
-        for f in self.named({"take", "Take", "TAKE"} if self.kinds & {"put", "enqueue"} else ()):
+        for f in self.named({"take"} if self.kinds & {"put", "enqueue"} else ()):
             self.rename(f, "dequeue")
         for f in self.named({"push", "put", "add"} if self.named({"dequeue"}) else ()):
             self.rename(f, "enqueue")
@@ -257,13 +257,13 @@ class _Search(Answers):
     def _of_number(self, f: str, value: int) -> Sequence[str]:
         """The meanings of a small number as the answer of a change."""
         kind, numbers = self.names[f], {each for each in self.said[f] if type(each) is int}
-        if self.is_sum(f):  # Go writes 0 where there is no answer
+        if self.is_sum(f) and kind != "fetch-add":  # Go writes 0 where there is no answer
             return ["value", *["null"] * all(self.said[each] <= {0, None} for each in filter(self.is_sum, self.said))]
         if value and self.has_codes(f):
             return ["fail", "value"]
         if kind == "cas" and numbers <= {0, 1}:
             return ["true" if value else "false"]
-        if (value, numbers) in ((0, {0, 1}), (-1, {0, -1})) and kind not in ("delete", "add"):
+        if (value, numbers) in ((0, {0, 1}), (-1, {0, -1})) and kind not in ("delete", "add", "fetch-add"):
             return ["fail" if kind in REFUSABLE else "info"]
         return ["ok", "fail"] if numbers == {0} and kind in REFUSABLE and not self.has_outcomes else ["value"]
 

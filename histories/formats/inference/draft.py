@@ -4,7 +4,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain
 
 from ...reading import ALL, ECHO, MEANINGS, Options, Question, Reading, word
-from ..vocabulary import operation
+from ..vocabulary import READING, VAGUE, WRITING, operation
 
 
 class Draft:
@@ -63,6 +63,10 @@ class Draft:
     def name(self, functions: Iterable[str]) -> None:
         """Find the names that models have for these operations."""
         self.names = {f: self.options.get(("f", f)) or self.names.get(f) or operation(f) for f in sorted(functions)}
+        for kind, others in (("read", READING), ("write", WRITING)):
+            vague = [f for f in self.names if f.lower() in VAGUE[kind] and ("f", f) not in self.options]
+            if len(vague) == 1 and others.isdisjoint(ours for f, ours in self.names.items() if f not in vague):
+                self.names[vague[0]] = kind
 
     def given_meaning(self, f: str, said: str, *, anywhere: bool = True) -> str | None:
         """The meaning that the user gives to a word: for this operation, or else for all."""

@@ -72,7 +72,7 @@ class Events(Intervals):
         for machine in free if known and not draft.is_given("client") else ():
             is_machine = stem(machine) in MACHINES or (stem(machine) == "host" and not pairs(known[0]))
             known[:0] = [both := f"{machine}+{known[0]}"] * (is_machine and count(both) > count(known[0]))
-        ids = [each for each in free if pairs(each) and count(each) == sum(opens)]
+        ids = [f for f in free if suggested(f).keys() <= {"id", "index"} and pairs(f) and count(f) == sum(opens)]
         ids = self.candidates("id", ids.__contains__) or ids
         clients = [each for each in known if pairs(each) and (count(each) > 1 or stem(each) in OFFICIAL)][:1]
         if not clients and not draft.is_given("client"):
@@ -86,7 +86,7 @@ class Events(Intervals):
             return False
         draft.choose("which field is the client", [{"client": each} for each in clients])
         if not draft.having("client") or not pairs("+".join(draft.having("client"))):
-            draft.give("id", *[each for each in draft.free(ids) if suggested(each).keys() <= {"id", "index"}][:1])
+            draft.give("id", *draft.free(ids)[:1])
         return True
 
     def _order(self, rows: Sequence[int]) -> None:

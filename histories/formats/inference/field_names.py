@@ -18,23 +18,23 @@ def _named(forms: str, verbs: str) -> str:
 
 NAMES: Final[dict[str, str]] = {
     "type": "type event phase kind stage eventtype eventkind action status state op msg message what ph",
-    "f": "f op operation function func fn fun action method command cmd optype opname opkind operationtype "
-    "verb type kind operationname isread iswrite call name",
+    "f": "f op operation function func fn fun action method command cmd optype opname opkind operationtype verb type "
+    "kind operationname isread iswrite call name rpc api procedure opcode",
     "client": "client process clientid processid proc worker workerid session sessionid thread threadid actor caller "
-    "user goroutine tid pid clientname who conn connection vu threadname fiber coroutine",
+    "user goroutine tid pid clientname who conn connection vu threadname fiber coroutine agent requester issuer",
     "key": "key k register reg object obj variable var item account lock lockname resource path keyname queue "
     "opkey operationkey url uri",
     "source": "from src source fromaccount sender payer debit debitaccount",
-    "target": "to dst dest destination target toaccount receiver payee credit creditaccount",
-    "amount": "amount amt sum money",
+    "target": "to dst dest destination target toaccount receiver recipient payee credit creditaccount",
+    "amount": "amount amt sum money cents quantity",
     "time": "t time timestamp ts at when clock eventtime timens",
     "call": _named(_MONOTONIC, "call invoke start begin")
     + " call called invoke invoked invocation start started begin began begun t0 issued sent inv "
-    "enter entered "
+    "enter entered submitted "
     + _named(
         _MOMENTS,
         "call called invoke invoked invocation start started begin began begun issue issued sent request req "
-        "submit submitted inv requested enter entered",
+        "submit submitted inv requested enter entered opened",
     )
     + " sendtime sendts starttimeunix request from",
     "return": _named(_MONOTONIC, "return response end finish complete")
@@ -42,25 +42,26 @@ NAMES: Final[dict[str, str]] = {
     + _named(
         _MOMENTS,
         "return returned ret end ended complete completed completion finish finished receive received stop "
-        "stopped response resp res reply done ack acked responded replied exit exited commit committed",
+        "stopped response resp res reply done ack acked responded replied exit exited commit committed closed",
     )
     + " endtimeunix to ret response resp res",
-    "duration": "duration dur latency elapsed took rtt responsetime",
+    "duration": "duration dur latency elapsed took rtt responsetime roundtrip spent",
     "expected": "expected expect old oldvalue prev previous compare cmp expectedvalue from",
     "new": "new newvalue desired swap update replacement to next",
-    "outcome": "outcome status ok success succeeded successful state completed result statuscode httpstatus "
-    "httpcode grpcstatus responsecode code ack acked acknowledged response resp reply answer output out res ret retval "
-    "returned",
-    "input": "in input inputs arg args argument arguments param params request req written wrote opval "
+    "outcome": "outcome status fate verdict disposition ok success succeeded successful state completed result "
+    "statuscode httpstatus httpcode grpcstatus responsecode code ack acked acknowledged response resp reply answer "
+    "output out res ret retval returned",
+    "input": "in input inputs arg args argument arguments param params parameters argv request req written wrote sent "
+    "opval "
     + _named(_VALUES, "in input arg param sent write written req request put set")
-    + " payload body amount delta by step new newvalue",
+    + " payload body amount delta increment addend by step new newvalue",
     "output": "out output outputs result results answer returnvalue retval ret return response resp res reply returned "
     + _named(_VALUES, "out output read resp response result reply return returned ret received observed got")
-    + " read observed actual got granted acquired gotlock lockacquired lockgranted obtained locked members elements "
-    "balances previous",
-    "value": "value val v values data element elem item opvalue operationvalue some",
+    + " read received observed actual got granted acquired gotlock lockacquired lockgranted obtained locked members "
+    "elements balances previous",
+    "value": "value val v values data content contents element elem item opvalue operationvalue some",
     "error": "error err exception exc errormessage errmsg reason cause failure "
-    "threw thrown raised errno rc exit exitcode errcode errorcode",
+    "threw thrown raised errno problem rc exit exitcode errcode errorcode",
     "remark": "msg message level logged note comment comments remark",
     "found": "found exists present hit",
     "swapped": "swapped exchanged applied matched replaced",
@@ -93,17 +94,19 @@ MACHINES: Final = words("hostname machine machineid pod podname container contai
 HARMLESS: Final = words(
     "logger format timeout traceid spanid trace span link retries retry attempt attempts module metadata meta tags "
     "labels unnamed0 date leader isleader cached isretry requestid reqid opid latency duration elapsed took "
-    "clockoffsets debug via generator context pure etag revision tries hops ttl"
+    "clockoffsets debug via generator context pure etag revision tries hops ttl logged"
 )
 """Fields that no verdict depends on, once the times of operations are known."""
 
 CIRCUMSTANCES: Final = words(
     "region zone az dc datacenter rack site peer coordinator phase stage fault nemesis chaos severity consistency "
-    "bytes size len length"
+    "bytes size len length scenario suite build tags"
 )
 """Fields that say where and how an operation ran. They name no object."""
 
-MAYBE_KEYS: Final = words("entity doc document row cell record pk bucket location address addr znode file filename")
+MAYBE_KEYS: Final = words(
+    "key entity doc document row cell record pk bucket location address addr znode file filename name counter slot"
+)
 """Names of keys that may also name something else. They count if no other field is the key, and their values fit."""
 
 THINGS: Final = words("item object obj")
@@ -144,9 +147,15 @@ def suggested(field: str) -> Mapping[str, int]:
     *outer, name = (normal(part)[0] for part in field.split("."))
     name = re.sub("^(?:is|was|has)(?=ok$|succe|found|present|swapped|applied|error|time)", "", name)
     found = {meaning: ranks[name] + 100 * len(outer) for meaning, ranks in RANKS.items() if name in ranks}
-    if not found and re.search("(?:error|exception|fail(?:ure)?)(?:reason|msg|message|text|type|kind)?$", name):
+    first, *rest = parts_of(field.rpartition(".")[2]) or [""]
+    if not found and rest and first in ("request", "req", "input", "response", "resp", "reply", "output"):
+        return suggested(".".join((*outer, first, "_".join(rest))))  # a table has `request_key` for `request.key`
+    if not found and re.search("(?:^err|error|exception|fail(?:ure)?)(?:reason|msg|message|text|type|kind)?$", name):
         found = {"error": 1000}
+    if not found and re.search("(?:op|operation|completion|call|final)(?:status|outcome)$", name):
+        found = {"outcome": 1000}
     if not found and head(field) not in ("lock", "item", "user"):  # `lock_id` may name a request, `item_id` a value
         found = {meaning: 1000 for meaning in ("client", "key", "node") if head(field) in RANKS[meaning]}
+        found |= {m: 1000 for m in ("source", "target", "amount") if rest and rest[-1] in RANKS[m]}  # `withdraw_from`
     inside = next((_INSIDE[each] for holder in reversed(outer) for each in _INSIDE if holder in RANKS[each]), {})
     return {inside.get(meaning, meaning): rank for meaning, rank in reversed(found.items())}

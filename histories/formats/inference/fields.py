@@ -5,7 +5,7 @@ from ..rows.table import Table
 from ..vocabulary import CHANGING, NEMESIS, OPERATIONS, READING, known_meaning, operation
 from .accounting import Accounting
 from .draft import Draft
-from .field_names import MACHINES, NUMBERED_SPACES, OFFICIAL, SPACES, THINGS, named, suggested
+from .field_names import MACHINES, NUMBERED_SPACES, OFFICIAL, SPACES, named, suggested
 from .intervals import overlap
 from .sample import Field
 from .signs import types
@@ -25,7 +25,10 @@ def infer_fields(draft: Draft, table: Table) -> None:
     search.parts(is_last=True)
     search.swaps()
     search.require_a_model()
-    search.give("key", [each for each in search.free("key") if each.stem in THINGS][: not draft.having("key")])
+    search.give(
+        "key",
+        [each for each in search.free("key") if None not in each.asked and each.is_thing][: not draft.having("key")],
+    )
     for field in sorted(search.free(), key=search.fit_as_answer, reverse=True):
         search.account(field)
     began, rest = table.first(draft.having("call")), table.first(draft.having("client", "key", "value", "input"))
@@ -73,7 +76,7 @@ class _Search(Accounting):
         """The client, the key and the server."""
         draft = self.draft
         for meaning in [each for each in ("client", "key")[bool(draft.invocations) :] if not draft.having(each)]:
-            fields = [each for each in self.free(meaning) if each.stem not in THINGS and not _names_operations(each)]
+            fields = [each for each in self.free(meaning) if not each.is_thing and not _names_operations(each)]
             fields.sort(key=lambda each: (len(each.inputs()) <= 1 and each.stem not in OFFICIAL, None in each.asked))
             for first in fields[:1]:
                 names = [each.name for each in fields if each is first or each.inputs()]
@@ -85,7 +88,7 @@ class _Search(Accounting):
             said, client = field.inputs(), draft.having("client")
             is_space = field.stem in NUMBERED_SPACES or (field.stem in SPACES and int not in types(said))
             if is_space and 1 < len(said) < len(self.kinds) and not draft.is_given("key"):
-                things = [each.name for each in self.free("key") if each.stem in THINGS and self.free("value")]
+                things = [each.name for each in self.free("key") if each.is_thing and self.free("value")]
                 draft.fields["key"] = (field.name, *(draft.having("key") or things[:1]))
             is_machine = field.stem in MACHINES | {"host"} and client and not draft.invocations
             if is_machine and not self.determines(client, field.name):

@@ -78,16 +78,17 @@ class Intervals:
         if pairs and not any(follows(*each) or stem(each[0]) in OFFICIAL for each in pairs):  # a name may mislead
             pairs += [each for each in product(filter(begins, clocks), sure) if follows(*each)]
         pairs = pairs or [each for each in product(calls, ends) if follows(*each)][:1]
-        pairs = pairs or [each for each in product(calls, ends) if follows(*each, strictly=False) and not durations][:1]
         if not pairs and not draft.having("duration"):
             known = named("duration", durations)
             others = [each for each in clocks if not (known and "time" in suggested(each))]
             pairs = [each for each in product(calls or filter(begins, others), sure or others) if follows(*each)]
             if known and (calls or named("time", clocks)):
                 pairs = [(a, b) for a, b in pairs if _measure(times(a), times(b), values(known[0]))]
+        pairs = pairs or [each for each in product(calls, ends) if follows(*each, strictly=False) and not durations][:1]
         choices = [{"call": call, "return": end} for call, end in pairs]
         if not choices:
-            stamps = [each for each in named("time", clocks) if begins(each) and len({*values(each)}) > (len(rows) > 1)]
+            stamps = named("time", clocks) or ([] if by_name else [f for f in clocks if f not in durations])
+            stamps = [each for each in stamps if begins(each) and len({*values(each)}) > (len(rows) > 1)]
             anchors = [("call", each) for each in calls[:1]] or [("return", each) for each in sure[:1]]
             is_clear = anchors and (len(suggested(anchors[0][1])) == 1 or stem(anchors[0][1]) in OFFICIAL)
             anchors += [] if is_clear else product(("call", "return"), stamps)  # `request` may be a counter

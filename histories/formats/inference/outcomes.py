@@ -8,7 +8,7 @@ from typing import Any, Final
 from ...reading import word
 from ..application.operations import Cells
 from ..rows.table import Table
-from ..vocabulary import CHANGING, READING, REFUSABLE, WRITING, known_meaning, operation, parts_of
+from ..vocabulary import CHANGING, READING, REFUSABLE, TAKING, WRITING, known_meaning, operation, parts_of
 from .draft import Draft
 from .field_names import stem
 from .signs import elements, is_negative, is_taken, proves_answer
@@ -69,7 +69,7 @@ class _Column:
         if kinds == {"acquire"} and is_taken(value) and value.lower() != "locked":
             return ["fail"]
         if kinds <= READING:
-            return ["info", "absent" if self.meaning == "error" else "ok"]
+            return ["info", "absent" if self.meaning == "error" else "ok", *["fail"] * bool(kinds & TAKING)]
         is_rare = None in self.proven or (not self.proven and kinds <= REFUSABLE - {"release"})
         is_error = self.meaning == "error" and is_rare
         is_error |= is_negative(value) or (type(value) is int and 0 in self.proven)
@@ -94,9 +94,9 @@ class _Column:
             return ["fail"] if kind in REFUSABLE or type(value) is int else ["info", "ok", "fail"]
         if known == "fail" and self.meaning != "error" and value in self.timed_out and not is_read:
             return ["fail", "info"]
-        is_refusal = kind in CHANGING and re.search("(?i)condition|conflict|mismatch|abort|reject|refus", str(value))
+        is_refusal = re.search("(?i)condition|conflict|mismatch|abort|reject|refus", str(value))
         is_no = kind in REFUSABLE | {"txn"} and str(value).lower() in ("false", "no", "n") and not has_errors
-        if known == "info" and (is_refusal or is_no):
+        if known == "info" and ((is_refusal and kind in CHANGING | TAKING) or is_no):
             return ["info", "fail"]
         return ["ok", known] if known != "ok" and is_proven and is_read else [known]
 

@@ -5,9 +5,9 @@ from typing import Any, Final
 
 from ..application.layout import functions_of, layout_of
 from ..rows.table import Table, picked
-from ..vocabulary import CHANGING, OPERATIONS, READING, WRITING, is_blank
+from ..vocabulary import CHANGING, OPERATIONS, READING, WRITING, is_blank, parts_of
 from .draft import Draft
-from .field_names import named, stem, suggested
+from .field_names import CIRCUMSTANCES, THINGS, named, stem, suggested
 from .signs import elements, proves_answer, types
 
 _FIRST: Final = 300
@@ -24,6 +24,8 @@ class Field:
     def __init__(self, name: str, kinds: Sequence[str], asked: list[Any], answered: list[Any]) -> None:
         self.name, self.stem, self.meanings = name, stem(name), suggested(name).keys()
         self.kinds, self.asked, self.answered = kinds, asked, answered
+        self.is_circumstance = not CIRCUMSTANCES.isdisjoint(parts_of(name))
+        self.is_thing = not THINGS.isdisjoint(parts_of(name)[-1:])
 
     def __bool__(self) -> bool:
         return bool(self.name)
@@ -154,8 +156,9 @@ class Sample:
         return [each if kind in READING and proves_answer(each, written) else None for each, kind in cells]
 
     def beside_answers(self, field: Field) -> set[Any]:
-        """The values of the field for reads that have a value."""
-        return {each for each, proof in zip(field.answered, self.proofs(), strict=True) if proof}
+        """The values of the field for reads that have a value, and for operations that answered true."""
+        rows = zip(field.answered, self.proofs(), self.having("output", "value").answered, strict=True)
+        return {each for each, proof, answer in rows if proof or answer is True}
 
     def is_late(self, field: Field) -> bool:
         """Whether the field is empty for some operation that ended, or in all invocations of reads."""

@@ -8,7 +8,7 @@ from ...reading import field_option
 from ..application.operations import PARTS
 from ..rows.table import picked
 from ..vocabulary import CHANGING, COUNTING, READING, WRITING, known_meaning
-from .field_names import CIRCUMSTANCES, HARMLESS, LISTS, OFFICIAL, THINGS, head, named
+from .field_names import HARMLESS, LISTS, OFFICIAL, head, named
 from .sample import Field, Sample
 from .signs import elements, is_negative, types
 
@@ -64,7 +64,7 @@ class Values(Sample):
             for meaning in ("version", "versionfound"):
                 self.give(meaning, self.free(meaning)[:1])
         for meaning in ("output", "value", "input"):
-            fields = [each for each in self.free(meaning) if each.stem not in THINGS]
+            fields = [each for each in self.free(meaning) if not each.is_thing or None in each.asked]
             fields = [*filter(self._is_input, fields)] if meaning == "input" else fields
             taken: list[str] = []
             for field in fields:  # several fields have one meaning if they never disagree
@@ -86,16 +86,18 @@ class Values(Sample):
         is_counter = is_everywhere and (are_ids or self.having("output", "value") or self.draft.invocations)
         is_counter = is_counter and {*field.of(READING)} != {0} and field.stem in ("req", "request", "step", "by")
         is_other = field.stem == "step" and simple.isdisjoint(COUNTING | {"add"})
+        is_other |= field.inputs() == {()}
         return not is_counter and not is_other and bool(field.inputs(simple) or not field.suggests("new", "amount"))
 
     def _input_as_answer(self, inputs: Field) -> None:
         """A field that is named like an input holds the answers too if reads have values in it."""
         draft = self.draft
         shared = inputs.answers(READING) - (inputs.inputs(READING) if draft.invocations else set())
+        shared |= {each for each in inputs.answers({"acquire"}) if type(each) is bool}
         is_placeholder = types(shared) == {str} and len(shared) == 1 and not shared & inputs.inputs(WRITING)
         is_placeholder &= any(each.answers(READING) > shared for each in self.free())
         if shared and not is_placeholder and not (tuple in types(shared) and inputs.stem in LISTS):
-            answering = [each for each in draft.having("input") if self.field(each).answers(READING)]
+            answering = [each for each in draft.having("input") if self.field(each).answers(READING | {"acquire"})]
             draft.fields["input"] = tuple(each for each in draft.having("input") if each not in answering)
             draft.give("output" if draft.having("input") else "value", *answering)
 
@@ -134,8 +136,8 @@ class Values(Sample):
             inner = [each for each in self.table.raw if each.rpartition(".")[0] in inputs]
             fields = {name: self.field(name) for name in (*draft.free(self.leaves), *inner, *inputs)}
             said = {name: f.inputs({kind}) for name, f in fields.items() if tuple not in types(f.inputs({kind}))}
-            own = [f for f in said if said[f] and (f in inputs or fields[f].is_only_of({kind}))]
-            own = [each for each in own if each in inputs or bool not in types(said[each])]
+            own = [f for f in said if said[f] and (kind != "transfer" or None not in fields[f].of({kind}))]
+            own = [f for f in own if f in inputs or (fields[f].is_only_of({kind}) and bool not in types(said[f]))]
             varied = [each for each in said if said[each] and len({*fields[each].asked}) > 1]
             empty = [each for each in said if not said[each]]  # as for the cas of a missing key
             for meaning in [each for each in meanings if not draft.having(each)]:
@@ -181,11 +183,11 @@ class Values(Sample):
     def _signs_of_input(self, field: Field, writes: set[str]) -> set[str]:
         """The signs that the field holds the inputs of these writes; none if it cannot."""
         cells, is_own, read = field.of(writes), field.is_only_of(CHANGING), elements(self.read())
-        is_varied = len({*field.asked}) > 1 or field.stem in THINGS or len(cells) == 1
-        if None in cells or not is_varied or field.stem in HARMLESS | {"logged", "level"}:
+        is_varied = len({*field.asked}) > 1 or field.is_thing or len(cells) == 1
+        if None in cells or not is_varied or field.stem in HARMLESS | {"level"}:
             return set()
         answering = [self.having("output", "value")] if read else self.free()
-        answers = [{*map(str, elements(f.answers(READING)))} for f in answering if f.stem not in CIRCUMSTANCES]
+        answers = [{*map(str, elements(f.answers(READING)))} for f in answering if not f.is_circumstance]
         are_read = any(each and 2 * len(each - {*map(str, cells)}) <= len(each) for each in answers)
         is_named = field.suggests("id", "index") or head(field.name) != field.stem
         signs = {
@@ -216,8 +218,8 @@ def _fits(arguments: Any, kind: str, keys: int) -> bool:
     """Whether these are the arguments of such an operation, after so many keys."""
     if type(arguments) is not tuple or tuple in types(arguments[:keys]):
         return False
-    is_pair = kind == "cas" and len(arguments) == keys + 1 and type(arguments[-1]) is tuple
-    return is_pair or len(arguments) - keys in _ARGUMENTS[kind]
+    is_pair = kind == "cas" and types(arguments[-1:]) == {tuple} and types(arguments[:-1]) <= {int, str}
+    return len(arguments) - keys in ((1,) if is_pair else _ARGUMENTS[kind])
 
 
 def _listed(field: Field, cell: Any, kind: str) -> Any:

@@ -40,7 +40,7 @@ def read(path: str, data: bytes, options: Options = NO_OPTIONS) -> History | Tab
     if not names_fields(options) and (plain := read_natively(data, "jepsen")):
         return plain
     source = Source(path)
-    maps = [*_maps(source, decoded(path, data))]
+    maps = [*_maps(source, source.text(data))]
     own = [each for _, each in maps if each.get(":process") not in (f":{NEMESIS}", NEMESIS)]
     unused = [str(value_of(name)) for name in dict.fromkeys(chain.from_iterable(own)) if name not in _FIELDS]
     if not names_fields(options) and all(map(_is_op, own)):
@@ -79,15 +79,6 @@ def _with_names(form: edn.Form) -> Any:
     if isinstance(form, dict):
         return {value_of(name): _with_names(held) for name, held in form.items()}
     return value_of(form)
-
-
-def decoded(path: str, data: bytes) -> str:
-    """The file as text. Raises `HistoryError` with path, line and reason if it is not UTF-8."""
-    try:
-        return data.decode()
-    except UnicodeDecodeError as error:
-        line = data.count(b"\n", 0, error.start) + 1
-        raise HistoryError(f"not UTF-8 text: see byte {error.start + 1:,} of the file", path, line) from None
 
 
 def write(history: History) -> bytes:

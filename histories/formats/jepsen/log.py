@@ -21,7 +21,6 @@ from ..rows.known_formats import history_of, names_fields
 from ..rows.table import Table
 from ..vocabulary import NEMESIS
 from .forms import record_of, text_of, value_of
-from .history import decoded
 
 LINE: Final = re.compile(
     r"""(?:^|(?<=\s)) (?: (-?[0-9]{1,18}|:nemesis)\s+ | (:?[A-Za-z][\w.-]*|"[\w.-]+")\t )
@@ -42,7 +41,7 @@ def read(path: str, data: bytes, options: Options = NO_OPTIONS) -> History:
     if names_fields(options):
         raise UsageError("--fields is for records with names: a log of Jepsen has none")
     source = Source(path)
-    *lines, last = decoded(path, data).split("\n")
+    *lines, last = source.text(data).split("\n")
     ops: dict[int, dict[str, Any]] = {}
     others: list[int] = []
     try:

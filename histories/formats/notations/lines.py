@@ -47,6 +47,15 @@ class Source:
                     is_whole = is_json or (line.rstrip().endswith(b"}") and why != _NO_TEXT)
                     self.refuse(why, is_torn=self.number == len(lines) and not is_whole)
 
+    def text(self, data: bytes) -> str:
+        """The bytes as a text. Raises `HistoryError` if they are not UTF-8."""
+        try:
+            return data.decode()
+        except UnicodeDecodeError as error:
+            raise HistoryError(
+                f"{_NO_TEXT}: save it as UTF-8", self.path, data.count(b"\n", 0, error.start) + 1
+            ) from None
+
     def refuse(self, why: str, *, is_torn: bool) -> None:
         """Raises `HistoryError` for the record that is being read. A torn one is left out with a warning instead."""
         if not is_torn:

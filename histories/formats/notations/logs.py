@@ -23,8 +23,8 @@ LOOKED_AT: Final = 500
 _FEWEST: Final = 3
 """How many pairs of name and value make a record."""
 
-_OBJECT: Final = re.compile(r"""(?<!["'{])\{\s*(?:"(?!")|')""")
-"""How an object begins. In a cell of a table it stands in quotation marks, or has two of them."""
+_OBJECT: Final = re.compile(r"""(?<!["'{])\{\s*(?:"(?!")|')(?![^"'\n]*["']\s*[,}])""")
+"""How an object begins. In a cell of a table it stands in quotation marks, or has two of them. A set is none."""
 
 LOGGED: Final = re.compile(
     rf"""(?m)$|="(?:[^"\\\n]|\\.)*"|(?P<record>{_OBJECT.pattern}|[\[({{] *[A-Za-z_][\w-]*=(?![=>]))"""

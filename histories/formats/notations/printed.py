@@ -33,7 +33,7 @@ def _tokens(sign: str) -> re.Pattern[str]:
             (?P<close>[\]}})]|>>)
             | {before}{_NAME}{re.escape(sign)}{after}
             | (?P<text>"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*')
-            | (?P<open>&?(?P<kind>[A-Za-z_][\w.:]*)?\s*(?!(?<![\w.])\([A-Za-z]+\))(?:[\[{{(]|<<))
+            | (?P<open>&?(?P<kind>[A-Za-z_][\w.:]*)?(?:\s+(?!\[))?(?!(?<![\w.])\([A-Za-z]+\))(?:[\[{{(]|<<))
             | (?P<word>\([A-Za-z]+\)|(?:(?!>>)[^\s,\[\]{{}}()])+)
         )""",
         re.VERBOSE,
@@ -71,7 +71,8 @@ def _value(text: str, token: re.Match[str], sign: str) -> tuple[Any, int]:
     inner, kind = BEGIN.match(text, token.end() - 1), token["kind"]
     if inner and inner["sign"] == ":" and token["open"] == "[":  # a list such as `[user:1, 5]`
         inner = None
-    value, at = inside(text, token.end(), inner["sign"] if inner else sign)
+    is_numbered = token["open"] == "{" and re.match(r"\d+: ", text[token.end() : token.end() + 30])  # {0: 25, 1: 10}
+    value, at = inside(text, token.end(), inner["sign"] if inner else ":" if is_numbered else sign)
     if kind in _COLLECTIONS:  # as in set([1, 2])
         return value[0] if isinstance(value, list) and value and isinstance(value[0], list) else value or [], at
     if kind and token["open"].endswith("(") and not inner:  # a variant such as Some(3)

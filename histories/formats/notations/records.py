@@ -13,7 +13,7 @@ from ....errors import HistoryError
 from ..inference.field_names import RANKS, suggested
 from ..vocabulary import INVOKE, OPERATIONS, normal, operation
 from . import logs, printed
-from .lines import CUT_OFF, UNDECODABLE, Record, Source, describe, left_out, shorten
+from .lines import CUT_OFF, UNDECODABLE, Record, Source, describe, shorten
 from .tables import rows, value_of
 from .times import is_time
 from .variants import without_variants
@@ -49,18 +49,14 @@ class Records(Source):
         return map(without_variants, _unfolded(self._records()))
 
     def _records(self) -> Iterator[Record]:
+        is_log = re.search(rb"\n[#/`A-Za-z][^{}\"\n]*\n", self._data) is not None
         with suppress(*UNDECODABLE):
             is_strict = b"NaN" not in self._data and b"Infinity" not in self._data  # only Python's decoder has these
-            if is_strict and (two := re.match(rb"\s*(\{.*)\n\s*\S", self._data)) and _decode(two[1]) is not None:
+            two = re.match(rb"\s*(\{.*)\n\s*\S", self._data) if is_strict and not is_log else None
+            if two and _decode(two[1]) is not None:
                 return self.lines(self._data, _decode)
-        try:
-            text = self._data.decode()
-        except UnicodeDecodeError as error:
-            self.number = self._data.count(b"\n", 0, error.start) + 1
-            raise self.blame("not UTF-8 text: save it as UTF-8") from None
-        if not _JSON.match(text) and re.search(r"(?m)^```\w*\s*\n\s*[\[{]", text[:SIZE]):
-            text = _without_prose(self, text)
-        if _JSON.match(text):
+        text = self.text(self._data)
+        if _JSON.match(text) and not is_log:
             return _of_json(self, text)
         if is_yaml(text):
             return _of_yaml(self, text)
@@ -88,9 +84,8 @@ def are_operations(records: Sequence[Record]) -> bool:
         is_known = any(operation(each) in OPERATIONS for each in texts if len(each) < 30)
         times = {each for name, value in fields if is_time(value) for each in suggested(name)}
         begins = "call" in times or any(normal(each)[0] in INVOKE for each in texts if len(each) < 30)
-        if (begins and is_named) or (
-            is_known and (begins or "time" in times or sum(is_time(v) for _, v in fields) > 2)
-        ):
+        is_timed = begins or "time" in times or sum(is_time(value) for _, value in fields) > 2
+        if (begins and is_named) or (is_known and is_timed):
             return True
     return False
 
@@ -129,19 +124,6 @@ def _unfolded(records: Iterable[Record]) -> Iterator[Record]:
             with suppress(*UNDECODABLE):
                 inner = [around | each for line in lines for each in logs.in_line(line)[0]]
         yield from inner or [record]
-
-
-def _without_prose(source: Source, text: str) -> str:
-    """Of a text in Markdown, such as an issue, the blocks of code alone; other lines become empty."""
-    lines, is_code, prose = text.split("\n"), False, []
-    for number, line in enumerate(lines):
-        if line.startswith("```"):
-            is_code, lines[number] = not is_code, ""
-        elif not is_code and line.strip():
-            prose.append(number + 1)
-            lines[number] = ""
-    source.warnings += left_out(prose)
-    return "\n".join(lines)
 
 
 def _of_json(source: Source, text: str) -> Iterator[Record]:
@@ -236,7 +218,7 @@ def _beside(document: Record) -> list[Record]:
 
 def is_yaml(text: str) -> bool:
     """Whether the text begins like a list of maps in YAML."""
-    return re.match(r"(?:(?:#.*+|---|[\w-]++:.*+|)\r?\n)*+ *- [\w-]+:(?: .*+)?\r?\n +[\w-]+:\s", text) is not None
+    return bool(re.match(r"(?:(?: *#.*+|---|[\w-]++:.*+|)\r?\n)*+ *- (?:\{|[\w-]+:(?: .*+)?\r?\n +)[\w-]+:\s", text))
 
 
 def _of_yaml(source: Source, text: str) -> Iterator[Record]:

@@ -71,11 +71,17 @@ def rows(source: Source, text: str) -> Iterator[Record]:
                     raise source.blame(
                         f"{len(row)} cells, but the header names {len(names)}: quote what has a {delimiter!r}"
                     )
-                record = {name: value_of(cell, delimiter) for name, cell in zip(names, cells, strict=False) if name}
+                record = {name: _cell(cell, delimiter) for name, cell in zip(names, cells, strict=False) if name}
                 yield nested(record) if has_inner else record
             source.number = first + 1 + reader.line_num
     except csv.Error as error:
         raise source.blame(f"no table: {error}") from None
+
+
+def _cell(text: str, delimiter: str) -> Any:
+    """The value in a cell. A table cannot tell "5" from 5, so the texts in its lists are typed as cells are."""
+    found = value_of(text, delimiter)
+    return [value_of(v) if type(v) is str and v.isdecimal() else v for v in found] if type(found) is list else found
 
 
 def nested(row: Record) -> Record:
