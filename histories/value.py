@@ -43,7 +43,7 @@ def require_key(key: Value) -> None:
     if isinstance(key, tuple):
         for item in key:
             require_key(item)
-    elif isinstance(key, bool | float):
+    elif isinstance(key, (bool, float)):
         raise HistoryError(f"{key!r} is a key: use null, integers, strings or lists of those")
 
 

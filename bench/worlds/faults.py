@@ -367,7 +367,7 @@ class Faults(Generic[T]):
     # What resolution sees
 
     def _servers(self) -> Sequence[T]:
-        return [host for host in self._hosts.values() if host.up and not host.is_client]
+        return [host for host in self._hosts.values() if not host.is_client and host.up]
 
     def _see(self, name: str, role: str) -> None:
         leads = role in PRIMARY_ROLES

@@ -266,7 +266,7 @@ class OneCommand:
     events = frozenset((str, Request, AppendEntries, Appended, InstallSnapshot))
 
     def observe(self, state: Applied, event: object, node: Server, node_id: str) -> object | Broken:
-        if type(event) is Request and event.f not in (*CHANGES, TRANSFER):
+        if type(event) is Request and event.f not in CHANGES and event.f != TRANSFER:
             state.requested.add(event.number)
         before, now = state.upto.get(node_id, 0), node.replica.applied
         if now == before:
@@ -334,8 +334,7 @@ class OneChange:
 
     def observe(self, state: None, event: object, node: Server, node_id: str) -> Broken | None:
         replica, log = node.replica, node.replica.log
-        changed = log.changed
-        if replica.state != "leader" or changed <= replica.commit or log.term(changed) != replica.term:
+        if replica.state != "leader" or (changed := log.changed) <= replica.commit or log.term(changed) != replica.term:
             return state
         before = log.configurations[-2][0]
         if before > replica.commit:

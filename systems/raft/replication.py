@@ -193,7 +193,7 @@ class Replication(Snapshots):
 
     def committed_here(self, commit: int, match: int) -> int:
         """What is committed of this log if the leader has committed so far: behind `match`, it may differ."""
-        return min(commit, match)
+        return commit if commit < match else match
 
     def store(self, ctx: Context, prev: int, entries: tuple[Entry, ...]) -> None:
         """Append what is not there yet. Only an entry that conflicts is removed, and those after it.

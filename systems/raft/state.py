@@ -57,7 +57,8 @@ class State(Node):
 
     def known_to_majority(self, mine: int, others: list[int]) -> int:
         """The highest number that more than half of the members have reached: this one's, and those of the others."""
-        reached = sorted([mine, *others] if self.me in self.log.members else others)
+        reached = [mine, *others] if self.me in self.log.members else [*others]
+        reached.sort()
         return reached[(len(reached) - 1) // 2]
 
     # Terms (section 5.1)
@@ -101,7 +102,8 @@ class State(Node):
 
     def commit_upto(self, ctx: Context, index: int) -> None:
         """The entries up to this one are committed: apply them in order."""
-        self.commit = max(self.commit, index)
+        if index > self.commit:
+            self.commit = index
         while self.applied < self.commit:
             self.applied += 1
             command = self.log.entry(self.applied).command

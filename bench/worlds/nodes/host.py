@@ -180,7 +180,7 @@ class NodeContext:
     handler is atomic, and after its sync, if it asked for one.
     """
 
-    __slots__ = ("_host", "_part", "_path", "_prefix", "epoch", "id", "storage")
+    __slots__ = ("_around", "_host", "_part", "_path", "_prefix", "epoch", "id", "storage")
 
     def __init__(self, host: "Host", part: "Part") -> None:
         self.id = host.name
@@ -188,6 +188,7 @@ class NodeContext:
         self._host = host
         self._part = part
         self._path = part.path
+        self._around = part.path.rpartition("/")[0]
         self._prefix = f"{part.path}/" if part.path else ""
         self.storage = NodeStorage(host.disk, self._prefix, self._sync)
 
@@ -245,7 +246,7 @@ class NodeContext:
             raise ContractError(f"ctx.complete is for clients; {self.id} is a server")
         if outcome not in OUTCOMES:
             raise ContractError(f"{outcome!r} is no outcome: say ok, fail or info")
-        if not isinstance(error, str | None):
+        if not (error is None or isinstance(error, str)):
             raise ContractError(f"the error is a {type(error).__name__}: give a text, or None")
         check_value(output, f"the output of {op.f}")
         said = None if error is None else encodable(error)
@@ -275,10 +276,9 @@ class NodeContext:
     @property
     def outer(self) -> Context:
         """The context of the node around this nested one."""
-        path = self._part.path
-        if not path:
+        if not self._path:
             raise ContractError(f"{self.id} is not nested in another node")
-        return self._host.parts[path.rpartition("/")[0]].context
+        return self._host.parts[self._around].context
 
     def _sync(self) -> None:
         self._host.mark = self._host.disk.mark()

@@ -67,13 +67,15 @@ class Simulator(Loop):
     def drift(self, host: Host, gain: int) -> None:
         """Have a node's clock run faster than time, by parts per billion, from now on; its timers run on it."""
         clock = host.go_wrong()
-        events = list(self._heap)
-        left = {event[1]: clock.passes(event[0] - self.now) for event in events if event[2:4] == (TIMER, host)}
+        others = [event for event in self._heap if event[3] is not host or event[2] != TIMER]
+        mine = [event for event in self._heap if event[3] is host and event[2] == TIMER]
+        left = [clock.passes(event[0] - self.now) for event in mine]
         clock.run(gain)
         self._heap.clear()
-        for event in events:
-            moved = (self.now + clock.takes(left[event[1]]), *event[1:]) if event[1] in left else event
-            self._heappush(self._heap, moved)
+        for event in others:
+            self._heappush(self._heap, event)
+        for event, time in zip(mine, left, strict=True):
+            self._heappush(self._heap, (self.now + clock.takes(time), *event[1:]))
         self._note("clock", host, gain)
 
     def jump(self, host: Host, step: int) -> None:
