@@ -157,7 +157,7 @@ def test_2_for_an_interrupted_run_whose_history_can_be_checked() -> None:
         assert process.stderr is not None
         assert process.stdout is not None
         assert process.stderr.readline() == "running primary_backup, seed 1\n"
-        next(line for line in process.stderr if " operations, faults phase, " in line)
+        next(line for line in process.stderr if re.search(r"\d\d operations, faults phase, ", line))
         process.send_signal(signal.SIGINT)
         out = process.stdout.read()
         err = process.stderr.read()
