@@ -71,7 +71,8 @@ _WORDS: Final = {
     "ok": "ok okay success succeeded successful return returned returns ret response resp reply complete completed "
     "completion done end ended finish finished ack acked acknowledged committed commit applied stop stopped exit "
     "exited executed accepted stored swapped true yes y found hit created updated written deleted acquired granted "
-    "released unlocked removed noerror noerr good passed fulfilled confirmed persisted saved served",
+    "released unlocked removed noerror noerr good passed fulfilled confirmed persisted saved served incremented "
+    "exchanged erased",
     "fail": "rejected reject refused aborted abort notapplied notstored rollback rolledback fail failed failure "
     "conflict mismatch preconditionfailed invalidargument failedprecondition alreadyexists permissiondenied "
     "unauthenticated outofrange version versionmismatch versionconflict wrongversion staleversion badversion "
@@ -143,7 +144,7 @@ def known_meaning(value: object) -> str | None:
         return known_meaning(int(status[1]))
     if re.search(r"(?i)[:(].*(?:timed?[ _-]?out|deadline)", value):  # as in `failed: timeout`
         return "info"
-    if re.search(r"(?i)\b(?:rejected|not applied|(?:transaction|txn) aborted)$", value):
+    if re.search(r"(?i)\b(?:rejected|not applied|rolled back|(?:transaction|txn) aborted)$", value):
         return "fail"
     head = re.search(r"\bcode = (\w+)", value) or re.match(r"([^(:]+)(?:\(|: )", value)
     name, *shorter = stems(value)

@@ -118,6 +118,7 @@ def test_what_python_prints(shown: Callable[[list[Done]], str], tmp_path: Path) 
     ("text", "key", "value"),
     [
         ("{Client:0 Op:cas Args:[x [1 2]] Start:1 End:2}", "x", (1, 2)),
+        ("{Client:0 Op:put Args:[t:17 5] Start:1 End:2}", "t:17", 5),
         ("Op(client=0, op='write', key='x', value={0: 25, 1: 10}, start=1, end=2)", "x", (("0", 25), ("1", 10))),
         ('Op { client: 0, op: Write, key: "x", value: {"a", "b"}, start: 1, end: 2 }', "x", ("a", "b")),
     ],

@@ -58,6 +58,7 @@ def test_python_has_the_reading_and_the_question(tmp_path: Path) -> None:
         ("op,value,final write,1,aye write,2,nay read,1,aye", "outcome=final", "none=final"),
         ("op,value,error enq,1, enq,2, deq,,connection_refused deq,2,", "refused=info", "refused=fail"),
         ("op,value,error enq,1, enq,2, deq,,zork deq,2,", "zork=info", "zork=fail"),
+        ("op,value read,0 write,1", "0=null", "0=value"),
         ("op,zork inc,1 decr,0 inc,0", "none=zork", "output=zork"),
         ("op,value,zork write,1,aye write,2,nay read,1,aye", "outcome=zork", "none=zork"),
         ("op,value,zork write,1,0 write,2,14 read,1,0", "error=zork", "none=zork"),
@@ -105,6 +106,12 @@ def test_questions(text: str, valid: str, invalid: str, tmp_path: Path, capsys: 
         ('op,args,result Put,"[""a"",1]", Put,"[""b"",2]", Take,"[""b""]",{}', "", 2, 1),
         ('op,input,output put,5, cas,"[""5"",""2""]",true get,,{}', "", 2, 5),
         ("op,val,compare,value put,1,, cas,CONFLICT,2,3 cas,OK,1,4 get,{},,", "", 4, 3),
+        ("op,val,result get,0,0 get,0,0 put,7,0 get,0,{}", "", 7, 0),
+        ("op,value,old,new,status write,1,,,ok cas,,{},3,mismatch", "", 2, 1),
+        ('op,input,output write,1, compare-exchange,"[1,2]",true read,,{}', "", 2, 1),
+        ("client,op,payload 1,lock,granted 2,lock,{}", "", "busy", "granted"),
+        ("op,request.msg,response.msg enq,1, enq,2, deq,,{}", "", 1, 2),
+        ('op,args,out read,[],"[5,5]" transfer,"[{{""from"":0,""to"":1,""amount"":2}}]", read,[],"[3,{}]"', "", 7, 5),
         ("op,value save,1 save,2 current,{}", "", 2, 1),
         ("op,item_key,value put,a,1 put,b,2 get,b,2 get,a,{}", "", 1, ""),
         ("op,value,result write,40, incr,,41 getset,7,{}", "", 41, 40),
@@ -122,6 +129,12 @@ def test_questions(text: str, valid: str, invalid: str, tmp_path: Path, capsys: 
 def test_verdicts(text: str, options: str, right: object, wrong: object, tmp_path: Path) -> None:
     for code, last in enumerate((right, wrong)):
         assert run(["check", table(tmp_path, text.format(last)), *shlex.split(options)]) == code
+
+
+def test_completions_may_name_the_operation_in_another_place(tmp_path: Path) -> None:
+    events = [{"type": "begin", "request": {"op": "put", "value": 1}}, {"type": "end", "op": "put"}]
+    (tmp_path / "history").write_text("\n".join(json.dumps({"client": 0, **each}) for each in events))
+    assert [(each.f, each.input, each.outcome) for each in splitbrain.load(tmp_path / "history")] == [("put", 1, "ok")]
 
 
 def test_a_vague_name_beside_a_read_is_no_read(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

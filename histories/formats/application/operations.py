@@ -159,14 +159,14 @@ def _history(cells: Cells) -> History:
 
 
 def _outcomes(cells: Cells, outputs: list[Any]) -> list[str]:
-    """How each operation ended. The outputs of reads that found nothing are set to null."""
+    """How each operation ended. The outputs are set that follow from an outcome, such as null from `absent`."""
 
     @cache
     def ending(f: str, *said: Any) -> str:
         words = cells.reading.outcomes.get(f, {})
         pairs = zip(endings, said, strict=True)
         found = {words.get(word(v), v) for (at, _), v in pairs if v is not None or at == "outcome"}
-        return next((each for each in ("absent", "fail", "info") if each in found), "ok")
+        return next((each for each in ("absent", "false", "fail", "info") if each in found), "ok")
 
     endings = [*cells.endings()]
     found = [*map(ending, cells.f, *(column for _, column in endings))]
@@ -178,8 +178,8 @@ def _outcomes(cells: Cells, outputs: list[Any]) -> list[str]:
     for row, (outcome, end) in enumerate(zip(found, cells.layout.completed, strict=True)):
         if end is None and (outcome != "fail" or cells.reading.invocations):
             found[row] = "info"
-        elif outcome == "absent":
-            found[row], outputs[row] = "ok", None
+        elif outcome in ("absent", "false"):
+            found[row], outputs[row] = "ok", None if outcome == "absent" else False
     return found
 
 

@@ -36,6 +36,8 @@ class Accounting(Values):
             meanings = ["error"]
         elif "key" in found and "output" not in found and self._is_surely_key(field):
             meanings = ["key"]
+        elif found[:1] == ["output"] and field.stem in map(stem, draft.having("input")):  # `reply.msg`, `request.msg`
+            meanings = ["output"]
         elif found[:1] == ["output"] and self._lacks_answers(field) and field.answers(READING):
             fit, *others = map(self.fit_as_answer, (field, *self.free()))
             is_sure = fit > 1 and sum(each >= fit - 1 for each in others) == 1  # the field is among the others

@@ -33,7 +33,7 @@ def infer_answers(draft: Draft, history: History) -> None:
 
 
 class _Search(Answers):
-    """`said` has the distinct answers of each operation, and `placeholders` the input of all reads, which need none."""
+    """`said` has the distinct answers of each operation, and `placeholders` what stands where no value is needed."""
 
     def __init__(self, draft: Draft, history: History) -> None:
         super().__init__(history, draft.reading())
@@ -43,6 +43,7 @@ class _Search(Answers):
         self.has_lists, self.has_outcomes = tuple in types(self.read), bool(draft.having("outcome", "type", "error"))
         asked = set[Any]().union(*map(self.inputs, self.named(READING)))
         self.placeholders = asked - {None} if len(asked) == 1 else set()
+        self.placeholders |= {0 for f in self.named(WRITING) if types(self.said[f]) == {int} and self.said[f] == {0}}
         self.collections()
         is_counter = "add" in self.names.values() and not self.has_lists and self.are_numbers
         self.counts = bool(self.kinds & COUNTING) or is_counter
@@ -130,7 +131,9 @@ class _Search(Answers):
         kind, said = self.names[f], self.said[f]
         may_tell = kind in ("write", "put", "cas", "inc", "add") and not self.has_lists
         values = {each for each in said - {None} if type(each) is not bool and not _known(each)} if may_tell else set()
-        if 0 in values and self.is_sum(f) and "decr" not in self.kinds:
+        if kind == "compare-exchange" and types(said - {None}) == {bool}:
+            self.rename(f, "cas")
+        elif 0 in values and self.is_sum(f) and "decr" not in self.kinds:
             grows = all(type(each) is not int or each > 0 for each in self.inputs(f))
             self.rename(f, kind, *["fetch-add"] * grows)
         elif values and kind in ("write", "put") and 2 * len(values & self.written) >= len(values):
@@ -191,9 +194,11 @@ class _Search(Answers):
         if type(value) is not str and takes and value != 1:
             return ["null", "value"] if type(value) is int and not value else ["null"]
         if type(value) is not str or (value == "" and has_texts):
-            is_odd = value == -1 or value is False or (value == 0 and value in self.placeholders)
+            is_odd = value == -1 or (value == 0 and (self.draft.format == "records" or value in self.placeholders))
+            is_odd |= value is False
             is_odd &= kind in ("read", "get") and not self.counts and bool(self.kinds & CHANGING)
-            return ["value"] if not is_odd else ["null"] if self._is_habit(f, value) else ["value", "null"]
+            is_sure = self._is_habit(f, value) and (value is False or value == -1 or value in self.placeholders)
+            return ["value"] if not is_odd else ["null"] if is_sure else ["value", "null"]
         if known in ("null", "absent") or value in self.placeholders or (takes and "empty" in value.lower()):
             return [nothing]
         if known in ("fail", "info") and len(value) > 2:
@@ -226,7 +231,7 @@ class _Search(Answers):
         if known == "absent":  # for a write, it may tell of the previous value
             return ["ok"] if kind == "delete" else [refusal] if kind in REFUSABLE else ["null", "fail"]
         if known:
-            return [refusal if kind in REFUSABLE and value.lower() in ("no", "n", "false") else known]
+            return [refusal if kind in REFUSABLE and value.lower() in ("no", "n", "false", "mismatch") else known]
         if kind == "acquire" and is_taken(value):
             is_only = not any(each in (None, True) or _known(each) == "ok" for each in said)
             return ["ok" if is_only and value.lower() == "locked" else "fail"]

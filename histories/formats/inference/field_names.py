@@ -100,12 +100,12 @@ HARMLESS: Final = words(
 
 CIRCUMSTANCES: Final = words(
     "region zone az dc datacenter rack site peer coordinator phase stage fault nemesis chaos severity consistency "
-    "bytes size len length scenario suite build tags"
+    "bytes size len length scenario suite build tags remote upstream served redirects try inflight"
 )
 """Fields that say where and how an operation ran. They name no object."""
 
 MAYBE_KEYS: Final = words(
-    "key entity doc document row cell record pk bucket location address addr znode file filename name counter slot"
+    "key entity doc document row cell record pk bucket location address addr znode file filename name counter slot set"
 )
 """Names of keys that may also name something else. They count if no other field is the key, and their values fit."""
 

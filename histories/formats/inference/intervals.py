@@ -11,9 +11,9 @@ from ....errors import HistoryError
 from ...reading import field_option
 from ..notations.times import is_recent, is_since_1970, is_time, nanoseconds, never_came, span, unit_of
 from ..rows.table import Table, picked
-from ..vocabulary import UNITS, known_meaning, normal
+from ..vocabulary import UNITS, known_meaning, normal, parts_of
 from .draft import Draft
-from .field_names import HARMLESS, OFFICIAL, named, stem, suggested
+from .field_names import CIRCUMSTANCES, HARMLESS, OFFICIAL, named, stem, suggested
 
 
 class Intervals:
@@ -67,8 +67,8 @@ class Intervals:
         if by_name and not calls and not draft.having("return"):
             return False
         clocks = [f for f in free if suggested(f).keys() <= {"time", "call", "return"} and stem(f) not in HARMLESS]
-        clocks = [*filter(times, clocks)]
-        durations = [*named("duration", free), *(each for each in clocks if normal(each)[1] and not suggested(each))]
+        clocks = [each for each in clocks if CIRCUMSTANCES.isdisjoint(parts_of(each)) and times(each)]
+        durations = named("duration", free) or [each for each in clocks if normal(each)[1] and not suggested(each)]
         durations = draft.having("duration") or [each for each in durations if any(map(is_time, values(each)))]
         sure = [f for f in ends if draft.is_given("return") or len(suggested(f)) == 1 or stem(f) in OFFICIAL]
         sure = [each for each in sure if times(each) or any(map(is_time, values(each)))]

@@ -56,8 +56,10 @@ def _find_function(draft: Draft, columns: Mapping[str, Sequence[Any]]) -> None:
             is_official = is_named and stem(field) in OFFICIAL and texts
             may_be_types = len(said) == 2 and any(map(invokes, texts))  # `send` and `recv`
             ranked.append((not is_official, not known, may_be_types, -known, not texts, rank or 0, field))
-    names = [each[-1] for each in sorted(ranked)]
-    draft.give("f", *(f for f in names if f"{f}.".startswith(f"{names[0]}.") or names[0].startswith(f"{f}.")))
+    for _, is_unknown, *_, field in sorted(ranked):  # `op.op` is in `op`, and `request.op` may be `op` in completions
+        first = next(iter(draft.having("f")), field)
+        is_kin = f"{field}.".startswith(f"{first}.") or first.startswith(f"{field}.")
+        draft.give("f", *[field] * (is_kin or (stem(field) == stem(first) and not is_unknown)))
 
 
 def _take_options(draft: Draft, table: Table) -> None:

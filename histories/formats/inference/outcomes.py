@@ -88,6 +88,8 @@ class _Column:
         is_found = kinds <= READING and (kind in ("dequeue", "pop") or "ok" in map(stem, outcomes))
         if value is False and is_found and not is_proven and not has_errors:
             return ["info", "absent"]  # as Go's `value, ok := …`
+        if kind == "cas" and str(value).lower() == "mismatch":  # it has seen another value
+            return ["false"]
         if known == "absent" and kind not in CHANGING - {"delete"}:
             return ["ok" if is_proven else "absent"]
         if known == "absent":

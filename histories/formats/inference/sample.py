@@ -104,7 +104,12 @@ class Sample:
         is_answer = field.suggests("output") and field.stem != "value"
         telling = {"value", "input", "output", "error", "key", *["outcome"] * is_answer}
         names = [suggested(stem(each)).keys() for each in inner]
-        if self.draft.free(inner) != inner or any(each & telling and not each & {"amount", "new"} for each in names):
+        is_around = len(inner) == 1 and field.suggests("input", "output")  # as in `"request": {"msg": 5}`
+        if (
+            is_around
+            or self.draft.free(inner) != inner
+            or any(n & telling and not n & {"amount", "new"} for n in names)
+        ):
             return False
         if field.stem in ("value", "val") or not self.present <= OPERATIONS.keys() - {"txn"}:
             return field.suggests(*telling)

@@ -10,7 +10,7 @@ from ..rows.table import picked
 from ..vocabulary import CHANGING, COUNTING, READING, WRITING, known_meaning
 from .field_names import HARMLESS, LISTS, OFFICIAL, head, named
 from .sample import Field, Sample
-from .signs import elements, is_negative, types
+from .signs import elements, is_negative, is_taken, types
 
 FEW: Final = 8
 """The most words that a field of unknown name has if it holds outcomes."""
@@ -93,7 +93,7 @@ class Values(Sample):
         """A field that is named like an input holds the answers too if reads have values in it."""
         draft = self.draft
         shared = inputs.answers(READING) - (inputs.inputs(READING) if draft.invocations else set())
-        shared |= {each for each in inputs.answers({"acquire"}) if type(each) is bool}
+        shared |= {each for each in inputs.answers({"acquire"}) if known_meaning(each) or is_taken(each)}
         is_placeholder = types(shared) == {str} and len(shared) == 1 and not shared & inputs.inputs(WRITING)
         is_placeholder &= any(each.answers(READING) > shared for each in self.free())
         if shared and not is_placeholder and not (tuple in types(shared) and inputs.stem in LISTS):

@@ -69,8 +69,8 @@ def _value(text: str, token: re.Match[str], sign: str) -> tuple[Any, int]:
     if not token["open"]:
         return token["text"][1:-1] if token["text"] else value_of(token["word"]), token.end()
     inner, kind = BEGIN.match(text, token.end() - 1), token["kind"]
-    if inner and inner["sign"] == ":" and token["open"] == "[":  # a list such as `[user:1, 5]`
-        inner = None
+    if inner and inner["sign"] == ":" and token["open"] == "[":  # a list such as `[user:1, 5]` has no names
+        inner, sign = None, "|->"
     is_numbered = token["open"] == "{" and re.match(r"\d+: ", text[token.end() : token.end() + 30])  # {0: 25, 1: 10}
     value, at = inside(text, token.end(), inner["sign"] if inner else ":" if is_numbered else sign)
     if kind in _COLLECTIONS:  # as in set([1, 2])

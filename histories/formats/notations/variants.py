@@ -8,7 +8,7 @@ from functools import lru_cache
 from typing import Any, Final
 
 from ...value import SCALARS
-from ..inference.field_names import NAMES, RANKS, suggested
+from ..inference.field_names import LISTS, NAMES, RANKS, suggested
 from ..vocabulary import INVOKE, OPERATIONS, WRITING, known_meaning, normal, operation, words
 from .lines import Record
 from .tables import value_of
@@ -58,6 +58,8 @@ def _plain(field: str, value: Any, record: Record) -> Any:
             return {"value" if kind == "ok" else "error": held}
         case [f, *args] if field in _OPERATION and isinstance(f, str) and operation(f) in OPERATIONS:
             return {"op": f, "args": args}
+        case [dict() as named] if field in LISTS and len(named) == 3:  # a transfer
+            return named
         case [start, end] if field in ("interval", "span", "times"):
             return {"start": start, "end": end}
         case [seconds, nanos] if field in _TIMES and type(seconds) is type(nanos) is int:  # as Node's hrtime
