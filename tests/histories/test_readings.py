@@ -112,6 +112,7 @@ def test_questions(text: str, valid: str, invalid: str, tmp_path: Path, capsys: 
         ("client,op,payload 1,lock,granted 2,lock,{}", "", "busy", "granted"),
         ("op,request.msg,response.msg enq,1, enq,2, deq,,{}", "", 1, 2),
         ('op,args,out read,[],"[5,5]" transfer,"[{{""from"":0,""to"":1,""amount"":2}}]", read,[],"[3,{}]"', "", 7, 5),
+        ("op,value,received write,1,1001 write,2,1002 read,{},1003", "", 2, 1),
         ("op,value save,1 save,2 current,{}", "", 2, 1),
         ("op,item_key,value put,a,1 put,b,2 get,b,2 get,a,{}", "", 1, ""),
         ("op,value,result write,40, incr,,41 getset,7,{}", "", 41, 40),
@@ -132,7 +133,10 @@ def test_verdicts(text: str, options: str, right: object, wrong: object, tmp_pat
 
 
 def test_completions_may_name_the_operation_in_another_place(tmp_path: Path) -> None:
-    events = [{"type": "begin", "request": {"op": "put", "value": 1}}, {"type": "end", "op": "put"}]
+    events: list[dict[str, object]] = [
+        {"type": "begin", "request": {"op": "put", "value": 1}},
+        {"type": "end", "op": "put"},
+    ]
     (tmp_path / "history").write_text("\n".join(json.dumps({"client": 0, **each}) for each in events))
     assert [(each.f, each.input, each.outcome) for each in splitbrain.load(tmp_path / "history")] == [("put", 1, "ok")]
 

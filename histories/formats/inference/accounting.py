@@ -70,11 +70,10 @@ class Accounting(Values):
         return not self.read() and bool(is_better or not may_be_null)
 
     def _is_surely_key(self, field: Field) -> bool:
-        """Whether the name is one for keys, no other field is the key, and clients do not keep to one of its values."""
+        """Whether the name is one for keys, no value crosses its groups, and no client keeps to one of them."""
         is_named = head(field.name) in MAYBE_KEYS or field.stem.endswith("key")
-        return (
-            is_named and not self.draft.having("key") and not self.determines(self.draft.having("client"), field.name)
-        )
+        is_of_clients = self.determines(self.draft.having("client"), field.name)
+        return is_named and not self.draft.having("key") and not is_of_clients and not self._flows(field.asked)[1]
 
     def is_surely_outcome(self, field: Field) -> bool:
         """Whether the field has words for failures, and one for success: a known one, or the one beside answers."""
@@ -102,13 +101,14 @@ class Accounting(Values):
         may_be_any = is_late or self.present.isdisjoint(WRITING - {"add"}) or field.is_only_of(READING, answered=True)
         is_the_only = self._lacks_answers(field) and read and may_be_any
         is_answer = is_varied and (is_read or is_the_only or are_sums or self.fit_as_answer(field))
-        yield from ["output"] * bool(
-            is_answer or (own and is_late) or bool in types(own and field.answers(silent - READING))
-        )
+        if is_answer or (own and (is_late or bool in types(field.answers(silent - READING)))):
+            yield "output"
         are_amounts = types(field.inputs(COUNTING)) == {int} and not self.having("input").inputs(COUNTING)
         is_written = is_unread and field.inputs(WRITING) & elements(self.read())
-        yield from ["input"] * bool((are_amounts or is_written) and field.is_only_of(CHANGING))
-        yield from ["value"] * bool(are_amounts and is_varied and is_the_only)
+        if (are_amounts or is_written) and field.is_only_of(CHANGING):
+            yield "input"
+        if are_amounts and is_varied and is_the_only:
+            yield "value"
 
     def _as_outcome(self, field: Field) -> Iterator[str]:
         """A field may mark failures if no other one does, and if it marks no read that has an answer."""
@@ -116,10 +116,13 @@ class Accounting(Values):
         words, good = said - {None}, self.beside_answers(field)
         known = {known_meaning(each) for each in words if len(str(each)) > 1 or said == {"Y", "N"}} - {None}
         is_other = field.suggests("remark", "input", "key", "client", "value", "id")
-        is_other |= (
-            bool(self.draft.invocations) and None not in field.asked and len(field.inputs()) > 1
-        )  # known beforehand
-        if self.draft.fields.get("outcome") == () or is_other or (field.is_circumstance and not known):
+        is_known_before = self.draft.invocations and None not in field.asked and len(field.inputs()) > 1
+        if (
+            self.draft.fields.get("outcome") == ()
+            or is_other
+            or is_known_before
+            or (field.is_circumstance and not known)
+        ):
             return
         kind = type(next(iter(words))) if len(types(words)) == 1 else None
         is_flag = kind is bool or (kind is str and len(words) == 2)
@@ -136,7 +139,8 @@ class Accounting(Values):
         are_known = known and not {*map(known_meaning, good)} & {"fail", "info"}
         are_names = len(good) > 1 or all(re.search(r"\d|^.$", str(each)) for each in words)
         are_words = are_words and (known or None not in said) and (are_known or not are_names)
-        yield from ["outcome"] * bool(are_codes or are_words or (kind is bool and False not in good))
+        if are_codes or are_words or (kind is bool and False not in good):
+            yield "outcome"
 
     def _as_identity(self, field: Field) -> Iterator[str]:
         """A field may be the client if its operations never overlap, and the key if values stay within it."""
@@ -155,10 +159,10 @@ class Accounting(Values):
         if field.is_circumstance or (is_sequential and (across or not inside) and self._is_no_chance(len(said))):
             return
         is_phase = len([*groupby(cells)]) == len(said)
-        if any(stem(each) in OFFICIAL or len(self.field(each).inputs()) > 1 for each in keys):
-            is_clear = inside > 1 or (inside and int not in types(said) and not self.determines(client, field.name))
-            yield from ["key"] * bool(is_clear and not across and not is_phase)
-        elif across <= (0 if is_phase and int in types(said) else 1 + inside // 4):
+        is_clear = inside > 1 or (inside and int not in types(said) and not self.determines(client, field.name))
+        has_key = any(stem(each) in OFFICIAL or len(self.field(each).inputs()) > 1 for each in keys)
+        allowed = 0 if has_key or (is_phase and int in types(said)) else 1 + inside // 4
+        if across <= allowed and (not has_key or (is_clear and not is_phase)):
             yield "key"
 
     def _is_no_chance(self, groups: int) -> bool:

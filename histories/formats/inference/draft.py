@@ -12,9 +12,7 @@ class Draft:
 
     def __init__(self, options: Options, known: Reading) -> None:
         self.options, self.format, self.records = options, known.format, known.records
-        self.fields = dict(known.fields)
-        self.units = dict(known.units)
-        self.invocations = known.invocations
+        self.fields, self.units, self.invocations = dict(known.fields), dict(known.units), known.invocations
         self.outcomes: dict[str, dict[str, str]] = {}
         self.answers: dict[str, dict[str, str]] = {}
         self.names: dict[str, str] = {}

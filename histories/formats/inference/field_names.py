@@ -52,9 +52,8 @@ NAMES: Final[dict[str, str]] = {
     "statuscode httpstatus httpcode grpcstatus responsecode code ack acked acknowledged response resp reply answer "
     "output out res ret retval returned",
     "input": "in input inputs arg args argument arguments param params parameters argv request req written wrote sent "
-    "opval "
     + _named(_VALUES, "in input arg param sent write written req request put set")
-    + " payload body amount delta increment addend by step new newvalue",
+    + " opval payload body amount delta increment addend by step new newvalue",
     "output": "out output outputs result results answer returnvalue retval ret return response resp res reply returned "
     + _named(_VALUES, "out output read resp response result reply return returned ret received observed got")
     + " read received observed actual got granted acquired gotlock lockacquired lockgranted obtained locked members "
@@ -105,12 +104,12 @@ CIRCUMSTANCES: Final = words(
 """Fields that say where and how an operation ran. They name no object."""
 
 MAYBE_KEYS: Final = words(
-    "key entity doc document row cell record pk bucket location address addr znode file filename name counter slot set"
+    "key entity doc document row cell record pk bucket location address addr znode file filename name set"
 )
 """Names of keys that may also name something else. They count if no other field is the key, and their values fit."""
 
-THINGS: Final = words("item object obj")
-"""Names of keys that are also names of the values in a queue."""
+THINGS: Final = words("item object obj sent received")
+"""Names of values that are also names of keys or times. They hold values only if some operation has none."""
 
 LISTS: Final = words("args arguments params parameters argv")
 """Names of lists with all arguments of an operation."""

@@ -25,10 +25,8 @@ def infer_fields(draft: Draft, table: Table) -> None:
     search.parts(is_last=True)
     search.swaps()
     search.require_a_model()
-    search.give(
-        "key",
-        [each for each in search.free("key") if None not in each.asked and each.is_thing][: not draft.having("key")],
-    )
+    if not draft.having("key"):
+        search.give("key", [each for each in search.free("key") if each.is_thing and None not in each.asked][:1])
     for field in sorted(search.free(), key=search.fit_as_answer, reverse=True):
         search.account(field)
     began, rest = table.first(draft.having("call")), table.first(draft.having("client", "key", "value", "input"))
@@ -46,11 +44,12 @@ class _Search(Accounting):
             flags = [each for each in self.free(meaning) if types(each.answers()) == {bool}]
             self.give(meaning, flags[: meaning != "swapped" or "cas" in self.present])
         for field in dict.fromkeys((*self.free("outcome"), *(each for each in self.free() if each.stem == "type"))):
-            self.give("outcome", [field] * self._holds_outcomes(field))
+            if self._holds_outcomes(field):
+                draft.give("outcome", field.name)
         errors = self.free("error")
         self.give("error", (f for f in errors if suggested(f.name)["error"] < 1000 or True not in f.answers()))
-        for field in self.free("remark") if not draft.having("outcome", "error") and not self.has_outcomes() else ():
-            self.give("remark", [field] * (len({not failure_in(each) for each in self.table.column(field.name)}) > 1))
+        remarks = [] if draft.having("outcome", "error") or self.has_outcomes() else self.free("remark")
+        self.give("remark", (f for f in remarks if len({not failure_in(v) for v in self.table.column(f.name)}) > 1))
 
     def _holds_outcomes(self, field: Field) -> bool:
         """Whether a field such as `result` says how operations ended, and not what they answered."""

@@ -59,7 +59,8 @@ def _find_function(draft: Draft, columns: Mapping[str, Sequence[Any]]) -> None:
     for _, is_unknown, *_, field in sorted(ranked):  # `op.op` is in `op`, and `request.op` may be `op` in completions
         first = next(iter(draft.having("f")), field)
         is_kin = f"{field}.".startswith(f"{first}.") or first.startswith(f"{field}.")
-        draft.give("f", *[field] * (is_kin or (stem(field) == stem(first) and not is_unknown)))
+        if is_kin or (stem(field) == stem(first) and not is_unknown):
+            draft.give("f", field)
 
 
 def _take_options(draft: Draft, table: Table) -> None:

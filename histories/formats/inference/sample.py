@@ -24,7 +24,7 @@ class Field:
     def __init__(self, name: str, kinds: Sequence[str], asked: list[Any], answered: list[Any]) -> None:
         self.name, self.stem, self.meanings = name, stem(name), suggested(name).keys()
         self.kinds, self.asked, self.answered = kinds, asked, answered
-        self.is_circumstance = not CIRCUMSTANCES.isdisjoint(parts_of(name))
+        self.is_circumstance = not CIRCUMSTANCES.isdisjoint(parts_of(name)) and not self.stem.endswith("key")
         self.is_thing = not THINGS.isdisjoint(parts_of(name)[-1:])
 
     def __bool__(self) -> bool:
@@ -104,12 +104,9 @@ class Sample:
         is_answer = field.suggests("output") and field.stem != "value"
         telling = {"value", "input", "output", "error", "key", *["outcome"] * is_answer}
         names = [suggested(stem(each)).keys() for each in inner]
+        has_parts = any(each & telling and not each & {"amount", "new"} for each in names)
         is_around = len(inner) == 1 and field.suggests("input", "output")  # as in `"request": {"msg": 5}`
-        if (
-            is_around
-            or self.draft.free(inner) != inner
-            or any(n & telling and not n & {"amount", "new"} for n in names)
-        ):
+        if has_parts or is_around or self.draft.free(inner) != inner:
             return False
         if field.stem in ("value", "val") or not self.present <= OPERATIONS.keys() - {"txn"}:
             return field.suggests(*telling)

@@ -52,7 +52,8 @@ class Values(Sample):
         draft.give("key", *[first] * keys)
         draft.give("input", second if keys else first)
         self.leaves = [each for each in self.leaves if each != field.name]
-        self.give("output", [field] * bool(field.answers(READING) - field.inputs(READING)))
+        if field.answers(READING) - field.inputs(READING):
+            draft.give("output", field.name)
         if any(len(each) == 2 + keys for each in field.inputs(PARTS)):
             draft.choose("", [{"expected": second if keys else first, "new": third if keys else second}])
 
@@ -167,7 +168,8 @@ class Values(Sample):
         for name in self.draft.having("value") if not self.draft.invocations else ():
             said = self.field(name).answers({"cas"}) if name not in self.draft.having("expected", "new") else set()
             are_words = is_free and len(said) <= FEW and types(said) == {str} and said.isdisjoint(values)
-            self.draft.give("swapped", *[name] * bool(said and (said <= {False, True} or are_words)))
+            if said and (said <= {False, True} or are_words):
+                self.draft.give("swapped", name)
 
     def unnamed_inputs(self) -> None:
         """Written values under an unknown name. A field is left out if another one shows all its signs, and more."""

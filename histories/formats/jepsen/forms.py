@@ -13,7 +13,7 @@ from ....errors import HistoryError
 from ...event import NemesisEvent
 from ...operation import Value
 from ...value import ATOMS, MAX_DEPTH
-from ..notations.edn import Keyword, Tagged, write
+from ..notations.edn import Keyword, write
 
 _FIELDS = (":process", ":type", ":outcome", ":f", ":key", ":value", ":time", ":index", ":node", ":error")
 
@@ -32,8 +32,6 @@ def value_of(form: Any, depth: int = MAX_DEPTH) -> Value:
         return _sorted(value_of(item, depth - 1) for item in form)
     if isinstance(form, dict):
         return _sorted((value_of(key, depth - 2), value_of(value, depth - 2)) for key, value in form.items())
-    if isinstance(form, Tagged):
-        return form.tag, value_of(form.form, depth - 1)
     return form  # type: ignore[no-any-return]
 
 

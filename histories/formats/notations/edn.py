@@ -19,11 +19,10 @@ Source: the specification at github.com/edn-format/edn, and what Clojure's print
 import math
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass
 from decimal import Decimal
 from fractions import Fraction
 from functools import lru_cache
-from typing import Any, Final, TypeAlias
+from typing import Any, Final, NamedTuple, TypeAlias
 
 from ....errors import HistoryError
 from ...operation import Value
@@ -43,8 +42,7 @@ class Keyword(str):
     __slots__ = ()
 
 
-@dataclass(frozen=True, slots=True)
-class Tagged:
+class Tagged(NamedTuple):
     """A form with a tag: that of `#inst "1985"` is `#inst`."""
 
     tag: str
@@ -152,9 +150,8 @@ class _Reader:
         line, begun = (self.line + self.text.count("\n", 0, each) for each in (place, self.begin))
         if not is_cut_off:
             return HistoryError(f"not EDN: {why}", self.path, line)
-        error = CutOffError(
-            f"cut off: {why}" + f", in the form that begins on line {begun}" * (begun < line), self.path, line
-        )
+        where = f", in the form that begins on line {begun}" if begun < line else ""
+        error = CutOffError(f"cut off: {why}{where}", self.path, line)
         error.begun = begun
         return error
 
@@ -179,8 +176,6 @@ def _collection(opening: str, items: list[Form]) -> Form:
 def _hashable(form: Form) -> Form:
     if isinstance(form, dict):
         return frozenset(map(_hashable, form.items()))
-    if isinstance(form, Tagged):
-        return Tagged(form.tag, _hashable(form.form))
     return tuple(map(_hashable, form)) if isinstance(form, tuple) else form
 
 

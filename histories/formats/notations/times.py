@@ -77,9 +77,8 @@ def unit_of(times: Collection[Any]) -> str:
         raise HistoryError("the times go past midnight, and have no date: write one before them")
     numbers = [time for time in map(_number, times) if isinstance(time, int | float) and abs(time) < 2**64] or [0]
     is_whole = max(numbers) >= 10**11 and not any(time % 1 for time in numbers)  # no seconds, even with a point
-    return unit_between(
-        min(numbers), max(numbers), len(numbers), fractions=float in map(type, numbers) and not is_whole
-    )
+    has_fractions = float in map(type, numbers) and not is_whole
+    return unit_between(min(numbers), max(numbers), len(numbers), fractions=has_fractions)
 
 
 def unit_between(least: float, largest: float, count: int, *, fractions: bool = False) -> str:
@@ -108,9 +107,8 @@ def nanoseconds(time: Any, unit: int) -> int:
 
 def span(duration: Any, unit: int) -> int:
     """How many nanoseconds the duration has: a number of units, or a text such as `1m2.5s` or `0:01:02.5`."""
-    text = (
-        re.sub(r"^(\d+):(\d\d):(\d\d(?:\.\d+)?)$", r"\1h\2m\3s", duration.strip()) if isinstance(duration, str) else ""
-    )
+    text = duration.strip() if isinstance(duration, str) else ""
+    text = re.sub(r"^(\d+):(\d\d):(\d\d(?:\.\d+)?)$", r"\1h\2m\3s", text) if ":" in text else text
     if not (parts := _SPAN.fullmatch(text)):
         return nanoseconds(duration, unit)
     return sum(round(Decimal(number) * _LONG[name]) for number, name in re.findall(r"([\d.]+)(\D+)", parts[1].lower()))

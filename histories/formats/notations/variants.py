@@ -94,10 +94,8 @@ def _variant(field: str, name: str, held: Any) -> Any:
     if field in ("event", "type", "kind", "phase") and ((opens := normal(name)[0] in INVOKE) or known_meaning(name)):
         return {"type": name, **without_variants({"op" if opens else "result": held})}
     if field in _OPERATION and operation(name) in OPERATIONS:
-        return {
-            "op": name,
-            **(held if isinstance(held, dict) else {"args" if isinstance(held, list) else "input": held}),
-        }
+        inputs = held if isinstance(held, dict) else {"args" if isinstance(held, list) else "input": held}
+        return {"op": name, **inputs}
     return {name: held}
 
 
