@@ -9,6 +9,9 @@ from ...histories.quick_dataclasses import replace
 from ..checker import Budget
 from .engines.meter import Limits
 
+BETWEEN_LOOKS: Final = 32
+"""Number of steps of a search in Python between two readings of the clock, each of which takes as long as a step."""
+
 
 class Clock:
     """Counts down the time of a budget, from when it is made.

@@ -83,31 +83,29 @@ class _Accounts(Struct, frozen=True):
 
     def step(self, state: State, operation: Operation) -> tuple[Step, ...]:
         accounts = {account[0]: account for account in cast("tuple[Account, ...]", state)}
-
-        def account(name: Value) -> Account:
-            return accounts.get(name) or (
-                (name, 0, 0) if self.balance is None else (name, self.first.get(name, self.balance), None)
-            )
-
+        known = len(accounts)
         if operation.f == "hold":
             return ((ANY, _state({name: (name, held, None) for name, held in cast("Held", operation.input)})),)
         if operation.f == "read":
             if operation.outcome != "ok":
                 return ((ANY, state),)
             for name, found in _found(operation):
-                _, held, least = account(name)
+                _, held, least = accounts.get(name) or self._unused(name)
                 if found != held if least is None else found - held + least < 0 and not self.overdraft:
                     return ()
                 accounts[name] = name, found, None
-            return ((ANY, _state(accounts)),)
+            return ((ANY, _state(accounts, known)),)
         for name, change in _changes(operation):
-            _, held, least = account(name)
+            _, held, least = accounts.get(name) or self._unused(name)
             if change < 0 and operation.f == "transfer" and not self.overdraft:
                 if least is None and held + change < 0:
                     return ()
                 least = None if least is None else min(least, held + change)
             accounts[name] = name, held + change, least
-        return ((ANY, _state(accounts)),)
+        return ((ANY, _state(accounts, known)),)
+
+    def _unused(self, name: Value) -> Account:
+        return (name, 0, 0) if self.balance is None else (name, self.first.get(name, self.balance), None)
 
     def program(self, operation: Operation) -> Sequence[Instruction]:
         """Each account is a cell, and so is whether it is known, if it was not at first."""
@@ -187,7 +185,10 @@ def anomaly(
     return unnamed(culprit, kept, operations)
 
 
-def _state(accounts: Mapping[Value, Account]) -> State:
+def _state(accounts: Mapping[Value, Account], in_order: int = 0) -> State:
+    """The accounts in the order of their names, in which the first so many are already."""
+    if len(accounts) == in_order:
+        return tuple(accounts.values())
     return tuple(sorted(accounts.values(), key=lambda account: repr(account[0])))
 
 

@@ -174,12 +174,11 @@ class Model:
         None: it cannot. The output of an operation whose outcome is not `ok` is unknown, and matches all.
         """
         steps = self.step(state, operation)
-        if operation.outcome == "ok":
-            output = operation.output
-            steps = tuple(step for step in steps if step[0] is ANY or self.agrees(output, step[0]))
-        if len(steps) == 1:
-            return (steps[0][1],)
-        return tuple({canonical(following): following for _, following in steps}.values())
+        following = []
+        for output, reached in steps:
+            if output is ANY or operation.outcome != "ok" or self.agrees(operation.output, output):
+                following.append(reached)
+        return tuple(following if len(following) < 2 else {canonical(each): each for each in following}.values())
 
 
 def _require_hash(state: object) -> None:

@@ -87,7 +87,7 @@ class _Search:
         self.object = [objects.setdefault(model.partition(each), len(objects)) for each in self.operations]
         self.table = Table(model, STATES)
         self.code = [self.table.code(operation) for operation in self.operations]
-        self.call = [operation.call for operation in self.operations]
+        self.turn = [(operation.call, -number) for number, operation in enumerate(self.operations)]
         self.pure = [model.is_read(operation) for operation in self.operations]
         self.start = (*starts, *[self.table.state((model.initial,))] * len(objects))
         number_of = {operation.index: number for number, operation in enumerate(self.operations)}
@@ -100,9 +100,12 @@ class _Search:
 
     def run(self, deadline: float | None, limit: int) -> Found:
         seen: set[tuple[int, ...]] = set()
-        stack: list[tuple[tuple[int, ...], _Order]] = [(self.start, None)]
+        stack: list[Iterator[tuple[tuple[int, ...], _Order]]] = [iter([(self.start, None)])]
         while stack:
-            configuration, order = self.settled(*stack.pop())
+            if (chosen := next(stack[-1], None)) is None:
+                stack.pop()
+                continue
+            configuration, order = self.settled(*chosen)
             if configuration in seen:
                 continue
             if all(map(int.__ge__, configuration, self.goals)):
@@ -112,7 +115,7 @@ class _Search:
             if deadline is not None and monotonic() > deadline:
                 return Found(reason="the time is used up")
             seen.add(configuration)
-            stack += [(self.after(configuration, each), (each, order)) for each in self.choices(configuration)]
+            stack.append(self.choices(configuration, order))
         return Found()
 
     def settled(self, configuration: tuple[int, ...], order: _Order) -> tuple[tuple[int, ...], _Order]:
@@ -134,13 +137,13 @@ class _Search:
             return False
         return self.enabled(now, number) and self.step(now, number) != NOWHERE
 
-    def choices(self, now: Sequence[int]) -> Iterator[int]:
-        """What may come next, the earliest call last."""
+    def choices(self, now: Sequence[int], order: _Order) -> Iterator[tuple[tuple[int, ...], _Order]]:
+        """What may come next, the earliest call first. A step is taken only when it is asked for."""
         heads = [head for head, end in zip(now, self.ends, strict=False) if head < end]
-        for number in sorted(heads, key=self.call.__getitem__, reverse=True):
+        for number in sorted(heads, key=self.turn.__getitem__):
             possible = self.enabled(now, number) and self.step(now, number) != NOWHERE
             if possible and not (self.needs and self.needs.takes_away(now, number)):
-                yield number
+                yield self.after(now, number), (number, order)
 
     def enabled(self, now: Sequence[int], number: int) -> bool:
         return number not in self.before or all(now[self.process[each]] > each for each in self.before[number])

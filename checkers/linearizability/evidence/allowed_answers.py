@@ -9,7 +9,7 @@ from ....histories.operation import Operation
 from ...models.model import ANY, Model, State
 from ...models.values import canonical, same
 from ..prepare import relevant
-from ..remaining_budget import Clock
+from ..remaining_budget import BETWEEN_LOOKS, Clock
 
 MOST: Final = 8
 """Maximum number of answers that are reported."""
@@ -19,9 +19,6 @@ WORK: Final = 20_000
 
 HOPELESS: Final = 4
 """The search goes breadth first, and ends early if at its pace it would need this many times as many steps."""
-
-BETWEEN_LOOKS: Final = 32
-"""Number of steps between two readings of the clock, each of which takes as long as a step."""
 
 LONGEST: Final = 2_000
 """Maximum number of operations of an object whose answers are searched."""

@@ -1,11 +1,14 @@
 """Computes the states that an object can have had just before a violation."""
 
+from collections import deque
+from itertools import count
 from typing import Final
 
+from ....histories.operation import Operation
 from ...models.model import Model, State
 from ...models.values import canonical
 from ...verdict import Evidence
-from ..remaining_budget import Clock
+from ..remaining_budget import BETWEEN_LOOKS, Clock
 
 MOST: Final = 8
 """How many states are worth telling."""
@@ -28,18 +31,25 @@ def states_before(model: Model, evidence: Evidence, clock: Clock) -> tuple[State
     before = [sum(1 << place for place, each in enumerate(others) if each.precedes(operation)) for operation in others]
     found: dict[object, State] = {}
     seen: set[object] = set()
-    work: list[tuple[int, State]] = [(0, model.initial)]
-    while work:
-        done, state = work.pop()
-        form = canonical(state)
-        if (done, form) in seen:
-            continue
-        seen.add((done, form))
-        if len(found) > MOST or len(seen) * len(others) > WORK or clock.spent():
+    reached: set[int] = set()
+    work: deque[tuple[int, State, Operation | None]] = deque([(0, model.initial, None)])
+    for steps in count():
+        if not work:
+            break
+        if len(found) > MOST or len(seen) * len(others) > WORK or (steps % BETWEEN_LOOKS == 0 and clock.spent()):
             return ()
-        if not required & ~done:
-            found[form] = state
-        for place, operation in enumerate(others):
-            if not done >> place & 1 and not before[place] & ~done:
-                work += [(done | 1 << place, following) for following in model.after(state, operation)]
-    return tuple(found.values()) if len(found) <= MOST else ()
+        done, earlier, last = work.pop()
+        for state in (earlier,) if last is None else model.after(earlier, last):
+            if (done, form := canonical(state)) in seen:
+                continue
+            seen.add((done, form))
+            if not required & ~done:
+                found[form] = state
+            for place, operation in enumerate(others):
+                if not done >> place & 1 and not before[place] & ~done:
+                    # Another order of the same operations often gives the same state. It waits, so that a search that
+                    # is too large finds this out in few steps.
+                    more = done | 1 << place
+                    (work.appendleft if more in reached else work.append)((more, state, operation))
+                    reached.add(more)
+    return tuple(found.values()) if len(found) <= MOST and len(seen) * len(others) <= WORK else ()
