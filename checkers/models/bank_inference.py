@@ -5,7 +5,7 @@
 
 from collections.abc import Mapping, Sequence, Set
 from functools import partial
-from typing import Final, TypeAlias, cast
+from typing import Any, Final, TypeAlias, cast
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -200,6 +200,7 @@ def _plain(operation: Operation) -> Operation:
         return operation
     answer, asked = operation.output, operation.input
     if isinstance(answer, tuple):
+        answer = tuple(map(_pair, answer))
         if not all(isinstance(each, tuple) and len(each) == 2 for each in answer):
             names = asked if isinstance(asked, tuple) and len(asked) == len(answer) else range(len(answer))
             answer = tuple(zip(names, answer, strict=True))
@@ -208,6 +209,13 @@ def _plain(operation: Operation) -> Operation:
             return replace(operation, output=tuple([(_account(name), held) for name, held in pairs]))
     what = f"operation {operation.index}: the output of a read is what each account holds"
     raise HistoryError(f"{what}, not {operation.output!r}")
+
+
+def _pair(row: Any) -> Value:
+    """Account and balance of a row such as `{"id": 3, "balance": 10}`; anything else as it is."""
+    is_map = type(row) is tuple and len(row) == 2 and all(type(each) is tuple and len(each) == 2 for each in row)
+    names = [stem(str(name)) for name, _ in row] if is_map else []
+    return cast(Value, (row[names[0] == "balance"][1], row[names.index("balance")][1]) if "balance" in names else row)
 
 
 def _account(name: Value) -> Value:

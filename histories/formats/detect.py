@@ -66,13 +66,13 @@ def detect(path: str, data: bytes) -> str:
             raise HistoryError("results of Jepsen are in none of the known formats: name its history.edn", path, number)
         return "jepsen"
     from .jepsen.log import LINE
-    from .notations.records import Records, beginning, is_yaml
+    from .notations.records import Records, beginning, fields_of, is_yaml
 
     if is_yaml(text):
         return "records"
     if not first and any(map(LINE.search, re.findall(r"(?m)^.*:(?:invoke|ok|fail|info)\s.*", text))):
         return "jepsen-log"
-    fields = {str(name) for record in beginning(data) for name in record}
+    fields = {name for record in beginning(data) for name, _ in fields_of(record)}
     if len(fields) <= 2 and text.startswith("{"):  # one large object, or a fault that the reader can name
         fields = {*next(iter(source := Records(path, data)), ())}
         if source.torn:

@@ -72,7 +72,7 @@ _WORDS: Final = {
     "completion done end ended finish finished ack acked acknowledged committed commit applied stop stopped exit "
     "exited executed accepted stored swapped true yes y found hit created updated written deleted acquired granted "
     "released unlocked removed noerror noerr good passed fulfilled confirmed persisted saved served incremented "
-    "exchanged erased",
+    "exchanged erased 00000",
     "fail": "rejected reject refused aborted abort notapplied notstored rollback rolledback fail failed failure "
     "conflict mismatch preconditionfailed invalidargument failedprecondition alreadyexists permissiondenied "
     "unauthenticated outofrange version versionmismatch versionconflict wrongversion staleversion badversion "

@@ -58,6 +58,9 @@ def test_python_has_the_reading_and_the_question(tmp_path: Path) -> None:
         ("op,value,final write,1,aye write,2,nay read,1,aye", "outcome=final", "none=final"),
         ("op,value,error enq,1, enq,2, deq,,connection_refused deq,2,", "refused=info", "refused=fail"),
         ("op,value,error enq,1, enq,2, deq,,zork deq,2,", "zork=info", "zork=fail"),
+        ("op,value,ok,timed_out put,1,false,false get,1,true,false", "false=info", "false=fail"),
+        ("op,value,error put,1,rolled_back_with_an_error get,1,", "error=info", "error=fail"),
+        ("op,arg,out put,1, get,,x1x get,,x2x get,,x3x get,,x4x get,,x5x", "<all>=info", "<all>=value"),
         ("op,value read,0 write,1", "0=null", "0=value"),
         ("op,zork inc,1 decr,0 inc,0", "none=zork", "output=zork"),
         ("op,value,zork write,1,aye write,2,nay read,1,aye", "outcome=zork", "none=zork"),
@@ -113,6 +116,12 @@ def test_questions(text: str, valid: str, invalid: str, tmp_path: Path, capsys: 
         ("op,request.msg,response.msg enq,1, enq,2, deq,,{}", "", 1, 2),
         ('op,args,out read,[],"[5,5]" transfer,"[{{""from"":0,""to"":1,""amount"":2}}]", read,[],"[3,{}]"', "", 7, 5),
         ("op,value,received write,1,1001 write,2,1002 read,{},1003", "", 2, 1),
+        ("op,arg,result append,ab, append,c, get,,b'{}'", "", "abc", "ab"),
+        ("op,arg,result put,1, put,2, get,,Optional[2] get,,Optional[{}]", "", 2, 1),
+        ("op,arg,result get,,[] put,1, put,2, get,,[[2]] get,,[[2]] get,,[{}]", "", [2], ""),
+        ("op,value,sqlstate put,1,00000 put,2,08007 put,3,00000 get,{},00000", "--answers 08007=fail", 3, 2),
+        ("op,value,grpc_code put,1,0 put,2,9 get,{},0", "--answers 9=fail", 1, ""),
+        ('op,value,swapped put,1, cas,"[1,2]",{} get,2,', "", 1, 0),
         ("op,value save,1 save,2 current,{}", "", 2, 1),
         ("op,item_key,value put,a,1 put,b,2 get,b,2 get,a,{}", "", 1, ""),
         ("op,value,result write,40, incr,,41 getset,7,{}", "", 41, 40),
@@ -139,6 +148,33 @@ def test_completions_may_name_the_operation_in_another_place(tmp_path: Path) -> 
     ]
     (tmp_path / "history").write_text("\n".join(json.dumps({"client": 0, **each}) for each in events))
     assert [(each.f, each.input, each.outcome) for each in splitbrain.load(tmp_path / "history")] == [("put", 1, "ok")]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "a.client,a.op,a.value,a.start,a.end\n0,put,x;y;,1,2\n1,get,x;y;,3,4",
+        "client=0 op=put value=x;y; start=1 end=2\nclient=1 op=get value=x;y; start=3 end=4",
+        '{"op": "put", "in": "x;y;", "start": {"nanos": 1, "seconds": 0}, "end": {"nanos": 2, "seconds": 0}}\n'
+        '{"op": "get", "out": {"type": "Buffer", "data": [120, 59, 121, 59]}, "start": 3, "end": 4}',
+        "\n".join(
+            json.dumps({"client": time // 3, "type": kind, "op": f, "value": "x;y;", "time": [0, time]})
+            for time, kind, f in ((3, "start", "get"), (4, "end", "get"), (1, "start", "put"), (2, "end", "put"))
+        ),
+    ],
+)
+def test_values_and_times_come_out_whole(text: str, tmp_path: Path) -> None:
+    (tmp_path / "history").write_text(text)
+    put, get = splitbrain.load(tmp_path / "history")
+    assert (put.input, get.output, put.invoked, get.completed) == ("x;y;", "x;y;", 1, 4)
+
+
+def test_balances_may_be_rows_of_a_query(tmp_path: Path) -> None:
+    for code, last in enumerate((7, 5)):
+        reads = [[{"id": 0, "balance": a}, {"balance": b, "id": 1}] for a, b in ((5, 5), (3, last))]
+        steps = ("read", reads[0]), ("transfer", [0, 1, 2]), ("read", reads[1])
+        records = [{"op": f, "value": value, "start": 2 * n, "end": 2 * n + 1} for n, (f, value) in enumerate(steps)]
+        assert splitbrain.check(splitbrain.History.from_records(records)).validity == ("valid", "invalid")[code]
 
 
 def test_a_vague_name_beside_a_read_is_no_read(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

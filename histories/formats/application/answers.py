@@ -1,5 +1,6 @@
 """Replaces the words in answers by their meanings."""
 
+import re
 from array import array
 from collections.abc import Iterator, Set
 from contextlib import suppress
@@ -97,6 +98,11 @@ class Answers:
         """Whether only integers are written, if anything is."""
         return {*map(type, self.written)} <= {int}
 
+    def is_written(self, value: Any) -> bool:
+        """Whether the value was written, or is a text that begins with an appended one."""
+        ends = range(1, min(len(value), 200)) if type(value) is str and "append" in self.names.values() else ()
+        return value in self.written or any(value[:end] in self.written for end in ends)
+
     def decoded(self, answer: Any) -> Any:
         """The written value that the answer spells in another way, such as 5 for `b'5'`; else the answer itself."""
         if type(answer) is tuple and self.written >= {*answer}:  # the elements of a set, and no bytes
@@ -104,7 +110,7 @@ class Answers:
         for each in _spellings(answer):
             if type(each) is str and each.removeprefix("-").isdecimal() and len(each) < 20 and self.are_numbers:
                 return int(each)
-            if type(each) in (int, str, float) and (each in self.written or (type(each) is int and self.are_numbers)):
+            if type(each) in (int, str, float) and (self.is_written(each) or (type(each) is int and self.are_numbers)):
                 return each
         return tuple(map(self.decoded, answer)) if type(answer) is tuple else answer
 
@@ -183,17 +189,19 @@ def _with_one_key(history: History) -> History:
 
 
 def _spellings(answer: Any) -> Iterator[Any]:
-    """The values that the answer may spell: as a text, a literal, bytes, base64, or a body of JSON."""
+    """The values that the answer may spell: as a text, a literal, bytes, base64, JSON, or one row of a query."""
     from ast import literal_eval
     from binascii import a2b_base64
 
     if type(answer) is int:
         yield str(answer)
-    if type(answer) is tuple and answer:
+    if type(answer) is tuple and len(answer) == 1 and type(answer[0]) is tuple and len(answer[0]) == 1:
+        yield answer[0][0]
+    elif type(answer) is tuple and answer:
         with suppress(ValueError, TypeError):
             yield bytes(answer).decode()
     if type(answer) is str:
-        yield answer.strip()
+        yield re.sub(r"^(?:Optional|Some)[(\[]\"?(.*?)\"?[)\]]$", r"\1", answer.strip())
         with suppress(ValueError, SyntaxError, RecursionError, MemoryError, msgspec.DecodeError):
             found = literal_eval(answer) if answer.startswith(("b'", 'b"', "'")) else msgspec.json.decode(answer)
             if isinstance(found, dict):

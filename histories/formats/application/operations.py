@@ -41,11 +41,14 @@ class Cells:
 
     def asked(self, *meanings: str) -> list[Any]:
         """The values in the records of the invocations."""
-        return picked(self.table.first(self.fields(*meanings), self._used), self.layout.asked)
+        return self._picked(self.fields(*meanings), self.layout.asked)
 
     def answered(self, *meanings: str) -> list[Any]:
         """The values in the records of the completions."""
-        return picked(self.table.first(self.fields(*meanings), self._used), self.layout.answered)
+        return self._picked(self.fields(*meanings), self.layout.answered)
+
+    def _picked(self, fields: list[str], rows: Sequence[int | None]) -> list[Any]:
+        return picked(self.table.first(fields, self._used), rows) if fields else [None] * len(rows)
 
     def marked(self, meaning: str) -> Iterator[tuple[int, Any]]:
         """The operations that have a value with this meaning, and that value."""
@@ -116,7 +119,10 @@ def _history(cells: Cells) -> History:
         outputs[row] = (outputs[row], version) if cells.kinds[row] in READING else True
     ends = zip(layout.invoked, layout.completed, outcomes, strict=True)
     completed = [call if end is None and outcome == "fail" else end for call, end, outcome in ends]
-    everyone = [*map(_client, table.joined(cells.fields("client") or cells.fields("id")), range(len(table.lines)))]
+    everyone = table.joined(cells.fields("client") or cells.fields("id"))
+    everyone = [
+        each if type(each) is int and abs(each) < 2**63 else _client(each, n) for n, each in enumerate(everyone)
+    ]
     clients = picked(everyone, layout.asked)
     named = table.joined(cells.fields("key"))
     both = zip(picked(named, layout.asked), picked(named, layout.answered), strict=True)
@@ -127,14 +133,14 @@ def _history(cells: Cells) -> History:
     given: dict[str, Sequence[Any]] = {
         "process": clients,
         "f": cells.f,
-        "key": [key if type(key) is str else key_of(key) for key in keys],
+        "key": [key if key is None or type(key) is str else key_of(key) for key in keys],
         "input": cells.inputs(),
         "output": [v if how == "ok" or own else None for v, how, own in zip(outputs, outcomes, stated, strict=True)],
         "outcome": outcomes,
         "invoked": layout.invoked,
         "completed": completed,
         "node": [None if node is None else text_of(node) for node in cells.asked("node")],
-        "error": [None if is_blank(error) or error in ("OK", "ok") else text_of(error) for error in cells.errors()],
+        "error": [None if each in (None, "OK", "ok") or is_blank(each) else text_of(each) for each in cells.errors()],
         "line": picked(table.lines, layout.asked),
         "last line": picked(table.lines, layout.answered),
     }

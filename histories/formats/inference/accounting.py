@@ -132,7 +132,11 @@ class Accounting(Values):
             return
         if not kind or (len(said) == 1 and not (kind is str and known & {"fail", "info"})):
             return
-        if (said & {None, 0} or kind is bool) and not any(good) and (kind is not int or len(said) <= 3):
+        if (
+            (said & {None, 0} or kind is bool)
+            and not any(good)
+            and (kind is not int or len(said) <= 3 or not field.inputs())
+        ):
             yield "error"
         are_codes = kind is int and len(good) <= 1 and (all(map(known_meaning, said)) or words == {0, 1})
         are_words = kind is str and len(said) <= FEW and (is_flag or None not in good) and good != said

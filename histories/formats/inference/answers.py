@@ -114,25 +114,28 @@ class _Search(Answers):
     def spelling(self, f: str) -> None:
         """Clients get texts or bytes from many servers, and record them as they are: `"5"` where 5 was written."""
         is_answering = self.names[f] in READING or self.is_sum(f)
-        if not is_answering or not self.kinds & CHANGING or self.kinds & {"append", "transfer"}:
+        if not is_answering or not self.kinds & CHANGING or "transfer" in self.kinds:
             return
         lists = (each for each in self.read if type(each) is tuple and self.kinds & {"add", "drain"})
         is_plain = types(self.said[f] - {None}) <= {int}
         if is_plain if self.counts else not all(map(self.written.isdisjoint, chain([self.read], lists))):
             return
-        other = {each for each in sorted(filter(None, self.said[f]), key=repr)[:50] if self.decoded(each) != each}
+        found = sorted(filter(None, self.said[f]), key=repr)[:50]
+        other = {each for each in found if not self.is_written(each) and self.decoded(each) != each}
         number = sum(self.values[each] in other for each in self.of(f, self.columns.output))
         is_clear = number > 1 or self.counts or "b'" in str(other)  # a single answer may be a fault of the system
         if other and self.decide(f, ALL, ["decoded"] if is_clear else ["value", "decoded"]) == "decoded":
             self.said[f] = {*map(self.decoded, self.said[f])}
+        elif not self.counts and len(texts := [v for v in found if type(v) is str and not _known(v)]) > _FEW:
+            self.decide(f, ALL, ["value"] if any(map(self.is_written, texts)) else ["value", "info"])
 
     def previous(self, f: str) -> None:
         """A change may answer the value that it replaced."""
         kind, said = self.names[f], self.said[f]
         may_tell = kind in ("write", "put", "cas", "inc", "add") and not self.has_lists
         values = {each for each in said - {None} if type(each) is not bool and not _known(each)} if may_tell else set()
-        if kind == "compare-exchange" and types(said - {None}) == {bool}:
-            self.rename(f, "cas")
+        if kind == "compare-exchange" and types(said - {None}) <= {bool}:
+            self.rename(f, *(["cas"] if bool in types(said) else [kind, "cas"]))
         elif 0 in values and self.is_sum(f) and "decr" not in self.kinds:
             grows = all(type(each) is not int or each > 0 for each in self.inputs(f))
             self.rename(f, kind, *["fetch-add"] * grows)
@@ -190,6 +193,8 @@ class _Search(Answers):
         if value is None:
             return ["value"] if nothing == "null" or self.draft.format.startswith("jepsen") else [nothing]
         nothing = "info" if "transfer" in self.kinds else nothing  # a bank always has balances
+        if value == () and ALL in self.draft.answers.get(f, ()) and tuple not in types(self.said[f] - {()}):
+            return [nothing]  # a query that found no row
         has_texts = self.draft.having("found") or "append" in self.kinds or self.kinds <= {"get", "put", "delete"}
         if type(value) is not str and takes and value != 1:
             return ["null", "value"] if type(value) is int and not value else ["null"]

@@ -151,7 +151,7 @@ def suggested(field: str) -> Mapping[str, int]:
         return suggested(".".join((*outer, first, "_".join(rest))))  # a table has `request_key` for `request.key`
     if not found and re.search("(?:^err|error|exception|fail(?:ure)?)(?:reason|msg|message|text|type|kind)?$", name):
         found = {"error": 1000}
-    if not found and re.search("(?:op|operation|completion|call|final)(?:status|outcome)$", name):
+    if not found and re.search("(?:status|outcome|code|sqlstate)$", name):
         found = {"outcome": 1000}
     if not found and head(field) not in ("lock", "item", "user"):  # `lock_id` may name a request, `item_id` a value
         found = {meaning: 1000 for meaning in ("client", "key", "node") if head(field) in RANKS[meaning]}

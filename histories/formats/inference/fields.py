@@ -41,7 +41,8 @@ class _Search(Accounting):
         draft = self.draft
         for meaning in ("found", "swapped", "unknown"):  # `found=ok` still says whether writes were done
             draft.give("outcome", *(f for f in named("outcome", draft.having(meaning)) if "output" not in suggested(f)))
-            flags = [each for each in self.free(meaning) if types(each.answers()) == {bool}]
+            flags = [each for each in self.free(meaning) if each.answers() and each.answers() <= {False, True}]
+            flags = [each for each in flags if meaning != "unknown" or bool in types(each.answers())]
             self.give(meaning, flags[: meaning != "swapped" or "cas" in self.present])
         for field in dict.fromkeys((*self.free("outcome"), *(each for each in self.free() if each.stem == "type"))):
             if self._holds_outcomes(field):
@@ -57,7 +58,9 @@ class _Search(Accounting):
         known = {*map(known_meaning, said)}
         if not field.suggests("output"):
             is_weak = field.stem in ("state", "type", "kind", "event", "msg", "message", "op", "action")
-            return tuple not in types(said) and (not is_weak or "ok" in known or self.is_surely_outcome(field))
+            is_weak |= suggested(field.name).get("outcome") == 1000  # only by the end of its name
+            has_success = "ok" in known or (0 in said and field.stem.endswith(("code", "status")))
+            return tuple not in types(said) and (not is_weak or has_success or self.is_surely_outcome(field))
         is_written = any(said & f.inputs(CHANGING) - {True} for f in others if f.suggests("input", "value", "new"))
         if not said or is_written or int in types(each for each in read if each == 1):  # a set takes 1 for true
             return False

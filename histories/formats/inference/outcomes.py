@@ -96,9 +96,10 @@ class _Column:
             return ["fail"] if kind in REFUSABLE or type(value) is int else ["info", "ok", "fail"]
         if known == "fail" and self.meaning != "error" and value in self.timed_out and not is_read:
             return ["fail", "info"]
-        is_refusal = re.search("(?i)condition|conflict|mismatch|abort|reject|refus", str(value))
+        is_refusal = re.search("(?i)condition|conflict|mismatch|abort|reject|refus|roll.*back", str(value))
         is_no = kind in REFUSABLE | {"txn"} and str(value).lower() in ("false", "no", "n") and not has_errors
-        if known == "info" and ((is_refusal and kind in CHANGING | TAKING) or is_no):
+        has_no_timeouts = value is False and self.draft.having("unknown")  # they have a field of their own
+        if known == "info" and (((is_refusal or has_no_timeouts) and kind in CHANGING | TAKING) or is_no):
             return ["info", "fail"]
         return ["ok", known] if known != "ok" and is_proven and is_read else [known]
 
@@ -109,4 +110,7 @@ class _Column:
         is_past = len(parts) == 1 and parts[0].endswith("ed") and parts[0].startswith(f.lower()[:3])
         is_named = "ok" in parts or is_past or operation(str(value)) == operation(f) or value in self.visible
         is_own = is_named and {each for each in hopeful if (f, each) in self.seen} == {value}
-        return is_own or (hopeful == {value} and len(self.seen) > 1)
+        is_zero = (
+            type(value) is int and value == 0 and self.words - {0, 1, None} and self.words <= {None, *range(200)}
+        )  # not HTTP
+        return is_own or bool(is_zero) or (hopeful == {value} and len(self.seen) > 1)

@@ -14,20 +14,21 @@ from ...event import NemesisEvent
 from ...operation import Value
 from ...value import ATOMS, MAX_DEPTH
 from ..notations.edn import Keyword, write
+from ..vocabulary import words
 
-_FIELDS = (":process", ":type", ":outcome", ":f", ":key", ":value", ":time", ":index", ":node", ":error")
+_FIELDS = {f":{name}": name for name in words("process type outcome f key value time index node error")}
 
 
 def value_of(form: Any, depth: int = MAX_DEPTH) -> Value:
     """The form as a value. Raises `HistoryError` if it is nested too deeply."""
+    if type(form) is Keyword:
+        return form[1:]
     if type(form) in ATOMS:
         return form  # type: ignore[no-any-return]  # mypy does not narrow by membership
     if depth == 0:
         raise HistoryError(f"a value is nested deeper than {MAX_DEPTH}: use a flatter one")
     if isinstance(form, tuple | list):
         return tuple([item if type(item) in ATOMS else value_of(item, depth - 1) for item in form])
-    if isinstance(form, Keyword):
-        return form[1:]
     if isinstance(form, frozenset | set):
         return _sorted(value_of(item, depth - 1) for item in form)
     if isinstance(form, dict):
@@ -40,7 +41,10 @@ def record_of(fields: dict[Any, Any]) -> dict[str, Any]:
 
     Raises `HistoryError`.
     """
-    found: dict[str, Any] = {name[1:]: value_of(fields[name]) for name in _FIELDS if name in fields}
+    found: dict[str, Any] = {}
+    for name, value in fields.items():
+        if ours := _FIELDS.get(name):
+            found[ours] = value if type(value) in ATOMS else value_of(value)
     found["type"] = found.pop("outcome", None) or found.get("type")
     if type(fields.get(":value")) is Keyword and found["type"] in ("fail", "info") and found.get("error") is None:
         found["error"] = found["value"]

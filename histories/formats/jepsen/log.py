@@ -23,7 +23,7 @@ from ..vocabulary import NEMESIS
 from .forms import record_of, text_of, value_of
 
 LINE: Final = re.compile(
-    r"""(?:^|(?<=\s)) (?: (-?[0-9]{1,18}|:nemesis)\s+ | (:?[A-Za-z][\w.-]*|"[\w.-]+")\t )
+    r"""(?<!\S) (?: (-?[0-9]{1,18}|:nemesis)\s+ | (:?[A-Za-z][\w.-]*|"[\w.-]+")\t )
         :(invoke|ok|fail|info)\s+ :(\S+) (?:\s+(.*))? $""",
     re.VERBOSE,
 )

@@ -38,7 +38,8 @@ _JOINED: Final = re.compile(
 """How a text begins that has several printed records in one line, or one in several lines."""
 
 _PAIR: Final = re.compile(
-    r"""(?<![\w.-])([A-Za-z_][\w.-]*)=(?!>)("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|\[[^\]]*\]|\([^)]*\)|\{[^}]*\}|<[^<>]*>|[^\s,;)\]}]*)"""
+    r"""(?<![\w.-])([A-Za-z_][\w.-]*)=(?!>)("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|\[[^\]]*\]+|\([^)]*\)|\{[^}]*\}|<[^<>]*>"""
+    r"""|(?:\w+(?:\(\S*\)|\[\S*\])|[^\s,;)\]}]|;(?![\w.-]+=))*)"""
 )
 _from_json: Final = json.JSONDecoder().raw_decode
 
@@ -105,9 +106,12 @@ def in_line(text: str, at: int = 0, notation: re.Pattern[str] = LOGGED) -> tuple
 
 def _assembled(objects: list[Record], words: str, *, is_object: bool) -> list[Record]:
     """The records of a line, each with the pairs and words around it. Objects with other fields are parts of one."""
-    pairs = [(name, _value(text)) for name, text in _PAIR.findall(words)]
-    names = [name for name, _ in pairs]
-    if len(names) - len({*names}) >= _FEWEST:  # several records, each of which begins with the same name
+    texts = _PAIR.findall(words)
+    names = [name for name, _ in texts]
+    are_several = len(names) - len({*names}) >= _FEWEST
+    are_separated = are_several or 2 * words.count("; ") >= len(names) - 1  # else a semicolon is part of its value
+    pairs = [(name, _value(text.removesuffix(";") if are_separated else text)) for name, text in texts]
+    if are_several:  # each record begins with the same name
         first = next(name for name in names if names.count(name) > 1)
         begins = [place for place, name in enumerate(names) if name == first]
         objects += [nested(dict(pairs[begin:end])) for begin, end in pairwise((*begins, len(pairs)))]

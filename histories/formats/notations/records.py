@@ -78,7 +78,7 @@ def beginning(data: bytes) -> list[Record]:
 def are_operations(records: Sequence[Record]) -> bool:
     """Whether some of the first records name an operation, and a time or an invocation."""
     for record in records[:BEGINNING]:
-        fields = [*_fields(without_variants(record))]
+        fields = [*fields_of(without_variants(record))]
         texts = [value for _, value in fields if isinstance(value, str)]
         is_named = any("f" in suggested(name) and isinstance(value, str | int) for name, value in fields)
         is_known = any(operation(each) in OPERATIONS for each in texts if len(each) < 30)
@@ -90,10 +90,11 @@ def are_operations(records: Sequence[Record]) -> bool:
     return False
 
 
-def _fields(record: Record, outer: str = "") -> Iterator[tuple[str, Any]]:
+def fields_of(record: Record, outer: str = "") -> Iterator[tuple[str, Any]]:
+    """The name and the value of each field, nested ones too."""
     for name, value in record.items():
         is_inner = isinstance(value, dict) and outer.count(".") < 2
-        yield from _fields(value, f"{outer}{name}.") if is_inner else [(f"{outer}{name}", value)]
+        yield from fields_of(value, f"{outer}{name}.") if is_inner else [(f"{outer}{name}", value)]
 
 
 def _are(kind: type, value: Any) -> bool:

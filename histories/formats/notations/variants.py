@@ -14,7 +14,7 @@ from .lines import Record
 from .tables import value_of
 
 _OPERATION: Final = words(NAMES["f"])
-_TIMES: Final = {*RANKS["call"], *RANKS["return"]} - {*RANKS["output"], *RANKS["input"], "sent", "received"}
+_TIMES: Final = {*RANKS["call"], *RANKS["return"], *RANKS["time"]} - {*RANKS["output"], *RANKS["input"]}
 _FLAGS: Final = dict.fromkeys(words("ok success succeeded successful"), (False, True))
 _TRUTHS: Final = {**_FLAGS, "isread": ("write", "read"), "iswrite": ("read", "write")}
 """What fields say that hold a truth, or 0 or 1 for it."""
@@ -106,6 +106,10 @@ def _without_type(value: Any) -> Any:
     match [*value.items()]:
         case [(a, seconds), (b, nanos)] if type(seconds) is type(nanos) is int and _CLOCK.fullmatch(f"{a} {b}"):
             return seconds * 10**9 + nanos
+        case [(b, nanos), (a, seconds)] if type(seconds) is type(nanos) is int and _CLOCK.fullmatch(f"{a} {b}"):
+            return seconds * 10**9 + nanos
+        case [("type", "Buffer"), ("data", list(data))] if all(type(each) is int and 0 <= each < 256 for each in data):
+            return bytes(data).decode(errors="replace")
         case [("$date", held)]:
             return moment * 10**6 if isinstance(moment := _without_type(held), int) else moment
         case [("$numberInt" | "$numberLong" | "N", held)] if re.fullmatch(r"-?[0-9]{1,30}", str(held)):

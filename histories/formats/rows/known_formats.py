@@ -116,9 +116,11 @@ def _is_inert(data: bytes, field: str, columns: Columns, reading: Reading) -> bo
     is_unknown = stem(field) not in HARMLESS and suggested(field).keys() <= {"id", "index", "remark"}
     if not is_unknown or reading.format == "jepsen" or not (any(columns.input) and any(columns.output)):
         return False
-    values = re.findall(b'"%s": ?("[^"]*"|[0-9]+)' % re.escape(field.encode()), data)
-    are_ids = reading.format == "paired" and "remark" not in suggested(field) and len({*values}) == len(values) > 3
-    return len(values) == reading.records and (are_ids or len({*values}) == 1)
+    entry = re.compile(b'"%s": ?(?:"[^"]*"|[0-9]+[,}])' % re.escape(field.encode()))
+    if (first := entry.search(data)) and data.count(first[0]) == reading.records:
+        return True
+    may_be_id = reading.format == "paired" and "remark" not in suggested(field)
+    return may_be_id and len({*entry.findall(data)}) == reading.records > 3
 
 
 def _of_lines(found: Any, data: bytes, format: str) -> tuple[History, Reading] | None:

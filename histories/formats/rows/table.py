@@ -51,7 +51,7 @@ class Table:
             lists = (each if type(each) is tuple else (each,) for each in self.column(outer))
             return [each[int(place)] if int(place) < len(each) else None for each in lists]
         column = self.raw[field]
-        if self.types[field] <= SCALARS:
+        if self.types[field] <= (SCALARS | {tuple} if self.format.startswith("jepsen") else SCALARS):  # values already
             return column
         if inner := {each[len(field) + 1 :].partition(".")[0] for each in used if each.startswith(f"{field}.")}:
             parts = (type(each) is dict and (not each or inner & {str(value_of(n)) for n in each}) for each in column)
