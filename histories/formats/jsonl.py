@@ -12,7 +12,6 @@ Version 2 adds first values that differ between keys. Only histories that have t
 
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import replace
 from typing import Annotated, Any, Final, TypeAlias
 
 import msgspec
@@ -22,6 +21,7 @@ from ...errors import HistoryError
 from ..event import Completion, Event, Invocation, NemesisEvent
 from ..history import History
 from ..operation import BY_KEY, Outcome, Value
+from ..quick_dataclasses import replace
 from ..value import ATOMS, to_value
 from .detect import first_line
 from .notations.lines import UNDECODABLE, RawValue, Source, describe

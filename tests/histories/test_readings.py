@@ -122,6 +122,7 @@ def test_questions(text: str, valid: str, invalid: str, tmp_path: Path, capsys: 
         ("op,value,sqlstate put,1,00000 put,2,08007 put,3,00000 get,{},00000", "--answers 08007=fail", 3, 2),
         ("op,value,grpc_code put,1,0 put,2,9 get,{},0", "--answers 9=fail", 1, ""),
         ('op,value,swapped put,1, cas,"[1,2]",{} get,2,', "", 1, 0),
+        ('op,input,zork read,~,"[5,5]" transfer,"[0,1,2]",true read,~,"[3,{}]"', "", 7, 5),
         ("op,value save,1 save,2 current,{}", "", 2, 1),
         ("op,item_key,value put,a,1 put,b,2 get,b,2 get,a,{}", "", 1, ""),
         ("op,value,result write,40, incr,,41 getset,7,{}", "", 41, 40),
@@ -186,6 +187,7 @@ def test_a_vague_name_beside_a_read_is_no_read(tmp_path: Path, capsys: pytest.Ca
     ("names", "extra", "times"),
     [
         ("timestamp took", {"request": (1, 2, 3)}, ("timestamp", "took")),
+        ("before took", {"citizen": (0, 1, 2), "schema": (3, 3, 3)}, ("before", "took")),
         ("before took", {}, ("before", "took")),
         ("submitted resolved", {"response": (None, None, 7000)}, ("submitted", "resolved")),
     ],

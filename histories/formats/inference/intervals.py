@@ -82,8 +82,7 @@ class Intervals:
             known = named("duration", durations)
             others = [each for each in clocks if not (known and "time" in suggested(each))]
             pairs = [each for each in product(calls or filter(begins, others), sure or others) if follows(*each)]
-            if known and (calls or named("time", clocks)):
-                pairs = [(a, b) for a, b in pairs if _measure(times(a), times(b), values(known[0]))]
+            pairs = [(a, b) for a, b in pairs if not known or _measure(times(a), times(b), values(known[0]))]
         pairs = pairs or [each for each in product(calls, ends) if follows(*each, strictly=False) and not durations][:1]
         choices = [{"call": call, "return": end} for call, end in pairs]
         if not choices:

@@ -96,7 +96,8 @@ class Values(Sample):
         shared = inputs.answers(READING) - (inputs.inputs(READING) if draft.invocations else set())
         shared |= {each for each in inputs.answers({"acquire"}) if known_meaning(each) or is_taken(each)}
         is_placeholder = types(shared) == {str} and len(shared) == 1 and not shared & inputs.inputs(WRITING)
-        is_placeholder &= any(each.answers(READING) > shared for each in self.free())
+        others = [each.answers(READING) for each in self.free()]
+        is_placeholder &= any(each > shared or tuple in types(each) for each in others)
         if shared and not is_placeholder and not (tuple in types(shared) and inputs.stem in LISTS):
             answering = [each for each in draft.having("input") if self.field(each).answers(READING | {"acquire"})]
             draft.fields["input"] = tuple(each for each in draft.having("input") if each not in answering)
