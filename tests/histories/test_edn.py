@@ -144,10 +144,10 @@ def test_line_and_reason(text: str, message: str) -> None:
         ("\n{:a\n 1", "f:3: cut off: } is missing, in the form that begins on line 2"),
         ("[{} [", "f:1: cut off: ] is missing"),
         ("[{}\n", "f:2: cut off: ] is missing"),
-        ('{:a "x', "f:1: cut off: the string "),
-        ('{:a "', "f:1: cut off: the string "),
-        ('{:a "x\\', "f:1: cut off: the string "),
-        ('{:a "x\\"', "f:1: cut off: the string "),
+        ('{:a "x', 'f:1: cut off: the string "x has no end, or an unknown escape'),
+        ('{:a "', 'f:1: cut off: the string " has no end, or an unknown escape'),
+        ('{:a "x\\', 'f:1: cut off: the string "x\\\\ has no end, or an unknown escape'),
+        ('{:a "x\\"', 'f:1: cut off: the string "x\\\\" has no end, or an unknown escape'),
         ("#tag", "f:1: cut off: a form is missing"),
         ("{:a 1 :", "f:1: cut off: a colon without a name"),
     ],
@@ -155,7 +155,7 @@ def test_line_and_reason(text: str, message: str) -> None:
 def test_text_that_is_cut_off(text: str, message: str) -> None:
     with pytest.raises(CutOffError) as raised:
         list(elements("f", text))
-    assert str(raised.value).startswith(message)
+    assert str(raised.value) == message
 
 
 @given(VALUES)

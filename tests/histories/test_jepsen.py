@@ -352,7 +352,10 @@ GOOD_LOG = "1\t:invoke\t:read\tnil\n"
         (GOOD + "{:type :info, :process :nemesis :what 1}", ":2: what the nemesis did makes no sense: "),
         (GOOD + "}", ":2: not EDN: } closes nothing"),
         (GOOD.replace("}", "") + GOOD * 3, ":5: cut off: } is missing, in the form that begins on line 1"),
-        (GOOD + GOOD.replace("}", ' "}') + GOOD * 3, ":2: cut off: the string "),
+        (
+            GOOD + GOOD.replace("}", ' "}') + GOOD * 3,
+            ':2: cut off: the string "}\\n{:process 0, :type :invoke,… has no end, or an unknown escape',
+        ),
         ("; c\n[#a.B {:type :ok :f 5/}", ":2: not EDN: 5/ is no number"),
         (GOOD_LOG + "1\t:ok\tread\tnil\n", ":2: an operation is `process :type :f value`"),
         (GOOD_LOG + "1\t:ok\t:read\t[\n", ":2: cut off: ] is missing"),
@@ -360,7 +363,10 @@ GOOD_LOG = "1\t:invoke\t:read\tnil\n"
         (GOOD_LOG + "12345678901234567890\t:ok\t:read\t1\n", ":2: an operation is `process :type :f value`"),
         ('[{"type":"invoke","process":0,"f":"read"},\n\n{"type":"ok"}]', ":3: an operation without `process`"),
         ('[{"type":"invoke","process":0,"f":"read"},\n5]', ":2: 5 is no object with fields"),
-        ('[{"type":"invoke","process":0,"f":"read"},\n{]', ":2: not JSON: Expecting property name"),
+        (
+            '[{"type":"invoke","process":0,"f":"read"},\n{]',
+            ":2: not JSON: Expecting property name enclosed in double quotes",
+        ),
         ('[{"type":"invoke","process":0,"f":"read"},\n{', ":2: not JSON: cut off"),
         ('{"type":"ok","process":0,"f":"read"}\n', ":1: ok of process 0, which has no operation open"),
     ],
