@@ -138,7 +138,7 @@ class _Search:
         return self.enabled(now, number) and self.step(now, number) != NOWHERE
 
     def choices(self, now: Sequence[int], order: _Order) -> Iterator[tuple[tuple[int, ...], _Order]]:
-        """What may come next, the earliest call first. A step is taken only when it is asked for."""
+        """Yields the states that may come next, the earliest call first. It takes a step only when asked for one."""
         heads = [head for head, end in zip(now, self.ends, strict=False) if head < end]
         for number in sorted(heads, key=self.turn.__getitem__):
             possible = self.enabled(now, number) and self.step(now, number) != NOWHERE

@@ -51,7 +51,7 @@ def read(records: Records) -> History:
 
 
 class _Request:
-    """What a client asked on a line of the file, and what it was told."""
+    """A client's request on a line of the file, with its response."""
 
     def __init__(self, records: Records, record: Record) -> None:
         if not is_request(record):
@@ -78,7 +78,7 @@ class _Request:
         self.done = [*zip_longest(chosen, results[: len(chosen)])]
         """The operations of the transaction that were done, each with its result if somebody was told."""
         self.seen = [each for found in (self.found, *results) for each in (found or {}).get("KVs") or ()]
-        """All that was read: keys with their values and the revisions that wrote them."""
+        """The keys that the request read, with their values and the revisions that wrote them."""
         self.changed = [
             (each["Put"]["Key"], _value(each["Put"])) if each["Type"] == _PUT else (each["Delete"]["Key"], None)
             for each, result in (self.done if self.fate == "ok" else ())
@@ -170,7 +170,7 @@ class Transactions:
         return self.revisions[place - 1] if place else None
 
     def _held(self, holder: Record, revision: int) -> list[Any]:
-        """What a key holds: the value, and its revision if somebody was told to have made that."""
+        """The key's value, with its revision if a response says that a request made this revision."""
         return [_value(holder), revision if self._last(revision) == revision else None]
 
     def _written_by(self, key: str, revision: int) -> list[Step]:

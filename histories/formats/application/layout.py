@@ -42,11 +42,7 @@ def layout_of(reading: Reading, table: Table) -> Layout:
     """The operations in the table. Raises `HistoryError`."""
     meanings = ("f", "type", "client", "id", "time", "index") if reading.invocations else ("f", "call", "return")
     key = [*map(reading.fields.get, (*meanings, "duration")), reading.units, reading.invocations]
-    found = table.kept(key, lambda: (_of_events if reading.invocations else _of_operations)(reading, table))
-    for row, call, end in zip(found.asked, found.invoked, found.completed, strict=True):
-        if end is not None and end < call:
-            raise table.blame(row, f"it ended at {end}, before it began at {call}")
-    return found
+    return table.kept(key, lambda: _layout(reading, table))
 
 
 def functions_of(reading: Reading, table: Table) -> list[Any]:
@@ -58,6 +54,14 @@ def functions_of(reading: Reading, table: Table) -> list[Any]:
         both = zip(column, table.raw["value"], strict=True)
         return [names[f] or ("txn" if are_steps(value) else None) for f, value in both]
     return [*map(names.__getitem__, column)]
+
+
+def _layout(reading: Reading, table: Table) -> Layout:
+    found = (_of_events if reading.invocations else _of_operations)(reading, table)
+    for row, call, end in zip(found.asked, found.invoked, found.completed, strict=True):
+        if end is not None and end < call:
+            raise table.blame(row, f"it ended at {end}, before it began at {call}")
+    return found
 
 
 def _times(reading: Reading, table: Table, meaning: str, rows: Sequence[int]) -> list[Any]:
@@ -118,10 +122,11 @@ def _of_events(reading: Reading, table: Table) -> Layout:
         else:
             others.append(table.lines[row])
     times: Any = dict(zip(rows + faults, _times(reading, table, "time", rows + faults), strict=True))
-    rows, by = _sorted(table, rows, times, table.first(fields.get("index", ())), who, [*map(kinds.get, types)])
+    by_row = [*map(kinds.get, types)]
+    rows, by = _sorted(table, rows, times, table.first(fields.get("index", ())), who, by_row)
     if None in times.values():
         times = {row: place for place, row in enumerate(rows + faults if by else sorted(times))}
-    found = _paired(table, rows, who, [*map(kinds.get, types)], f)
+    found = _paired(table, rows, who, by_row, f)
     found.faults = sorted(((row, times[row]) for row in faults), key=lambda each: each[bool(by)])
     found.invoked, found.completed = picked(times, found.asked), picked(times, found.answered)
     found.order = [] if by == "time" else found.order

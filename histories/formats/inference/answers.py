@@ -122,7 +122,7 @@ class _Search(Answers):
             return
         found = sorted(filter(None, self.said[f]), key=repr)[:50]
         other = {each for each in found if not self.is_written(each) and self.decoded(each) != each}
-        number = sum(self.values[each] in other for each in self.of(f, self.columns.output))
+        number = sum(self.values[each] in other for each in self.of(f, self.columns.output)) if other else 0
         is_clear = number > 1 or self.counts or "b'" in str(other)  # a single answer may be a fault of the system
         if other and self.decide(f, ALL, ["decoded"] if is_clear else ["value", "decoded"]) == "decoded":
             self.said[f] = {*map(self.decoded, self.said[f])}
@@ -202,8 +202,10 @@ class _Search(Answers):
             is_odd = value == -1 or (value == 0 and (self.draft.format == "records" or value in self.placeholders))
             is_odd |= value is False
             is_odd &= kind in ("read", "get") and not self.counts and bool(self.kinds & CHANGING)
-            is_sure = self._is_habit(f, value) and (value is False or value == -1 or value in self.placeholders)
-            return ["value"] if not is_odd else ["null"] if is_sure else ["value", "null"]
+            if not is_odd:
+                return ["value"]
+            is_sure = (value is False or value == -1 or value in self.placeholders) and self._is_habit(f, value)
+            return ["null"] if is_sure else ["value", "null"]
         if known in ("null", "absent") or value in self.placeholders or (takes and "empty" in value.lower()):
             return [nothing]
         if known in ("fail", "info") and len(value) > 2:

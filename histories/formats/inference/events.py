@@ -71,7 +71,8 @@ class Events(Intervals):
         known = sorted(self.candidates("client", bool), key=lambda e: count(e) == 1 and stem(e) not in OFFICIAL)
         for machine in free if known and not draft.is_given("client") else ():
             is_machine = stem(machine) in MACHINES or (stem(machine) == "host" and not pairs(known[0]))
-            known[:0] = [both := f"{machine}+{known[0]}"] * (is_machine and count(both) > count(known[0]))
+            if is_machine and count(both := f"{machine}+{known[0]}") > count(known[0]):
+                known.insert(0, both)
         ids = [f for f in free if suggested(f).keys() <= {"id", "index"} and pairs(f) and count(f) == sum(opens)]
         ids = self.candidates("id", ids.__contains__) or ids
         clients = [each for each in known if pairs(each) and (count(each) > 1 or stem(each) in OFFICIAL)][:1]

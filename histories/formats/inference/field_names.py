@@ -7,6 +7,9 @@ from typing import Final
 
 from ..vocabulary import normal, parts_of, words
 
+BY_PART: Final = 1000
+"""The rank of a meaning that only a part of the name suggests."""
+
 _MOMENTS: Final = "{}time {}at {}ts {}timestamp {}instant {}utc {}seq {}index {}idx {}tick t{} ts{} time{} timestamp{}"
 _MONOTONIC: Final = "{}mono {}monotonic {}monotime {}perf mono{} monotonic{} perf{}"
 _VALUES: Final = "{}value {}val value{} val{}"
@@ -150,11 +153,12 @@ def suggested(field: str) -> Mapping[str, int]:
     if not found and rest and first in ("request", "req", "input", "response", "resp", "reply", "output"):
         return suggested(".".join((*outer, first, "_".join(rest))))  # a table has `request_key` for `request.key`
     if not found and re.search("(?:^err|error|exception|fail(?:ure)?)(?:reason|msg|message|text|type|kind)?$", name):
-        found = {"error": 1000}
+        found = {"error": BY_PART}
     if not found and re.search("(?:status|outcome|code|sqlstate)$", name):
-        found = {"outcome": 1000}
+        found = {"outcome": BY_PART}
     if not found and head(field) not in ("lock", "item", "user"):  # `lock_id` may name a request, `item_id` a value
-        found = {meaning: 1000 for meaning in ("client", "key", "node") if head(field) in RANKS[meaning]}
-        found |= {m: 1000 for m in ("source", "target", "amount") if rest and rest[-1] in RANKS[m]}  # `withdraw_from`
+        found = {meaning: BY_PART for meaning in ("client", "key", "node") if head(field) in RANKS[meaning]}
+        ends = [m for m in ("source", "target", "amount") if rest and rest[-1] in RANKS[m]]  # `withdraw_from`
+        found |= dict.fromkeys(ends, BY_PART)
     inside = next((_INSIDE[each] for holder in reversed(outer) for each in _INSIDE if holder in RANKS[each]), {})
     return {inside.get(meaning, meaning): rank for meaning, rank in reversed(found.items())}

@@ -5,7 +5,7 @@ from ..rows.table import Table
 from ..vocabulary import CHANGING, NEMESIS, OPERATIONS, READING, known_meaning, operation
 from .accounting import Accounting
 from .draft import Draft
-from .field_names import MACHINES, NUMBERED_SPACES, OFFICIAL, SPACES, named, suggested
+from .field_names import BY_PART, MACHINES, NUMBERED_SPACES, OFFICIAL, SPACES, named, suggested
 from .intervals import overlap
 from .sample import Field
 from .signs import types
@@ -48,7 +48,7 @@ class _Search(Accounting):
             if self._holds_outcomes(field):
                 draft.give("outcome", field.name)
         errors = self.free("error")
-        self.give("error", (f for f in errors if suggested(f.name)["error"] < 1000 or True not in f.answers()))
+        self.give("error", (f for f in errors if suggested(f.name)["error"] < BY_PART or True not in f.answers()))
         remarks = [] if draft.having("outcome", "error") or self.has_outcomes() else self.free("remark")
         self.give("remark", (f for f in remarks if len({not failure_in(v) for v in self.table.column(f.name)}) > 1))
 
@@ -58,7 +58,7 @@ class _Search(Accounting):
         known = {*map(known_meaning, said)}
         if not field.suggests("output"):
             is_weak = field.stem in ("state", "type", "kind", "event", "msg", "message", "op", "action")
-            is_weak |= suggested(field.name).get("outcome") == 1000  # only by the end of its name
+            is_weak |= suggested(field.name).get("outcome") == BY_PART
             has_success = "ok" in known or (0 in said and field.stem.endswith(("code", "status")))
             return tuple not in types(said) and (not is_weak or has_success or self.is_surely_outcome(field))
         is_written = any(said & f.inputs(CHANGING) - {True} for f in others if f.suggests("input", "value", "new"))

@@ -20,8 +20,12 @@ _SENTENCES: Final = 4
 def infer_outcomes(draft: Draft, table: Table) -> None:
     """Decide the words in the fields `type`, `outcome`, `error` and `remark`."""
     cells = Cells(draft.reading(), table)
-    for meaning, values in cells.endings():
-        column = _Column(draft, cells, meaning, values)
+    endings = [*cells.endings()]
+    if not endings:
+        return
+    evidence = _Evidence(cells, dict(endings).get("error", ()))
+    for meaning, values in endings:
+        column = _Column(draft, cells, evidence, meaning, values)
         for f, value in sorted(column.seen, key=repr):
             said, found = word(value), draft.outcomes.setdefault(f, {})
             if said not in found:
@@ -32,25 +36,36 @@ def infer_outcomes(draft: Draft, table: Table) -> None:
             draft.names = {f: "enqueue" if kind == "put" else "dequeue" for f, kind in draft.names.items()}
 
 
+class _Evidence:
+    """Three marks for each operation, which hold for every column of endings.
+
+    It is `proven` by an answer, `visible` as a change whose value was read, or `timed_out` with an error that leaves
+    the outcome open.
+    """
+
+    def __init__(self, cells: Cells, errors: Sequence[Any]) -> None:
+        kinds, inputs, outputs = cells.kinds, cells.inputs(), cells.outputs()
+        written = elements({*compress(inputs, map(CHANGING.__contains__, kinds))})
+        self.proven = [kind in READING and proves_answer(v, written) for kind, v in zip(kinds, outputs, strict=True)]
+        read = elements({*compress(outputs, self.proven)})
+        self.visible = [kind in WRITING and v in read for kind, v in zip(kinds, inputs, strict=True)]
+        self.timed_out = [known_meaning(each) == "info" for each in errors]
+
+
 class _Column:
     """A column of endings. `seen` has each operation with each of its words.
 
-    Words are `proven` beside an answer, `visible` beside a change whose value was read, and `timed_out` beside an error
-    that leaves the outcome open.
+    A word is `proven`, `visible` or `timed_out` if an operation with that mark has it.
     """
 
-    def __init__(self, draft: Draft, cells: Cells, meaning: str, values: Sequence[Any]) -> None:
+    def __init__(self, draft: Draft, cells: Cells, evidence: _Evidence, meaning: str, values: Sequence[Any]) -> None:
         self.draft, self.meaning = draft, meaning
         rows = zip(cells.f, values, cells.layout.completed, strict=True)
         self.seen = {(f, w) for f, w, end in rows if w is not None or (end is not None and meaning == "outcome")}
         self.words = {each for _, each in self.seen}
-        kinds, inputs, outputs = cells.kinds, cells.inputs(), cells.outputs()
-        written = elements({*compress(inputs, map(CHANGING.__contains__, kinds))})
-        proofs = [kind in READING and proves_answer(each, written) for kind, each in zip(kinds, outputs, strict=True)]
-        self.proven, read = {*compress(values, proofs)}, elements({*compress(outputs, proofs)})
-        self.visible = {w for w, kind, v in zip(values, kinds, inputs, strict=True) if kind in WRITING and v in read}
-        errors = dict(cells.endings()).get("error", ())
-        self.timed_out = {*compress(values, (known_meaning(each) == "info" for each in errors))}
+        self.proven = {*compress(values, evidence.proven)}
+        self.visible = {*compress(values, evidence.visible)}
+        self.timed_out = {*compress(values, evidence.timed_out)}
 
     def meanings(self, f: str, value: Any) -> Sequence[str]:
         """The meanings that the word may have for this operation, the safest first."""
@@ -110,7 +125,6 @@ class _Column:
         is_past = len(parts) == 1 and parts[0].endswith("ed") and parts[0].startswith(f.lower()[:3])
         is_named = "ok" in parts or is_past or operation(str(value)) == operation(f) or value in self.visible
         is_own = is_named and {each for each in hopeful if (f, each) in self.seen} == {value}
-        is_zero = (
-            type(value) is int and value == 0 and self.words - {0, 1, None} and self.words <= {None, *range(200)}
-        )  # not HTTP
-        return is_own or bool(is_zero) or (hopeful == {value} and len(self.seen) > 1)
+        are_codes = bool(self.words - {0, 1, None}) and self.words <= {None, *range(200)}  # not those of HTTP
+        is_zero = type(value) is int and value == 0 and are_codes
+        return is_own or is_zero or (hopeful == {value} and len(self.seen) > 1)

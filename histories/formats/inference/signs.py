@@ -1,4 +1,4 @@
-"""What the form of an unknown word or answer shows about its meaning."""
+"""Signs of the meaning of an unknown word or answer, taken from its form."""
 
 import re
 from collections.abc import Collection, Iterable

@@ -16,7 +16,7 @@ from ...value import ATOMS, MAX_DEPTH
 from ..notations.edn import Keyword, write
 from ..vocabulary import words
 
-_FIELDS = {f":{name}": name for name in words("process type outcome f key value time index node error")}
+FIELDS = {f":{name}": name for name in words("process type outcome f key value time index node error")}
 
 
 def value_of(form: Any, depth: int = MAX_DEPTH) -> Value:
@@ -43,7 +43,7 @@ def record_of(fields: dict[Any, Any]) -> dict[str, Any]:
     """
     found: dict[str, Any] = {}
     for name, value in fields.items():
-        if ours := _FIELDS.get(name):
+        if ours := FIELDS.get(name):
             found[ours] = value if type(value) in ATOMS else value_of(value)
     found["type"] = found.pop("outcome", None) or found.get("type")
     if type(fields.get(":value")) is Keyword and found["type"] in ("fail", "info") and found.get("error") is None:

@@ -25,10 +25,10 @@ from ..notations import edn
 from ..notations.lines import Source
 from ..rows.known_formats import history_of, is_complete, names_fields, read_natively
 from ..rows.table import Table
-from ..vocabulary import NEMESIS, words
-from .forms import record_of, value_of
+from ..vocabulary import NEMESIS
+from .forms import FIELDS, record_of, value_of
 
-_FIELDS: Final = words(":process :type :f :value :key :time :index :node :error :output :outcome")
+_USED: Final = {*FIELDS, ":output"}
 _TYPES: Final = (":invoke", ":ok", ":fail", ":info")
 
 
@@ -42,7 +42,7 @@ def read(path: str, data: bytes, options: Options = NO_OPTIONS) -> History | Tab
     source = Source(path)
     maps = [*_maps(source, source.text(data))]
     own = [each for _, each in maps if each.get(":process") not in (f":{NEMESIS}", NEMESIS)]
-    unused = [str(value_of(name)) for name in dict.fromkeys(chain.from_iterable(own)) if name not in _FIELDS]
+    unused = [str(value_of(name)) for name in dict.fromkeys(chain.from_iterable(own)) if name not in _USED]
     if not names_fields(options) and all(map(_is_op, own)):
         try:
             found = history_of(Table(source, (record_of(each) for source.number, each in maps), "jepsen"), unused)

@@ -20,7 +20,7 @@ Record: TypeAlias = dict[str, Any]
 Row = TypeVar("Row")
 
 UNDECODABLE: Final = (msgspec.DecodeError, ValueError, RecursionError)
-"""What decoders raise for a text that they cannot read."""
+"""The errors that decoders raise for a text that they cannot read."""
 
 
 class Source:
@@ -87,11 +87,11 @@ CUT_OFF: Final = "not JSON: cut off"
 _NO_TEXT: Final = "not UTF-8 text"
 
 _BEGUN: Final = r"""(?s)|"(?:[^"\\]|\\.)*\\?|t(ru?)?|f(a(ls?)?)?|n(ul?)?|-|\.|(\.\d+)?[eE][+-]?"""
-"""What is left where JSON is cut off: at most an open string or a part of a word."""
+"""Matches the end of JSON that is cut off, which is at most an open string or a part of a word."""
 
 
 def describe(error: Exception, data: bytes) -> str:
-    """What is wrong with a text of JSON, in a few words, from its bytes and the decoder's error."""
+    """A short reason why the bytes cannot be read as JSON, from the decoder's error."""
     import json  # slow to load
 
     if isinstance(error, RecursionError):

@@ -30,7 +30,7 @@ LOGGED: Final = re.compile(
     rf"""(?m)$|="(?:[^"\\\n]|\\.)*"|(?P<record>{_OBJECT.pattern}|[\[({{] *[A-Za-z_][\w-]*=(?![=>]))"""
 )
 PRINTED: Final = re.compile(rf"(?m)$|(?P<record>{printed.BEGIN.pattern})")
-"""What ends a line or begins a record. In a log of objects or pairs, other structures and quoted texts are words."""
+"""Finds a line's end or a record's start. In a log of objects or pairs, other structures and quotes are words."""
 
 _JOINED: Final = re.compile(
     rf"(?:(?:\w+\s*=\s*)?(?:\w*[\[({{]\s*)+(?:\w+\s*(?:=>|:)\s*)?|(?=.*[,\[({{]\s*\n))[\w.:&]*\s*{printed.BEGIN.pattern}"

@@ -41,7 +41,7 @@ def _tokens(sign: str) -> re.Pattern[str]:
 
 
 def inside(text: str, at: int, sign: str) -> tuple[Any, int]:
-    """What is between the brackets that open before this place, and the place after them. Raises `ValueError`."""
+    """The value in the brackets that open before this place, and the place after them. Raises `ValueError`."""
     fields: dict[str, Any] = {}
     others: list[Any] = []
     name, is_list = None, text[at - 1] == "["
