@@ -50,6 +50,14 @@ class Presses:
     def __init__(self) -> None:
         self._last = -inf
         self._waits = False
+        self._holds = 0
+
+    def press(self, number: int, frame: FrameType | None) -> None:
+        """Handle a signal. Raises KeyboardInterrupt for a new press, unless it is the first one to be held."""
+        if self.is_new():
+            self._waits = bool(self._holds) and not self._waits
+            if not self._waits:
+                raise KeyboardInterrupt
 
     def is_new(self) -> bool:
         """Whether the signal that has just come is another press than the last one."""
@@ -62,15 +70,19 @@ class Presses:
     @contextmanager
     def held(self) -> Iterator[None]:
         """Let a press wait until somebody takes it. Another one does not wait: it interrupts the block, or function."""
-        before = signal.getsignal(signal.SIGINT)
-        if threading.current_thread() is not threading.main_thread() or not callable(before):
+        if threading.current_thread() is not threading.main_thread():
             yield  # nothing can interrupt it
             return
-        signal.signal(signal.SIGINT, self._hold)
+        before = signal.getsignal(signal.SIGINT)
         try:
+            self._holds += 1
+            if callable(before):  # a background job ignores Ctrl-C, but SIGTERM still calls `press`
+                signal.signal(signal.SIGINT, self.press)
             yield
         finally:
-            signal.signal(signal.SIGINT, before)
+            self._holds -= 1
+            if callable(before):
+                signal.signal(signal.SIGINT, before)
 
     def hear(self) -> None:
         """Raise KeyboardInterrupt if a press has waited."""
@@ -81,14 +93,6 @@ class Presses:
         """Whether a press has waited. It does so no longer."""
         waited, self._waits = self._waits, False
         return waited
-
-    def _hold(self, number: int, frame: FrameType | None) -> None:
-        if not self.is_new():
-            return
-        if self._waits:
-            self._waits = False
-            raise KeyboardInterrupt
-        self._waits = True
 
 
 PRESSES: Final = Presses()

@@ -18,7 +18,7 @@ import msgspec
 
 from ...histories.units import SECOND
 from ..crash import cause_of, ending
-from ..interrupts import blocked
+from ..interrupts import PRESSES, blocked
 from ..worlds.processes.launch import search_path
 from ..worlds.processes.workspace import clean, cpu_of
 from .forked import Forked
@@ -77,8 +77,9 @@ class Pool:
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         """End them all. What runs is given up."""
-        for worker in (*self._working, *self._free):
-            self._end(worker)
+        with PRESSES.held():
+            for key in [*self._selector.get_map().values()]:
+                self._end(key.data)
         self._selector.close()
 
     @property
@@ -99,8 +100,8 @@ class Pool:
         else:
             worker = _Worker(self._forking)
             self._selector.register(worker.answers, selectors.EVENT_READ, worker)
-        self._working.append(worker)
         worker.begin(job)
+        self._working.append(worker)
 
     def wait(self, seconds: float) -> Sequence[Row]:
         """The tests that are over, as soon as there is one; none if none is after that time."""
@@ -153,11 +154,11 @@ class Pool:
 
     def _end(self, worker: "_Worker", patience: float = 0.0) -> tuple[int, str]:
         """End a process, and what it has started. Its exit code, and what it said last."""
-        self._selector.unregister(worker.answers)
         alone = worker in self._working and worker.job.alone
         for among in (self._working, self._free):
             if worker in among:
                 among.remove(worker)
+        self._selector.unregister(worker.answers)
         code, said = worker.end(patience)
         if alone:
             clean()

@@ -37,6 +37,7 @@ from ..campaign.store import ROWS, About, Store, campaigns, create, read_about, 
 from ..campaign.tally import Tally
 from ..directories.directory import explained, place
 from ..exits import BAD_INPUT, NOT_A_PASS, worst
+from ..interrupts import PRESSES
 from .campaign_file import Contents, of_tests, read
 from .common_options import runs_dir
 from .json_output import Document, Output, json_option, path_of, tally_document
@@ -215,11 +216,12 @@ class _Campaign:
         """
         directory = self._store.directory
         try:
-            work_off(map(self._placed, self._plan.left(done)), executor, self._tell, self._more)
-            if keep:
-                put = partial(put_in_place, directory, self._plan)
-                work_off(missing(directory, self._plan, self._tally), executor, put, self._keeping)
-                remove_others(directory, self._plan, self._tally)
+            with PRESSES.held():  # until `_more` or `_keeping`, so that each stored row is also counted
+                work_off(map(self._placed, self._plan.left(done)), executor, self._tell, self._more)
+                if keep:
+                    put = partial(put_in_place, directory, self._plan)
+                    work_off(missing(directory, self._plan, self._tally), executor, put, self._keeping)
+                    remove_others(directory, self._plan, self._tally)
         except KeyboardInterrupt:
             return True
         except ConnectionError as error:
@@ -256,11 +258,13 @@ class _Campaign:
             show(words.cause_lines(first))
 
     def _keeping(self) -> bool:
+        PRESSES.hear()
         if self._status.in_place:
             self._status.say("keeping example runs of each cause")
         return True
 
     def _more(self) -> bool:
+        PRESSES.hear()
         now = time.monotonic()
         if now >= self._next:
             self._status.say(self._progress())

@@ -68,20 +68,16 @@ def _command(arguments: Sequence[str]) -> int:
 def _ending_alike() -> Iterator[None]:
     """SIGTERM and SIGHUP do what Ctrl-C does, unless whoever started this has them ignored."""
 
-    def press(number: int, frame: FrameType | None) -> None:
-        if PRESSES.is_new():
-            raise KeyboardInterrupt
-
     def interrupt(number: int, frame: FrameType | None) -> None:
         whoever = signal.getsignal(signal.SIGINT)
-        (whoever if callable(whoever) else press)(number, frame)  # Ctrl-C is ignored in a background job
+        (whoever if callable(whoever) else PRESSES.press)(number, frame)  # Ctrl-C is ignored in a background job
 
     names = ("SIGINT", "SIGTERM", "SIGHUP") if threading.current_thread() is threading.main_thread() else ()
     before = {number: signal.getsignal(number) for number in (getattr(signal, name, None) for name in names) if number}
     mine = {number: was for number, was in before.items() if was in (signal.SIG_DFL, signal.default_int_handler)}
     PRESSES.taken()  # what nobody has taken was meant for the command before
     for number in mine:
-        signal.signal(number, press if number == signal.SIGINT else interrupt)
+        signal.signal(number, PRESSES.press if number == signal.SIGINT else interrupt)
     try:
         yield
     finally:

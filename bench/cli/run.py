@@ -118,9 +118,9 @@ def run_many(job: Job, series: "Series", runs: Path, drawn: str) -> None:
         def tell(row: Row) -> None:
             with PRESSES.held(), progress.silent():
                 series.tell(row)
-            here.interrupted |= PRESSES.taken()
 
         def more() -> bool:
+            PRESSES.hear()
             done = series.count + 1
             progress.label = f"{test.system}, seed {test.seed + series.count} ({done} of {seeds})"
             return not here.interrupted and not series.has_failed
@@ -132,11 +132,13 @@ def run_many(job: Job, series: "Series", runs: Path, drawn: str) -> None:
             own = test.system in SYSTEMS and ":" not in test.workload  # other code may have threads or connections
             with Pool(cores(), forking=progress.silent if own else None) as pool:
                 try:
-                    work_off(jobs, pool, tell, more)
+                    with PRESSES.held():  # Only `more` raises, because the pool is used after the interrupt.
+                        work_off(jobs, pool, tell, more)
                 except KeyboardInterrupt:
                     pool.interrupt()
                     work_off((), pool, tell, more)
-    series.close()
+    with PRESSES.held():
+        series.close()
 
 
 class Series:

@@ -2,6 +2,7 @@
 
 import json
 import pkgutil
+import re
 import resource
 import signal
 import subprocess
@@ -236,3 +237,37 @@ def test_an_interrupted_series_counts_what_it_found() -> None:
         out, _ = process.communicate()
     assert process.returncode == 1
     assert "invalid" in out.splitlines()[-1]
+
+
+@pytest.mark.parametrize("place", ["_started", "cpu_of", "_Worker.begin", "Pool._over"])
+def test_ctrl_c_while_the_pool_is_updated_loses_no_test(
+    place: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr("splitbrain.bench.cli.run.cores", lambda: 1)
+    press(f"campaign.pool.{place}", monkeypatch)
+    assert main.run([*FAILING, "--seeds", "100"]) == 1
+    assert re.findall(r"^[A-Z]+ +seed (\d+)", capsys.readouterr().out, re.MULTILINE) == ["1279", "1280"]
+
+
+@pytest.mark.parametrize("place", ["pool._Worker.begin", "tally.Tally.add"])
+def test_an_interrupted_campaign_counts_the_rows_that_it_has_stored(
+    place: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    press(f"campaign.{place}", monkeypatch)
+    assert main.run(["campaign", "ping_pong", "--seeds", "100", "--processes", "1", "--json"]) == 2
+    document = json.loads(capsys.readouterr().out)
+    assert document["interrupted"]
+    assert document["tests"] == len(Path(document["results"]).read_text().splitlines())
+
+
+def test_sigterm_waits_like_ctrl_c_in_a_background_job(monkeypatch: pytest.MonkeyPatch) -> None:
+    def terminated(*_: object) -> None:
+        signal.raise_signal(signal.SIGTERM)
+
+    monkeypatch.setattr("splitbrain.bench.cli.run.link_latest", terminated)
+    monkeypatch.setattr(PRESSES, "_last", -inf)
+    before = signal.signal(signal.SIGINT, signal.SIG_IGN)
+    try:
+        assert main.run(FAILING) == 1
+    finally:
+        signal.signal(signal.SIGINT, before)
