@@ -44,6 +44,13 @@ def _mask(how: int) -> set[int]:
     return signal.pthread_sigmask(how, {signal.SIGINT})
 
 
+def _defines_class(frame: FrameType | None) -> bool:
+    """Whether a class is being defined, where Python 3.11 would turn KeyboardInterrupt into RuntimeError."""
+    while frame is not None and frame.f_code.co_name != "__set_name__":
+        frame = frame.f_back
+    return frame is not None
+
+
 class Presses:
     """Tells one press of Ctrl-C from the next, whoever handles them."""
 
@@ -55,7 +62,7 @@ class Presses:
     def press(self, number: int, frame: FrameType | None) -> None:
         """Handle a signal. Raises KeyboardInterrupt for a new press, unless it is the first one to be held."""
         if self.is_new():
-            self._waits = bool(self._holds) and not self._waits
+            self._waits = (bool(self._holds) or _defines_class(frame)) and not self._waits
             if not self._waits:
                 raise KeyboardInterrupt
 

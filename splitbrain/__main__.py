@@ -31,6 +31,7 @@ def main() -> None:
         if plain and not (sys.gettrace() or sys.getprofile()):
             sys.stderr.flush()
             os._exit(code)  # No code of others has run, and to free each module would take a tenth of a small check.
+        exec("")  # `python -m` ends with SIGINT if Ctrl-C has interrupted the last `exec`, for example of a dataclass.
         sys.exit(code)
     except KeyboardInterrupt:
         if sys.stderr is not None:

@@ -271,3 +271,29 @@ def test_sigterm_waits_like_ctrl_c_in_a_background_job(monkeypatch: pytest.Monke
         assert main.run(FAILING) == 1
     finally:
         signal.signal(signal.SIGINT, before)
+
+
+PRESSED_IN = """
+import signal, sys
+from splitbrain import __main__
+from splitbrain.reports import page
+
+class Named:
+    def __set_name__(self, owner, name):
+        signal.raise_signal(signal.SIGINT)
+
+def render(*arguments, render=page.render):
+    {code}
+    return render(*arguments)
+
+signal.signal(signal.SIGINT, signal.default_int_handler)
+page.render = render
+__main__.main()
+"""
+
+
+@pytest.mark.parametrize("code", ["class Owner: named = Named()", "exec('signal.raise_signal(signal.SIGINT)')"])
+def test_ctrl_c_while_a_module_is_loaded_does_not_change_the_verdict(code: str) -> None:
+    Path("pressed.py").write_text(PRESSED_IN.format(code=code))
+    done = subprocess.run([sys.executable, "-m", "pressed", *FAILING], capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stdout.split()[0]) == (1, "INVALID"), done.stderr
