@@ -4,7 +4,9 @@ from array import array
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
-from typing import Final
+from itertools import count
+from operator import attrgetter
+from typing import Any, Final
 
 from msgspec import Struct
 
@@ -54,22 +56,25 @@ class Columns(Struct, frozen=True, dict=True):
 
     @classmethod
     def _of(cls, operations: Sequence[Operation]) -> "Columns":
-        table = _Table()
-        number = table.number
+        values, numbers = list[Value]([None]), {None: 0}
+
+        def column(name: str) -> "array[int]":
+            return numbered([*map(attrgetter(name), operations)], values, numbers)
+
         return cls(
             process=array("q", [each.process for each in operations]),
-            f=array("i", [number(each.f) for each in operations]),
-            key=array("i", [number(each.key) for each in operations]),
-            input=array("i", [number(each.input) for each in operations]),
-            output=array("i", [number(each.output) for each in operations]),
+            f=column("f"),
+            key=column("key"),
+            input=column("input"),
+            output=column("output"),
             outcome=array("B", [OUTCOMES.index(each.outcome) for each in operations]),
             call=array("i", [each.call for each in operations]),
             return_=array("i", [NEVER if each.return_ is None else each.return_ for each in operations]),
             invoked=array("q", [each.invoked for each in operations]),
             completed=array("q", [NO_TIME if each.completed is None else each.completed for each in operations]),
-            node=array("i", [number(each.node) for each in operations]),
-            error=array("i", [number(each.error) for each in operations]),
-            values=table.values,
+            node=column("node"),
+            error=column("error"),
+            values=values,
         )
 
     def __len__(self) -> int:
@@ -115,23 +120,21 @@ class Columns(Struct, frozen=True, dict=True):
         ]
 
 
-class _Table:
-    """Numbers for values: one for each integer, string and list of those; one for each appearance of any other."""
+def numbered(cells: Sequence[Value], values: list[Value], numbers: dict[Any, int]) -> "array[int]":
+    """The number of each cell among the values, to which new ones are added. `numbers` has those found so far.
 
-    def __init__(self) -> None:
-        self.values: list[Value] = [None]
-        self._numbers: dict[Value, int] = {None: 0}
-
-    def number(self, value: Value) -> int:
-        is_simple = type(value) in _SIMPLE or (type(value) is tuple and _SIMPLE.issuperset(map(type, value)))
-        known = self._numbers.get(value) if is_simple else None
-        if known is not None:
-            return known
-        found = len(self.values)
-        if is_simple:
-            self._numbers[value] = found
-        self.values.append(value)
-        return found
+    Equal integers, strings and lists of those have one number. Any other object has its own.
+    """
+    keys: Sequence[Any] = cells
+    if not _SIMPLE.issuperset(map(type, cells)):
+        keys = [
+            v if type(v) in _SIMPLE or (type(v) is tuple and _SIMPLE.issuperset(map(type, v))) else (id, id(v))
+            for v in cells
+        ]
+    new = {key: cell for key, cell in dict(zip(keys, cells, strict=True)).items() if key not in numbers}
+    numbers.update(zip(new, count(len(values))))
+    values += new.values()
+    return array("i", map(numbers.__getitem__, keys))
 
 
 _SIMPLE: Final = frozenset((int, str, type(None)))

@@ -91,7 +91,7 @@ class History:
     def from_columns(
         cls,
         columns: Columns,
-        nemesis: Sequence[NemesisEvent] = (),
+        nemesis: Iterable[NemesisEvent] = (),
         warnings: Sequence[str] = (),
         *,
         coarse: bool = False,

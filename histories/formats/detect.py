@@ -32,14 +32,17 @@ def require_format(name: str) -> None:
 
 def records_in(path: str, data: bytes, format: str, options: Options) -> "History | Table":
     """The records of another recorder; a history already if all their fields are known. Raises `HistoryError`."""
+    from .rows.known_formats import read_natively
+
+    is_constant = all(flag != "fields" for flag, _ in options)
+    if is_constant and (plain := read_natively(data, format)):
+        return plain
+    if format == "jepsen-log" and not is_constant:
+        raise UsageError("--fields is for records with names: a log of Jepsen has none")
     if format.startswith("jepsen"):
         from .jepsen import history, log
 
-        return (history.read if format == "jepsen" else log.read)(path, data, options)
-    from .rows.known_formats import names_fields, read_natively
-
-    if not names_fields(options) and (plain := read_natively(data, format)):
-        return plain
+        return history.read(path, data, is_constant) if format == "jepsen" else log.read(path, data)
     from . import etcd
     from .notations.records import Records
     from .rows.table import Table

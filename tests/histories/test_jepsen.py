@@ -10,6 +10,7 @@ from hypothesis import given, settings
 
 from splitbrain.errors import HistoryError, UsageError
 from splitbrain.histories.event import Completion, Event, Invocation, NemesisEvent
+from splitbrain.histories.formats.detect import records_in
 from splitbrain.histories.formats.jepsen import history as jepsen
 from splitbrain.histories.formats.jepsen import log as jepsen_log
 from splitbrain.histories.history import History
@@ -402,7 +403,7 @@ def test_bytes_that_are_no_text() -> None:
 @given(histories())
 @settings(max_examples=200)
 def test_what_is_written_as_edn_loads_equal(history: History) -> None:
-    loaded = jepsen.read("h", jepsen.write(history))
+    loaded = records_in("h", jepsen.write(history), "jepsen", {})
     assert isinstance(loaded, History)
     assert loaded.operations == history.operations
     assert loaded.nemesis == history.nemesis

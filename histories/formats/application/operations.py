@@ -151,7 +151,7 @@ def _history(cells: Cells) -> History:
     warnings = [*table.source.warnings, *layout.warnings, *splits, *connect_errors(len(unconnected))]
     names, values = (table.first(cells.fields(*each)) for each in (("f", "type"), ("value", "input")))
     nemesis = faults(((str(names[row]), values[row], time) for row, time in layout.faults), once=are_events)
-    history = History.from_columns(columns, [*nemesis], warnings, coarse=coarse, initial=_initial(cells))
+    history = History.from_columns(columns, nemesis, warnings, coarse=coarse, initial=_initial(cells))
     if reading.invocations and cells.fields("value", "stated"):
         own = [each is not None for each in picked(cells.answered("stated", "output"), (n for n in order if n >= 0))]
         history = understood(history, own, are_events or bool(cells.fields("key")), reading.names)

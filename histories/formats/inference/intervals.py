@@ -5,15 +5,17 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from functools import cache
 from itertools import pairwise, product
-from typing import Any
+from typing import Any, Final
 
 from ....errors import HistoryError
 from ...reading import field_option
-from ..notations.times import is_recent, is_since_1970, is_time, nanoseconds, never_came, span, unit_of
+from ..notations.times import is_since_1970, is_time, nanoseconds, never_came, span, unit_of
 from ..rows.table import Table, picked
 from ..vocabulary import UNITS, known_meaning, normal, parts_of
 from .draft import Draft
 from .field_names import CIRCUMSTANCES, HARMLESS, OFFICIAL, named, stem, suggested
+
+_OUR_DAYS: Final = range(15 * 10**17, 20 * 10**17)  # the years 2017 to 2033, in nanoseconds
 
 
 class Intervals:
@@ -133,7 +135,7 @@ class Intervals:
         possible = [unit for unit, share in load.items() if share is not None]
         busy = [unit for unit in possible if (load[unit] or 0) > 1 / 50]
         likely = [usual] if usual in busy else [*busy, *{usual} & {*possible}] if busy else possible or [usual]
-        likely += [unit for unit in possible if unit not in likely and doubtful == clock and is_recent(time, unit)]
+        likely += [unit for unit in possible if doubtful == clock and nanoseconds(time, UNITS[unit]) in _OUR_DAYS]
         name, draft.units[doubtful] = fields[doubtful], likely[0]
         draft.ask(f"the unit of `{name}`", {unit: field_option(doubtful, name, unit=unit) for unit in likely})
 

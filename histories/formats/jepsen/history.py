@@ -1,12 +1,7 @@
-"""The format `jepsen`: a history.edn, as Jepsen, Knossos and Elle read and write it, and Porcupine's kv tests too.
+"""The format `jepsen`: a history.edn, as Jepsen, Knossos and Elle read and write it (see docs/histories.md).
 
-    {:type :invoke, :f :cas, :value [1 5], :process 5, :time 1273576117207, :index 0}
-    {:type :ok, :f :cas, :value [1 5], :process 5, :time 1273578614803, :index 1}
-    {:type :info, :f :start-partition, :value nil, :process :nemesis, :time 1276528267050, :index 2}
-
-One map for each invocation and completion, in real-time order, one after the other or in a vector or list; each may
-have a tag such as `#jepsen.history.Op`. Jepsen's tools pass over our own fields: `:key` and `:node`; `:outcome` and
-`:output`, where `:type` and `:value` say something else; and the fields of a `NemesisEvent`.
+Jepsen's tools pass over our own fields: `:key` and `:node`; `:outcome` and `:output`, where `:type` and `:value` say
+something else; and the fields of a `NemesisEvent`.
 """
 
 import re
@@ -19,11 +14,10 @@ from msgspec.structs import asdict
 from ....errors import HistoryError
 from ...event import Completion, Event, Invocation
 from ...history import History
-from ...reading import NO_OPTIONS, Options
 from ...value import to_value
 from ..notations import edn
 from ..notations.lines import Source
-from ..rows.known_formats import history_of, is_complete, names_fields, read_natively
+from ..rows.known_formats import history_of, is_complete
 from ..rows.table import Table
 from ..vocabulary import NEMESIS
 from .forms import FIELDS, record_of, value_of
@@ -32,18 +26,13 @@ _USED: Final = {*FIELDS, ":output"}
 _TYPES: Final = (":invoke", ":ok", ":fail", ":info")
 
 
-def read(path: str, data: bytes, options: Options = NO_OPTIONS) -> History | Table:
-    """The history in the file; its records if they have other fields than Jepsen's. A torn last event is left out.
-
-    Raises `HistoryError` with path, line and reason.
-    """
-    if not names_fields(options) and (plain := read_natively(data, "jepsen")):
-        return plain
-    source = Source(path)
-    maps = [*_maps(source, source.text(data))]
+def read(path: str, data: bytes, is_constant: bool = True) -> History | Table:
+    """The history by the constant reading; the records if that does not explain them. Raises `HistoryError`."""
+    source = Source(path, data)
+    maps = [*_maps(source)]
     own = [each for _, each in maps if each.get(":process") not in (f":{NEMESIS}", NEMESIS)]
     unused = [str(value_of(name)) for name in dict.fromkeys(chain.from_iterable(own)) if name not in _USED]
-    if not names_fields(options) and all(map(_is_op, own)):
+    if is_constant and all(map(_is_op, own)):
         try:
             found = history_of(Table(source, (record_of(each) for source.number, each in maps), "jepsen"), unused)
             if is_complete(found, "jepsen", unused):
@@ -54,13 +43,15 @@ def read(path: str, data: bytes, options: Options = NO_OPTIONS) -> History | Tab
     return Table(source, (_with_names(each) for source.number, each in maps), "jepsen")
 
 
-def _maps(source: Source, text: str) -> Iterator[tuple[int, dict[str, Any]]]:
-    """Each map in the text, with its line."""
+def _maps(source: Source) -> Iterator[tuple[int, dict[str, Any]]]:
+    """Each map in the file, with its line. A torn last one is left out."""
     try:
-        for number, form in edn.elements(source.path, text):
-            if not isinstance(fields := edn.untagged(form), dict):
+        for number, form in edn.elements(source.path, text := source.text()):
+            while isinstance(form, edn.Tagged):
+                form = form.form
+            if not isinstance(form, dict):
                 raise HistoryError("an operation is no map", source.path, number)
-            yield number, fields
+            yield number, form
     except edn.CutOffError as error:
         if error.begun <= text.rstrip().count("\n"):
             raise  # not the last line is torn but an earlier one, and all that follows seems to be part of it

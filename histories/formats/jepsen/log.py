@@ -1,23 +1,15 @@
-"""The format `jepsen-log`: what Jepsen prints while it runs, in its log and in history.txt.
-
-    INFO  jepsen.util - 3	:invoke	:cas	[1 5]
-    INFO  jepsen.util - 3	:info	:cas	:timed-out
-
-One line per invocation and completion: what the logger puts first, then process, type, function, value in EDN, and
-sometimes what the client threw, as it is. Other lines are passed over. There are no times.
-"""
+"""The format `jepsen-log`: what Jepsen prints in its log and in history.txt, such as `3 :invoke :cas [1 5]`."""
 
 import re
 from contextlib import suppress
 from functools import lru_cache
 from typing import Any, Final
 
-from ....errors import HistoryError, UsageError
+from ....errors import HistoryError
 from ...history import History
-from ...reading import NO_OPTIONS, Options
 from ..notations import edn
 from ..notations.lines import Source, left_out
-from ..rows.known_formats import history_of, names_fields
+from ..rows.known_formats import history_of
 from ..rows.table import Table
 from ..vocabulary import NEMESIS
 from .forms import record_of, text_of, value_of
@@ -33,15 +25,10 @@ _ALMOST: Final = re.compile(r"(?:^|\s)(?:-?[0-9]+\s+:(?:invoke|ok|fail|info)\s+\
 _MAY_GO_ON: Final = re.compile(r"[^\s\])}\"]$")
 
 
-def read(path: str, data: bytes, options: Options = NO_OPTIONS) -> History:
-    """The history in the file's bytes. A last line that is torn is left out with a warning.
-
-    Raises `HistoryError` with path, line and reason.
-    """
-    if names_fields(options):
-        raise UsageError("--fields is for records with names: a log of Jepsen has none")
-    source = Source(path)
-    *lines, last = source.text(data).split("\n")
+def read(path: str, data: bytes) -> History:
+    """The history in the file's bytes. A torn last line is left out with a warning. Raises `HistoryError`."""
+    source = Source(path, data)
+    *lines, last = source.text().split("\n")
     ops: dict[int, dict[str, Any]] = {}
     others: list[int] = []
     try:

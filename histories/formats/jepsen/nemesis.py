@@ -7,7 +7,7 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from ...event import NemesisEvent
-from .forms import text_of
+from .forms import text_of, value_of
 
 ENDS: Final = {"kill": "start restart", "pause": "resume", "partition": "heal", "clock": "reset", "sigstop": "sigcont"}
 """For a part of the name of a fault, the first words of the actions that end it."""
@@ -25,7 +25,7 @@ def faults(lines: Iterable[tuple[str, Any, int]], *, once: bool = False) -> Iter
             yield replace(value, time=time)
         elif not (once and name.startswith("who")):
             is_done = doing == name and not once
-            doing, detail = None if is_done else name, None if value is None else text_of(value)
+            doing, detail = None if is_done else name, None if value is None else text_of(value_of(value))
             ended = [unit for unit, fault in active.items() if _ends(name, fault)]
             for unit in ended if is_done or once else ():
                 yield NemesisEvent(what="stop", time=time, unit=unit, fault=active.pop(unit), detail=detail)

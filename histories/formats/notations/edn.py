@@ -79,11 +79,6 @@ def first(path: str, line: int, text: str) -> tuple[Form, str]:
     return next(((form, text[next(reader.tokens).start() :]) for form in reader.until("")), (None, ""))
 
 
-def untagged(form: Form) -> Form:
-    """The form without the tags before it."""
-    return untagged(form.form) if isinstance(form, Tagged) else form
-
-
 def write(value: Value) -> str:
     """The value in EDN, on one line. `read` gives an equal one."""
     if isinstance(value, str):

@@ -24,20 +24,20 @@ UNDECODABLE: Final = (msgspec.DecodeError, ValueError, RecursionError)
 
 
 class Source:
-    """A file that is being read: its path, the number (from 1) of the line that is read, and warnings so far."""
+    """A file that is being read: its bytes, the number (from 1) of the line that is read, and the warnings so far."""
 
-    def __init__(self, path: str, number: int = 0) -> None:
-        self.path, self.number = path, number
+    def __init__(self, path: str, data: bytes, number: int = 0) -> None:
+        self.path, self.data, self.number = path, data, number
         self.warnings: list[str] = []
         self.torn: HistoryError | None = None
         """The error of a last record that was left out. It counts if the record was a whole operation."""
 
-    def lines(self, data: bytes, decode: Callable[[bytes], Row], first: int = 1) -> Iterator[Row]:
+    def lines(self, decode: Callable[[bytes], Row], first: int = 1) -> Iterator[Row]:
         """The decoded lines of JSON from line `first` on, without blank ones. Raises `HistoryError`.
 
         A last line that is no JSON, as a kill in the middle of a write leaves it, is left out with a warning.
         """
-        lines = data.rstrip(b"\r\n").split(b"\n")
+        lines = self.data.rstrip(b"\r\n").split(b"\n")
         for self.number, line in enumerate(lines[first - 1 :], first):
             try:
                 yield decode(line)
@@ -47,14 +47,13 @@ class Source:
                     is_whole = is_json or (line.rstrip().endswith(b"}") and why != _NO_TEXT)
                     self.refuse(why, is_torn=self.number == len(lines) and not is_whole)
 
-    def text(self, data: bytes) -> str:
+    def text(self) -> str:
         """The bytes as a text. Raises `HistoryError` if they are not UTF-8."""
         try:
-            return data.decode()
+            return self.data.decode()
         except UnicodeDecodeError as error:
-            raise HistoryError(
-                f"{_NO_TEXT}: save it as UTF-8", self.path, data.count(b"\n", 0, error.start) + 1
-            ) from None
+            self.number = self.data.count(b"\n", 0, error.start) + 1
+            raise self.blame(f"{_NO_TEXT}: save it as UTF-8") from None
 
     def refuse(self, why: str, *, is_torn: bool) -> None:
         """Raises `HistoryError` for the record that is being read. A torn one is left out with a warning instead."""

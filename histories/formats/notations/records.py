@@ -40,22 +40,18 @@ class Records(Source):
     Iterating raises `HistoryError` with path, line and reason.
     """
 
-    def __init__(self, path: str, data: bytes) -> None:
-        super().__init__(path)
-        self._data = data
-
     def __iter__(self) -> Iterator[Record]:
         self.warnings.clear()
         return map(without_variants, _unfolded(self._records()))
 
     def _records(self) -> Iterator[Record]:
-        is_log = re.search(rb"\n[#/`A-Za-z][^{}\"\n]*\n", self._data) is not None
+        is_log = re.search(rb"\n[#/`A-Za-z][^{}\"\n]*\n", self.data) is not None
         with suppress(*UNDECODABLE):
-            is_strict = b"NaN" not in self._data and b"Infinity" not in self._data  # only Python's decoder has these
-            two = re.match(rb"\s*(\{.*)\n\s*\S", self._data) if is_strict and not is_log else None
+            is_strict = b"NaN" not in self.data and b"Infinity" not in self.data  # only Python's decoder has these
+            two = re.match(rb"\s*(\{.*)\n\s*\S", self.data) if is_strict and not is_log else None
             if two and _decode(two[1]) is not None:
-                return self.lines(self._data, _decode)
-        text = self.text(self._data)
+                return self.lines(_decode)
+        text = self.text()
         if _JSON.match(text) and not is_log:
             return _of_json(self, text)
         if is_yaml(text):

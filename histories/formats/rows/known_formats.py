@@ -1,11 +1,4 @@
-"""The constant readings of formats that are known exactly. Native code reads their files if these are plain.
-
-paired  {"client": 5, "op": "cas", "key": "x", "in": [1, 4], "out": false, "call": 7741, "return": 7748}
-events  {"process": 5, "type": "invoke", "f": "cas", "key": "x", "value": [1, 5], "t": 1273, "node": 3}
-elle    {"process": 5, "type": "invoke", "f": "cas", "value": [1, 5], "time": 1273, "index": 0}
-
-Any other file is read record by record. So errors are reported in one place, with and without native code.
-"""
+"""The constant readings of formats that are known exactly. Native code reads their files if these are plain."""
 
 import re
 from array import array
@@ -22,20 +15,17 @@ from ...column_functions import distinct, picked, rows_with
 from ...columns import NO_TIME, Columns
 from ...history import History
 from ...operation import is_of_lock
-from ...reading import Options, Reading
+from ...reading import Reading
 from ...units import SECOND
 from ...value import to_value
 from ..inference.field_names import HARMLESS, NUMBERED_SPACES, SPACES, stem, suggested
-from ..notations.lines import connect_errors
+from ..notations.lines import Record, connect_errors
 from ..vocabulary import READING, UNITS, operation
 from . import plain
 from .numbering import recoded, split_warnings
 
 if TYPE_CHECKING:
     from .table import Table
-
-with suppress(ImportError):  # then plain.NATIVE is false
-    from ..._native import _reader
 
 _JEPSEN: Final = {"client": "process", "type": "type", "f": "f", "key": "key", "value": "value"}
 _PAIRED: Final = {"client": "client", "f": "op", "input": "in", "output": "out", "call": "call", "return": "return"}
@@ -63,11 +53,6 @@ def history_of(table: "Table", unused: Iterable[str] = ()) -> History:
     fields = {meaning: names for meaning, names in named.items() if meaning != "none" and names[0] in table}
     reading = replace(shown, fields=fields, invocations=("invoke",) if "type" in fields else ())
     return (operations_of(reading, table) if table.lines else History()).with_reading(shown)
-
-
-def names_fields(options: Options) -> bool:
-    """Whether the user has given a meaning to a field, so that no constant reading applies."""
-    return any(flag == "fields" for flag, _ in options)
 
 
 def is_complete(history: History, format: str, unused: Iterable[str]) -> bool:
@@ -101,10 +86,9 @@ def _are_parts(value: Any, kind: str) -> bool:
 
 def read_natively(data: bytes, format: str) -> History | None:
     """The history in a file of this format; None if it is not plain, or if anything in it is wrong."""
-    found = getattr(_reader, f"read_{format}")(data, 0) if plain.NATIVE and format not in ("records", "etcd") else ()
+    found = plain.read(format, data) if format in ("paired", "events", "jepsen", "elle") else ()
     with suppress(*plain.NOT_PLAIN):
-        read = (_of_jepsen if format in ("jepsen", "elle") else _of_lines)(found, data, format) if found else None
-        if read:
+        if found and (read := (_of_jepsen if format in ("jepsen", "elle") else _of_lines)(found, data, format)):
             history, reading = read
             unused = [each for each in reading.fields["none"] if not _is_inert(data, each, history.columns, reading)]
             return history.with_reading(reading) if is_complete(history, format, unused) else None
@@ -139,19 +123,16 @@ def _of_lines(found: Any, data: bytes, format: str) -> tuple[History, Reading] |
         history = History.from_columns(columns, (), warnings, coarse=bool(coarse))
         is_unanswered = columns.outcomes == {2} and unused  # another field may hold the returns
         return None if is_unanswered else (history, constant(format, len(columns), unused))
-    from ..jepsen import forms, nemesis, value_conventions
+    from ..jepsen import nemesis, value_conventions
 
-    faults = [msgspec.json.decode(line, type=_Fault) for line in others]
-    lines = [(each.f or each.type, forms.value_of(each.value), each.t * unit) for each in faults]
-    said = History.from_columns(columns, [*nemesis.faults(lines, once=True)], warnings)
+    lines = [_fault(each, each.get("t"), unit) for each in map(msgspec.json.decode, others)]
+    said = History.from_columns(columns, nemesis.faults(lines, once=True), warnings)
     return value_conventions.understood(said, (), True), constant(format, events + len(lines) + unconnected, unused)
 
 
-class _Fault(msgspec.Struct):
-    type: str
-    t: int
-    f: str | None = None
-    value: Any = None
+def _fault(line: Record, time: Any, unit: int = 1) -> tuple[str, Any, int]:
+    """The name, the value and the time of a line of the nemesis. Raises one of `NOT_PLAIN` if the time is none."""
+    return str(line.get("f") or line["type"]), line.get("value"), msgspec.convert(time, int) * unit
 
 
 def _in_nanoseconds(columns: Columns, events: int) -> tuple[Columns, int]:
@@ -180,11 +161,9 @@ def _of_jepsen(found: Any, data: bytes, format: str) -> tuple[History, Reading] 
     for begin, end, position in zip(places[::3], places[1::3], places[2::3], strict=True):
         named = {f":{n}": v for n, v in msgspec.json.decode(data[begin:end]).items()} if format == "elle" else None
         line = forms.record_of(named or edn.read("", 1, data[begin:end].decode())[0])
-        if has_times and type(line.get("time")) is not int:
-            return None
-        lines.append((str(line.get("f") or line["type"]), line.get("value"), line["time"] if has_times else position))
+        lines.append(_fault(line, line.get("time") if has_times else position))
     records = 2 * len(columns) - columns.completed.count(NO_TIME) + len(lines)
-    said = History.from_columns(columns, [*nemesis.faults(lines)], split_warnings(after_unknown, while_open))
+    said = History.from_columns(columns, nemesis.faults(lines), split_warnings(after_unknown, while_open))
     unused = (name.lstrip(":") for name in others.split())
     return value_conventions.understood(said, stated, bool(has_keys)), constant(format, records, unused)
 

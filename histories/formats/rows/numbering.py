@@ -5,17 +5,15 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import compress, count
 from operator import is_not
-from typing import Any, Final
+from typing import Any
 
 from msgspec.structs import replace
 
 from ....errors import HistoryError
 from ...column_functions import kinds, picked
-from ...columns import NEVER, NO_TIME, OUTCOMES, Columns
+from ...columns import NEVER, NO_TIME, OUTCOMES, Columns, numbered
 from ...operation import Value, is_of_lock
-from ...value import to_value
-
-_SIMPLE: Final = frozenset((int, str, type(None)))
+from ...value import ATOMS, to_value
 
 
 def combinations(columns: Columns, *names: str) -> Iterator[tuple[Any, ...]]:
@@ -30,19 +28,9 @@ def recoded(columns: Columns, name: str, convert: Callable[..., Any], *sources: 
     new = [*map(convert, *(_values(columns, each, first) for each in sources or [name]))]
     numbers, values = picked(getattr(columns, name), first), [*columns.values]
     changed = [*compress(count(), map(is_not, new, map(values.__getitem__, numbers)))]
-    for place, number in zip(changed, _numbered([*map(new.__getitem__, changed)], values, {None: 0}), strict=True):
+    for place, number in zip(changed, numbered([*map(new.__getitem__, changed)], values, {None: 0}), strict=True):
         numbers[place] = number
     return replace(columns, **{name: picked(numbers, alike)}, values=values)
-
-
-def _numbered(cells: Sequence[Any], values: list[Value], numbers: dict[Any, int]) -> "array[int]":
-    """The number of each cell among the values, to which new ones are added. Only equal integers and texts are one."""
-    are_simple = _SIMPLE.issuperset(map(type, cells))
-    keys = cells if are_simple else [each if type(each) in _SIMPLE else (id(each),) for each in cells]
-    new = {key: cell for key, cell in dict(zip(keys, cells, strict=True)).items() if key not in numbers}
-    numbers.update(zip(new, count(len(values))))
-    values += new.values()
-    return array("i", map(numbers.__getitem__, keys))
 
 
 def _values(columns: Columns, name: str, rows: "array[int]") -> Iterator[Any]:
@@ -93,9 +81,9 @@ def in_columns(
     rows = [each for each in order if each >= 0]
     values, numbers = list[Value]([None]), {None: 0}
 
-    def numbered(name: str) -> "array[int]":
-        known, found = len(values), _numbered([*map(given[name].__getitem__, rows)], values, numbers)
-        for number in (each for each in range(known, len(values)) if type(values[each]) not in _SIMPLE):
+    def column(name: str) -> "array[int]":
+        known, found = len(values), numbered([*map(given[name].__getitem__, rows)], values, numbers)
+        for number in (each for each in range(known, len(values)) if type(values[each]) not in ATOMS):
             try:
                 values[number] = to_value(values[number])
             except HistoryError as error:
@@ -105,7 +93,7 @@ def in_columns(
 
     columns = Columns(
         process=array("q", map(process.__getitem__, rows)),
-        **{name: numbered(name) for name in ("f", "key", "input", "output", "node", "error")},
+        **{name: column(name) for name in ("f", "key", "input", "output", "node", "error")},
         outcome=array("B", [OUTCOMES.index(outcome[row]) for row in rows]),
         call=array("i", map(call.__getitem__, rows)),
         return_=array("i", map(return_.__getitem__, rows)),

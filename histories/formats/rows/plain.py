@@ -1,13 +1,11 @@
-"""Plain JSON Lines, read by native code: an order of magnitude faster than one by one.
+"""Plain files, which native code reads an order of magnitude faster than Python.
 
-Plain is what a recorder writes: no line is torn, nothing is against the rules, processes and operations have numbers.
-Nothing else is read here, so that what is wrong with a file is said in one place, and what a line means is the same
-with and without native code.
+A file is plain if no line is torn, nothing is against the rules, and processes have numbers. Any other file is read
+record by record. So errors are reported in one place, with and without native code.
 """
 
 from array import array
 from collections.abc import Sequence
-from contextlib import suppress
 from typing import Any, Final
 
 import msgspec
@@ -16,7 +14,7 @@ from ....errors import HistoryError
 from ..._native import NATIVE as NATIVE
 from ...column_functions import distinct
 from ...columns import Columns
-from ...value import ATOMS, require_key, to_value
+from ...value import ATOMS, to_value
 from ..notations.lines import RawValue
 
 if NATIVE:
@@ -26,14 +24,9 @@ NOT_PLAIN: Final = (HistoryError, msgspec.DecodeError, UnicodeDecodeError, Recur
 """The errors after which a file is read line by line."""
 
 
-def read_ours(data: bytes, begin: int) -> tuple[Columns, list[bytes]] | None:
-    """The operations and the other lines from that place on, in our own format; None if not all are plain."""
-    with suppress(*NOT_PLAIN):
-        if (raw := _reader.read_ours(data, begin) if NATIVE else ()) and has_texts(columns := to_columns(raw)):
-            for number in distinct(columns.key):
-                require_key(columns.values[number])
-            return columns, others(data, raw)
-    return None
+def read(format: str, data: bytes, begin: int = 0) -> Any:
+    """What native code has read from that place on; nothing if the file is not plain."""
+    return getattr(_reader, f"read_{format}")(data, begin) if NATIVE else ()
 
 
 def to_columns(raw: Sequence[bytes]) -> Columns:

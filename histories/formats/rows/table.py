@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from itertools import chain
-from typing import Any, Final, TypeVar
+from typing import Any, Final, TypeVar, cast
 
 from ....errors import HistoryError
 from ...value import SCALARS
@@ -21,15 +21,12 @@ class Table:
 
     def __init__(self, source: Source, records: Iterable[dict[str, Any]], format: str = "records") -> None:
         self.source, self.format = source, format
-        self.lines: list[int] = []
-        self.records: list[dict[str, Any]] = []
-        for record in records:
-            self.lines.append(source.number)
-            self.records.append(record)
+        numbered = [(record, source.number) for record in records]
+        self.lines = [line for _, line in numbered]
         self.raw: dict[str, list[Any]] = {}
         self.types: dict[str, set[type]] = {}
         self._kept: dict[str, Any] = {}
-        self._spread("", self.records)
+        self._spread("", [record for record, _ in numbered])
 
     def _spread(self, prefix: str, records: Sequence[dict[str, Any]]) -> None:
         names = dict.fromkeys(chain.from_iterable(records))
@@ -77,8 +74,7 @@ class Table:
         """A result that is computed once for each key, because inference and application both need it."""
         if repr(key) not in self._kept:
             self._kept[repr(key)] = compute()
-        found: T = self._kept[repr(key)]
-        return found
+        return cast(T, self._kept[repr(key)])
 
     def blame(self, row: int, reason: str) -> HistoryError:
         """An error that names the line of this record."""
