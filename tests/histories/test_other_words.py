@@ -115,3 +115,34 @@ def test_a_text_that_says_that_a_write_was_refused(field: str, tmp_path: Path) -
             json.dumps({"client": 0, "start": 9 * at, "end": 9 * at + 5, **row}) for at, row in enumerate(rows)
         )
         assert code_of(tmp_path, text) == (found == 2)
+
+
+def whole(rows: list[dict[str, Any]]) -> str:
+    """Operations that follow each other, each with these fields beside its times."""
+    return "\n".join(json.dumps({"client": 0, "start": 9 * n, "end": 9 * n + 5, **row}) for n, row in enumerate(rows))
+
+
+@pytest.mark.parametrize("total", [2, 1])
+def test_an_empty_tuple_is_no_sum(total: int, tmp_path: Path) -> None:
+    rows: list[dict[str, Any]] = [{"op": "increment", "ret": []}] * 2 + [{"op": "read", "ret": total}]
+    assert code_of(tmp_path, whole(rows)) == (total != 2)
+
+
+@pytest.mark.parametrize("granted", [False, True])
+def test_truths_beside_words_are_the_answers_of_a_lock(granted: bool, tmp_path: Path) -> None:
+    done = [(0, "lock", True), (1, "lock", granted), (0, "unlock", "void"), (1, "lock", True), (1, "unlock", "void")]
+    assert code_of(tmp_path, whole([{"client": who, "op": f, "v": said} for who, f, said in done])) == granted
+
+
+@pytest.mark.parametrize("found", ["a;b;", "a;"])
+def test_an_optional_in_a_printed_record_is_no_list(found: str, tmp_path: Path) -> None:
+    done = [("append", "a;", "null"), ("append", "b;", "null"), ("get", "null", f"Optional[{found}]")]
+    form = "Done[client=0, op={}, key=x, argument={}, output={}, start={}, end={}]"
+    text = "\n".join(form.format(*each, 9 * n, 9 * n + 5) for n, each in enumerate(done))
+    assert code_of(tmp_path, text) == (found != "a;b;")
+
+
+def test_a_message_with_written_values_may_be_the_answer(tmp_path: Path) -> None:
+    rows: list[dict[str, Any]] = [{"op": "enqueue", "in": n} for n in (1, 2)]
+    rows += [{"op": "dequeue", "out": "Res"}] + [{"op": "dequeue", "msg": n} for n in (1, 2)]
+    assert code_of(tmp_path, whole(rows)) == 2

@@ -1,18 +1,17 @@
 """Finds the meanings that the values allow for a field whose name says nothing, and asks if there are several."""
 
 import re
-from bisect import bisect_left, bisect_right
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import groupby
 from typing import Any
 
 from ...reading import field_option
-from ..vocabulary import CHANGING, COUNTING, FAILURE, READING, WRITING, known_meaning
+from ..vocabulary import CHANGING, COUNTING, READING, WRITING, known_meaning
 from .field_names import HARMLESS, MAYBE_KEYS, OFFICIAL, head, stem
 from .intervals import overlap
 from .sample import Field
-from .signs import elements, is_negative, types
+from .signs import elements, types
 from .values import FEW, Values
 
 
@@ -29,15 +28,10 @@ class Accounting(Values):
         found += self._as_outcome(field) if not is_harmless or has_codes or has_words else ()
         found += () if is_harmless else self._as_identity(field)
         found = [each for each in found if not draft.is_given(each)]
-        are_failures = all(type(each) is str and (re.search(FAILURE, each) or is_negative(each)) for each in said)
         if "outcome" in found and self.is_surely_outcome(field):
             meanings = ["outcome"]
-        elif "error" in found and are_failures and field.answers(READING) and not field.is_circumstance:
-            meanings = ["error"]
         elif "key" in found and "output" not in found and self._is_surely_key(field):
             meanings = ["key"]
-        elif found[:1] == ["output"] and field.stem in map(stem, draft.having("input")):  # `reply.msg`, `request.msg`
-            meanings = ["output"]
         elif found[:1] == ["output"] and self._lacks_answers(field) and field.answers(READING):
             fit, *others = map(self.fit_as_answer, (field, *self.free()))
             is_sure = fit > 1 and sum(each >= fit - 1 for each in others) == 1  # the field is among the others
@@ -100,8 +94,8 @@ class Accounting(Values):
         is_read = is_unread and read & written and (is_late or read <= written)
         may_be_any = is_late or self.present.isdisjoint(WRITING - {"add"}) or field.is_only_of(READING, answered=True)
         is_the_only = self._lacks_answers(field) and read and may_be_any
-        is_answer = is_varied and (is_read or is_the_only or are_sums or self.fit_as_answer(field))
-        if is_answer or (own and (is_late or bool in types(field.answers(silent - READING)))):
+        is_answer = is_varied and (is_the_only or are_sums or self.fit_as_answer(field))
+        if is_read or is_answer or (own and (is_late or bool in types(field.answers(silent - READING)))):
             yield "output"
         are_amounts = types(field.inputs(COUNTING)) == {int} and not self.having("input").inputs(COUNTING)
         is_written = is_unread and field.inputs(WRITING) & elements(self.read())
@@ -115,28 +109,20 @@ class Accounting(Values):
         said = {each for each, end in zip(field.answered, self.completed, strict=True) if end is not None}
         words, good = said - {None}, self.beside_answers(field)
         known = {known_meaning(each) for each in words if len(str(each)) > 1 or said == {"Y", "N"}} - {None}
-        is_other = field.suggests("remark", "input", "key", "client", "value", "id")
-        is_known_before = self.draft.invocations and None not in field.asked and len(field.inputs()) > 1
-        if (
-            self.draft.fields.get("outcome") == ()
-            or is_other
-            or is_known_before
-            or (field.is_circumstance and not known)
-        ):
-            return
         kind = type(next(iter(words))) if len(types(words)) == 1 else None
+        is_other = field.suggests("remark", "input", "key", "client", "value", "id")
+        is_other |= field.is_circumstance and not known
+        is_known_before = self.draft.invocations and None not in field.asked and len(field.inputs()) > 1
+        is_constant = len(said) == 1 and not (kind is str and known & {"fail", "info"})
+        if not kind or is_other or is_known_before or is_constant or self.draft.fields.get("outcome") == ():
+            return
         is_flag = kind is bool or (kind is str and len(words) == 2)
         beside = {other for each, other in zip(field.answered, self.having("outcome").answered, strict=True) if each}
         is_reason = None in said and ("fail" in known or beside == {False})
         if self.has_outcomes() and not (is_reason or (is_flag and field.is_only_of(CHANGING, answered=True))):
             return
-        if not kind or (len(said) == 1 and not (kind is str and known & {"fail", "info"})):
-            return
-        if (
-            (said & {None, 0} or kind is bool)
-            and not any(good)
-            and (kind is not int or len(said) <= 3 or not field.inputs())
-        ):
+        is_measure = kind is int and len(said) > 3 and field.inputs()
+        if (said & {None, 0} or kind is bool) and not any(good) and not is_measure:
             yield "error"
         are_codes = kind is int and len(good) <= 1 and (all(map(known_meaning, said)) or words == {0, 1})
         are_words = kind is str and len(said) <= FEW and (is_flag or None not in good) and good != said
@@ -153,28 +139,19 @@ class Accounting(Values):
         if None in said or not repeats or types(said) & {bool, float} or field.suggests("remark", "time"):
             return
         has_client = len({*self.joined(client)}) > 1 or self.draft.invocations
-        is_sequential = not has_client and not overlap(cells, self.invoked, self.completed)
-        if is_sequential and ("release" in self.present or not {*self.invoked}.isdisjoint(self.completed)):
+        is_needed = "release" in self.present or not {*self.invoked}.isdisjoint(self.completed)
+        if is_needed and not has_client and not overlap(cells, self.invoked, self.completed):
             yield "client"
         are_words = all(type(each) is str and len(each) > 1 and known_meaning(each) for each in said)
-        if are_words or {"transfer", "txn"} & self.present or self.determines(keys, field.name):
+        if are_words or field.is_circumstance or {"transfer", "txn"} & self.present:
             return
         inside, across = self._flows(cells)
-        if field.is_circumstance or (is_sequential and (across or not inside) and self._is_no_chance(len(said))):
-            return
         is_phase = len([*groupby(cells)]) == len(said)
         is_clear = inside > 1 or (inside and int not in types(said) and not self.determines(client, field.name))
         has_key = any(stem(each) in OFFICIAL or len(self.field(each).inputs()) > 1 for each in keys)
         allowed = 0 if has_key or (is_phase and int in types(said)) else 1 + inside // 4
-        if across <= allowed and (not has_key or (is_clear and not is_phase)):
+        if across <= allowed and (not has_key or (is_clear and not is_phase)) and not self.determines(keys, field.name):
             yield "key"
-
-    def _is_no_chance(self, groups: int) -> bool:
-        """Whether so many operations overlap that some would share a group, if groups were not clients."""
-        calls = sorted(self.invoked)
-        spans = [(call, end) for call, end in zip(self.invoked, self.completed, strict=True) if end is not None]
-        pairs = sum(max(bisect_left(calls, end) - bisect_right(calls, call), 0) for call, end in spans)
-        return (1 - 1 / groups) ** pairs < 1 / 1000
 
     def _flows(self, groups: Sequence[Any]) -> tuple[int, int]:
         """How many values were read in the group in which they were written, and how many only in another one.

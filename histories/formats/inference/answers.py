@@ -229,7 +229,7 @@ class _Search(Answers):
         """The meanings that this answer of a change may have, the likeliest first."""
         kind, said, known = self.names[f], self.said[f], _known(value)
         refusal = "false" if kind == "cas" else "fail"
-        if value is None or known == "null" or (type(value) is str and value in self.placeholders):
+        if value in (None, ()) or known == "null" or (type(value) is str and value in self.placeholders):
             return self._of_silence(f, value)
         if type(value) is bool and not (kind == "put" and tuple in types(self.written)):  # that has a version
             return ["ok" if value or kind == "delete" else "fail" if kind in REFUSABLE | {"enqueue"} else "info"]
@@ -245,13 +245,11 @@ class _Search(Answers):
         is_appended = kind == "append" and any(value[at:] in self.written for at in range(len(value)))
         if is_appended or value in self.written or (re.search(r"\d", value) and " " not in value):
             return ["value"]
-        if is_negative(value) and kind != "delete":
-            return ["info", refusal]
         plain = self.named(CHANGING - REFUSABLE | {"release"})
         alike = [name for name in plain if {w for w in self.said[name] if _known(w) not in ("fail", "info")} == {value}]
         has_echoes = any(ECHO in self.draft.answers.get(name, ()) for name in alike)
         is_usual = sum(len(self.rows(name)) for name in alike) > 1 and not has_echoes and value not in self.read
-        return ["ok"] if is_usual else ["info", "ok", refusal]
+        return ["ok"] if is_usual and not is_negative(value) else ["info", "ok", refusal]
 
     def _of_silence(self, f: str, value: Any) -> Sequence[str]:
         """The meanings of an empty answer of a change. They depend on what the same operation answers elsewhere."""

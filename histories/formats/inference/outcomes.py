@@ -8,7 +8,7 @@ from typing import Any, Final
 from ...reading import word
 from ..application.operations import Cells
 from ..rows.table import Table
-from ..vocabulary import CHANGING, READING, REFUSABLE, TAKING, WRITING, known_meaning, operation, parts_of
+from ..vocabulary import CHANGING, READING, REFUSABLE, TAKING, WRITING, known_meaning, parts_of
 from .draft import Draft
 from .field_names import stem
 from .signs import elements, is_negative, is_taken, proves_answer
@@ -20,12 +20,18 @@ _SENTENCES: Final = 4
 def infer_outcomes(draft: Draft, table: Table) -> None:
     """Decide the words in the fields `type`, `outcome`, `error` and `remark`."""
     cells = Cells(draft.reading(), table)
-    endings = [*cells.endings()]
-    if not endings:
+    if not (endings := [*cells.endings()]):
         return
-    evidence = _Evidence(cells, dict(endings).get("error", ()))
+    kinds, inputs, outputs = cells.kinds, cells.inputs(), cells.outputs()
+    written = elements({*compress(inputs, map(CHANGING.__contains__, kinds))})
+    proven = [kind in READING and proves_answer(v, written) for kind, v in zip(kinds, outputs, strict=True)]
+    read = elements({*compress(outputs, proven)})
+    visible = [kind in WRITING and v in read for kind, v in zip(kinds, inputs, strict=True)]
+    timed_out = [known_meaning(each) == "info" for each in dict(endings).get("error", ())]
     for meaning, values in endings:
-        column = _Column(draft, cells, evidence, meaning, values)
+        rows = zip(cells.f, values, cells.layout.completed, strict=True)
+        seen = {(f, w) for f, w, end in rows if w is not None or (end is not None and meaning == "outcome")}
+        column = _Column(draft, meaning, seen, *({*compress(values, each)} for each in (proven, visible, timed_out)))
         for f, value in sorted(column.seen, key=repr):
             said, found = word(value), draft.outcomes.setdefault(f, {})
             if said not in found:
@@ -36,36 +42,16 @@ def infer_outcomes(draft: Draft, table: Table) -> None:
             draft.names = {f: "enqueue" if kind == "put" else "dequeue" for f, kind in draft.names.items()}
 
 
-class _Evidence:
-    """Three marks for each operation, which hold for every column of endings.
-
-    It is `proven` by an answer, `visible` as a change whose value was read, or `timed_out` with an error that leaves
-    the outcome open.
-    """
-
-    def __init__(self, cells: Cells, errors: Sequence[Any]) -> None:
-        kinds, inputs, outputs = cells.kinds, cells.inputs(), cells.outputs()
-        written = elements({*compress(inputs, map(CHANGING.__contains__, kinds))})
-        self.proven = [kind in READING and proves_answer(v, written) for kind, v in zip(kinds, outputs, strict=True)]
-        read = elements({*compress(outputs, self.proven)})
-        self.visible = [kind in WRITING and v in read for kind, v in zip(kinds, inputs, strict=True)]
-        self.timed_out = [known_meaning(each) == "info" for each in errors]
-
-
 class _Column:
     """A column of endings. `seen` has each operation with each of its words.
 
-    A word is `proven`, `visible` or `timed_out` if an operation with that mark has it.
+    A word is `proven` beside an answer, `visible` beside a change whose value was read, and `timed_out` beside an error
+    that leaves the outcome open.
     """
 
-    def __init__(self, draft: Draft, cells: Cells, evidence: _Evidence, meaning: str, values: Sequence[Any]) -> None:
-        self.draft, self.meaning = draft, meaning
-        rows = zip(cells.f, values, cells.layout.completed, strict=True)
-        self.seen = {(f, w) for f, w, end in rows if w is not None or (end is not None and meaning == "outcome")}
-        self.words = {each for _, each in self.seen}
-        self.proven = {*compress(values, evidence.proven)}
-        self.visible = {*compress(values, evidence.visible)}
-        self.timed_out = {*compress(values, evidence.timed_out)}
+    def __init__(self, draft: Draft, meaning: str, seen: set[tuple[str, Any]], *evidence: set[Any]) -> None:
+        self.draft, self.meaning, self.seen, self.words = draft, meaning, seen, {each for _, each in seen}
+        self.proven, self.visible, self.timed_out = evidence
 
     def meanings(self, f: str, value: Any) -> Sequence[str]:
         """The meanings that the word may have for this operation, the safest first."""
@@ -121,9 +107,8 @@ class _Column:
     def _is_success(self, f: str, value: Any) -> bool:
         """Whether an unknown outcome is the only one that can say done: in the file, or for an operation it names."""
         hopeful = {w for w in self.words if (known_meaning(w) or is_negative(w)) not in ("fail", "info", True)}
-        parts = parts_of(str(value))
-        is_past = len(parts) == 1 and parts[0].endswith("ed") and parts[0].startswith(f.lower()[:3])
-        is_named = "ok" in parts or is_past or operation(str(value)) == operation(f) or value in self.visible
+        is_named = str(value).lower().startswith(f.lower()[:3]) and str(value).lower().endswith("ed")
+        is_named |= "ok" in parts_of(str(value)) or value in self.visible
         is_own = is_named and {each for each in hopeful if (f, each) in self.seen} == {value}
         are_codes = bool(self.words - {0, 1, None}) and self.words <= {None, *range(200)}  # not those of HTTP
         is_zero = type(value) is int and value == 0 and are_codes

@@ -108,9 +108,9 @@ class Values(Sample):
         draft, said, name = self.draft, values.inputs(CHANGING), values.name
         as_answer = {"output": "+".join((*draft.having("output"), name)), "value": ""}
         are_words = all(type(w) is bool or (type(w) is str and (known_meaning(w) or is_negative(w))) for w in said)
-        if types(said) == {str} and self.present <= COUNTING | READING | {"acquire", "release"}:
-            is_name = "acquire" in self.present and None not in values.of({"acquire"})
-            are_words |= not is_name and not any(each.lstrip("-").isdecimal() for each in said)
+        if types(said) - {bool} == {str} and self.present <= COUNTING | READING | {"acquire", "release"}:
+            is_name = types(values.of({"acquire"})) == {str}
+            are_words |= not is_name and not any(str(each).lstrip("-").isdecimal() for each in said)
         has_inputs = all(inputs.inputs({kind}) for kind in self.present & WRITING)
         has_parts = PARTS.keys().isdisjoint(self.present) or inputs.inputs(PARTS)
         are_elsewhere = has_inputs or ("ok" in map(known_meaning, said) and self.free())

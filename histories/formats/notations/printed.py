@@ -75,7 +75,7 @@ def _value(text: str, token: re.Match[str], sign: str) -> tuple[Any, int]:
     value, at = inside(text, token.end(), inner["sign"] if inner else ":" if is_numbered else sign)
     if kind in _COLLECTIONS:  # as in set([1, 2])
         return value[0] if isinstance(value, list) and value and isinstance(value[0], list) else value or [], at
-    if kind and token["open"].endswith("(") and not inner:  # a variant such as Some(3)
+    if kind and (token["open"].endswith("(") or kind == "Optional") and not inner:  # a variant such as Some(3)
         return {kind: value[0] if isinstance(value, list) and len(value) == 1 else value}, at
     return ({kind: value} if kind and operation(kind) in OPERATIONS else value), at
 
