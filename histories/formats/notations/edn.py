@@ -93,7 +93,8 @@ _ESCAPES.update(str.maketrans({'"': '\\"', "\\": "\\\\", "\n": "\\n", "\t": "\\t
 
 _CLOSES: Final = {"(": ")", "[": "]", "{": "}", "#{": "}"}
 _TOKENS: Final = re.compile(
-    r"""  \#[{_] | [()\[\]{}]                               # begins a set, or discards a form; a bracket
+    r"""  \{ ((?: (?: :[\w-]+ | [1-9][0-9]{0,18} | 0 | nil) [ ,]+ )++)  # begins a map with simple atoms: fewer tokens
+        | \#[{_] | [()\[\]{}]                               # begins a set, or discards a form; a bracket
         | [^\s,";\\] [^\s,()\[\]{}";]*+                     # most atoms, and tags
         | "[^"\\]*+ (?: \\. [^"\\]*+ )*+ (?: " | \\?\Z )    # a string, perhaps one that never ends
         | \\.? [^\s,()\[\]{}";]*+ | ;[^\n]* | \Z            # a character; a comment; the end
@@ -117,7 +118,10 @@ class _Reader:
             if not depth:
                 self.begin = token.start()
             try:
-                if (atom := _atom(word)) is not _NO_ATOM:
+                if token[1] and depth <= MAX_DEPTH:
+                    atoms = map(_atom, token[1].replace(",", " ").split())
+                    yield _collection("{", [*atoms, *self.until("}", depth + 1)])
+                elif (atom := _atom(word)) is not _NO_ATOM:
                     yield atom
                 elif word == closing:
                     return
