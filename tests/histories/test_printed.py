@@ -126,3 +126,18 @@ def test_what_python_prints(shown: Callable[[list[Done]], str], tmp_path: Path) 
 def test_lists_and_maps_inside_a_record(text: str, key: str, value: object, tmp_path: Path) -> None:
     (tmp_path / "history").write_text(f"the cluster is up\n{text}\n")
     assert [(each.key, each.input) for each in load(tmp_path / "history")] == [(key, value)]
+
+
+@pytest.mark.parametrize(
+    "lines",
+    [
+        [f"12:00 main.go:61] Op[client=0, op={rest}" for rest in ("write, value=1, start=0, end=5]", "wri", "read]")],
+        ["{Client:0 Op:write Value:1 Start:0 End:5}", "{Client:0 In:{Op:write", "{Client:1 Op:read Start:9 End:12}}}"],
+    ],
+)
+def test_a_record_that_is_cut_off_does_not_end_in_the_next_line(
+    lines: list[str], tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    (tmp_path / "printed").write_text("\n".join(lines))
+    assert run(["check", str(tmp_path / "printed")]) == 254
+    assert "printed:2: the record has no end" in capsys.readouterr().err

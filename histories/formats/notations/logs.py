@@ -15,7 +15,7 @@ from typing import Any, Final
 
 from . import printed
 from .lines import UNDECODABLE, Record, Source, describe, left_out
-from .tables import header_of, nested, value_of
+from .tables import cell_of, header_of, nested, value_of
 
 LOOKED_AT: Final = 500
 """How many lines show whether there are records in a log."""
@@ -119,7 +119,7 @@ def _assembled(objects: list[Record], words: str, *, is_object: bool) -> list[Re
     fields = nested(dict(pairs))
     if len({*map(frozenset, objects)}) == len(objects) and all(len(a.keys() & b) < 2 for a, b in pairwise(objects)):
         merged = {name: value for each in objects for name, value in each.items()}
-        objects = [merged] if len(merged | fields) >= _FEWEST or is_object else []
+        objects = [merged] if len({*merged, *dict(pairs)}) >= _FEWEST or is_object else []
     return [_logged(_PAIR.sub("", words)) | fields | each for each in objects]
 
 
@@ -131,4 +131,4 @@ def _value(text: str) -> Any:
     if text[:1] not in ("'", '"'):
         return value_of(text)
     inner = text[1:-1].replace('\\"', '"')
-    return value_of(inner) if inner[:1] in ("[", "{") else inner
+    return cell_of(inner) if inner[:1] in ("[", "{") else inner

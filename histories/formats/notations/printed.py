@@ -33,7 +33,7 @@ def _tokens(sign: str) -> re.Pattern[str]:
             (?P<close>[\]}})]|>>)
             | {before}{_NAME}{re.escape(sign)}{after}
             | (?P<text>"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*')
-            | (?P<open>&?(?P<kind>[A-Za-z_][\w.:]*)?(?:\s+(?!\[))?(?!(?<![\w.])\([A-Za-z]+\))(?:[\[{{(]|<<))
+            | (?P<open>&?(?P<kind>[A-Za-z_][\w.:]*)?(?:[ ]+(?!\[))?(?!(?<![\w.])\([A-Za-z]+\))(?:[\[{{(]|<<))
             | (?P<word>\([A-Za-z]+\)|(?:(?!>>)[^\s,\[\]{{}}()])+)
         )""",
         re.VERBOSE,
@@ -57,6 +57,8 @@ def inside(text: str, at: int, sign: str) -> tuple[Any, int]:
         elif not name:
             value, at = _value(text, token, sign)
             others.append(value)
+        elif fields[name] != "" and not token["text"] and ("\n" in token[0] or BEGIN.match(text, at - 1)):
+            break  # a second value for this name belongs to the next record
         elif token["word"] and fields[name] != "" and not token["comma"]:  # a text with blanks in Go
             fields[name] = f"{fields[name]} {token['word']}"
         else:

@@ -63,6 +63,8 @@ def rows(source: Source, text: str) -> Iterator[Record]:
             names = ["", *filter(None, names)]  # above the numbers of the rows, as pandas prints them
         has_inner, source.number = any("." in name for name in names), first + 1 + reader.line_num
         for row in reader:
+            if source.number < first + reader.line_num:  # a quotation mark that lacks its partner takes in other rows
+                next(csv.reader(lines[source.number - 1 : first + reader.line_num], reader.dialect, strict=True))
             cells = [*map(str.strip, row)]
             if any(cells) and {*cells} <= {"", "..", "...", "…", "·"}:
                 raise source.blame("rows are missing here: save the whole table, as with to_csv")
@@ -71,14 +73,14 @@ def rows(source: Source, text: str) -> Iterator[Record]:
                     raise source.blame(
                         f"{len(row)} cells, but the header names {len(names)}: quote what has a {delimiter!r}"
                     )
-                record = {name: _cell(cell, delimiter) for name, cell in zip(names, cells, strict=False) if name}
+                record = {name: cell_of(cell, delimiter) for name, cell in zip(names, cells, strict=False) if name}
                 yield nested(record) if has_inner else record
             source.number = first + 1 + reader.line_num
     except csv.Error as error:
-        raise source.blame(f"no table: {error}") from None
+        raise source.blame(f"no table: {error}: close each quotation mark in this row") from None
 
 
-def _cell(text: str, delimiter: str) -> Any:
+def cell_of(text: str, delimiter: str = ",") -> Any:
     """The value in a cell. A table cannot tell "5" from 5, so the texts in its lists are typed as cells are."""
     found = value_of(text, delimiter)
     return [value_of(v) if type(v) is str and v.isdecimal() else v for v in found] if type(found) is list else found
