@@ -17,7 +17,7 @@ NEMESIS: Final = "nemesis"
 CONNECT_ERROR: Final = "connect-error"
 
 OPERATIONS: Final = {
-    "read": "r rd smembers members elements load fetch query lookup select retrieve balances getbalances",
+    "read": "r rd smembers members elements load fetch query lookup select retrieve balances getbalances readbalances",
     "write": "w wr set store update upsert overwrite",
     "delete": "del remove erase evict unset",
     "cas": "compareandset compareandswap compareandexchange compareexchange cmpxchg setifequal conditionalput",

@@ -146,3 +146,63 @@ def test_a_message_with_written_values_may_be_the_answer(tmp_path: Path) -> None
     rows: list[dict[str, Any]] = [{"op": "enqueue", "in": n} for n in (1, 2)]
     rows += [{"op": "dequeue", "out": "Res"}] + [{"op": "dequeue", "msg": n} for n in (1, 2)]
     assert code_of(tmp_path, whole(rows)) == 2
+
+
+def test_the_address_of_a_server_is_not_taken_for_the_key(tmp_path: Path) -> None:
+    done = [(0, "lock", 1), (0, "unlock", 2), (1, "lock", 2), (1, "unlock", 1)]
+    assert code_of(tmp_path, whole([{"client": who, "op": f, "addr": f"n{n}:2379"} for who, f, n in done])) == 2
+
+
+@pytest.mark.parametrize("granted", [False, True])
+def test_words_beside_the_answers_of_a_lock_are_outcomes(granted: bool, tmp_path: Path) -> None:
+    done = [(0, "lock", True), (1, "lock", granted), (0, "unlock", None)]
+    rows = [{"client": who, "op": f, "data": said, "result": "DONE"} for who, f, said in done]
+    assert code_of(tmp_path, whole(rows)) == granted
+
+
+def test_an_outcome_field_of_another_operation_makes_nothing_unknown(tmp_path: Path) -> None:
+    rows: list[dict[str, Any]] = [{"client": who, "op": "lock", "granted": True, "success": True} for who in (0, 1)]
+    rows += [{"op": "unlock", "success": True, "returned": "ack"}, {"client": 2, "op": "lock", "success": None}]
+    assert code_of(tmp_path, whole(rows)) == 1
+
+
+@pytest.mark.parametrize("last", [2, 1])
+def test_numbers_in_a_quoted_list_of_a_log_are_numbers(last: int, tmp_path: Path) -> None:
+    done = ["op=write value=1", r'op=cas value="[\"1\",\"2\"]" out=true', f"op=read value={last}"]
+    text = "\n".join(f"client=0 {each} start={9 * n} end={9 * n + 5}" for n, each in enumerate(done))
+    assert code_of(tmp_path, text) == (last != 2)
+
+
+@pytest.mark.parametrize("last", [2, 1])
+def test_a_return_and_a_duration_beside_a_counter(last: int, tmp_path: Path) -> None:
+    done = [("write", 1), ("write", 2), ("read", last)]
+    rows = [{"f": f, "v": v, "returned": 90 * n, "latency": 5, "epoch": 1 + n // 3} for n, (f, v) in enumerate(done, 1)]
+    assert code_of(tmp_path, "\n".join(map(json.dumps, rows))) in ((0, 2) if last == 2 else (1, 2))
+
+
+@pytest.mark.parametrize("last", [2, 1])
+def test_an_insert_beside_reads_of_single_values_is_a_write(last: int, tmp_path: Path) -> None:
+    rows = [{"op": f, "value": value} for f, value in (("insert", 1), ("insert", 2), ("read", last))]
+    assert code_of(tmp_path, whole(rows)) == (last != 2)
+
+
+def test_pairs_that_all_have_one_prefix(tmp_path: Path) -> None:
+    done = [("write", 1), ("write", 2), ("read", 1)]
+    lines = (f"x.client=0 x.op={f} x.value={v} x.start={9 * n} x.end={9 * n + 5}" for n, (f, v) in enumerate(done))
+    assert code_of(tmp_path, "\n".join(lines)) == 1
+
+
+@pytest.mark.parametrize("after", [15, 10])
+def test_balances_in_a_column_for_each_account(after: int, tmp_path: Path) -> None:
+    header = "client,op,from,to,amount,balances.a,balances.b,start,end"
+    text = f"{header}\n0,read,,,,10,10,1,2\n0,transfer,a,b,5,,,3,4\n1,read,,,,5,{after},5,6"
+    assert code_of(tmp_path, text) == (after != 15)
+
+
+@pytest.mark.parametrize(("second", "code"), [('"a\nb"', 1), ('"a', 254)])
+def test_an_open_quotation_mark_does_not_swallow_rows(
+    second: str, code: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    rows = ["client,op,value,start,end,note", "0,write,1,1,2,", f"0,write,2,3,4,{second}", '1,read,1,5,6,"c"']
+    assert code_of(tmp_path, "\n".join(rows)) == code
+    assert code == 1 or "history:3: no table" in capsys.readouterr().err

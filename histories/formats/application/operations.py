@@ -91,7 +91,10 @@ class Cells:
         if types:
             yield "type", types
         for field in self.fields("outcome"):
-            yield "outcome", picked(self.table.column(field, self._used), self.layout.answered)
+            said = self._picked([field], self.layout.answered)  # an operation that never uses it goes by the others
+            users = {f for f, each in zip(self.f, said, strict=True) if each is not None}
+            rows = zip(self.f, said, self.answered("outcome"), strict=True)
+            yield "outcome", [own if f in users else other for f, own, other in rows]
         if self.fields("error") and not (types and {*types} <= {"ok", "fail", "info", None}):
             yield "error", [each if type(each) in (str, int) else each and "error" for each in self.errors()]
         for field in self.fields("remark"):

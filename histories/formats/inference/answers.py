@@ -85,8 +85,8 @@ class _Search(Answers):
             self.rename(f, "dequeue")
         for f in self.named({"push", "put", "add"} if self.named({"dequeue"}) else ()):
             self.rename(f, "enqueue")
-        for f in self.named({"insert"} if self.has_lists else ()):
-            self.rename(f, "add")
+        for f in self.named({"insert"} if self.has_lists or self.kinds <= {"insert", "read", "get", "delete"} else ()):
+            self.rename(f, "add" if self.has_lists else "write")
 
     def require_inputs(self) -> None:
         writes = [] if self.draft.is_given("input") else self.named(WRITING)

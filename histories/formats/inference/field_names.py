@@ -106,9 +106,7 @@ CIRCUMSTANCES: Final = words(
 )
 """Fields that say where and how an operation ran. They name no object."""
 
-MAYBE_KEYS: Final = words(
-    "key entity doc document row cell record pk bucket location address addr znode file filename name set"
-)
+MAYBE_KEYS: Final = words("key entity doc document row cell record pk znode name set")
 """Names of keys that may also name something else. They count if no other field is the key, and their values fit."""
 
 THINGS: Final = words("item object obj sent received")

@@ -2,7 +2,7 @@
 
 from ..application.operations import failure_in
 from ..rows.table import Table
-from ..vocabulary import CHANGING, NEMESIS, OPERATIONS, READING, known_meaning, operation
+from ..vocabulary import CHANGING, NEMESIS, OPERATIONS, READING, REFUSABLE, known_meaning, operation
 from .accounting import Accounting
 from .draft import Draft
 from .field_names import BY_PART, MACHINES, NUMBERED_SPACES, OFFICIAL, SPACES, named, suggested
@@ -69,7 +69,7 @@ class _Search(Accounting):
             return types(said) == {str} and 0 < len(read) <= 3 and any(f.answers(READING) - read for f in rivals)
         is_everywhere = None not in field.answered and len(read) < len(self.kinds)
         if types(said) == {str} and not any(each.isdecimal() for each in said):
-            has_rival = any(each.suggests("output") for each in rivals)
+            has_rival = any(each.suggests("output") or bool in types(each.answers(REFUSABLE)) for each in rivals)
             return "ok" in map(known_meaning, read) or has_rival or (is_everywhere and bool(read))
         is_http = is_everywhere and said <= {200, 201, 204, 404, 409, 412, 500, 503, 504}
         return is_http or bool(read and rivals and said & {True, 200} and field.answers(CHANGING))

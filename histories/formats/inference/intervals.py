@@ -90,7 +90,9 @@ class Intervals:
         if not choices:
             stamps = named("time", clocks) or ([] if by_name else [f for f in clocks if f not in durations])
             stamps = [each for each in stamps if begins(each) and len({*values(each)}) > (len(rows) > 1)]
-            anchors = [("call", each) for each in calls[:1]] or [("return", each) for each in sure[:1]]
+            anchors = [("call", each) for each in calls[:1]] or [
+                ("return", each) for each in (sure or [*filter(begins, ends)])[:1]
+            ]
             is_clear = anchors and (len(suggested(anchors[0][1])) == 1 or stem(anchors[0][1]) in OFFICIAL)
             anchors += [] if is_clear else product(("call", "return"), stamps)  # `request` may be a counter
             choices = [{end: field, "duration": took} for end, field in anchors for took in durations if took != field]
