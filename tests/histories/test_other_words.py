@@ -206,3 +206,45 @@ def test_an_open_quotation_mark_does_not_swallow_rows(
     rows = ["client,op,value,start,end,note", "0,write,1,1,2,", f"0,write,2,3,4,{second}", '1,read,1,5,6,"c"']
     assert code_of(tmp_path, "\n".join(rows)) == code
     assert code == 1 or "history:3: no table" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("last", [2, 1])
+def test_numbers_in_a_map_of_a_cell_are_numbers(last: int, tmp_path: Path) -> None:
+    cas = '0,cas,"{""expected"":""1"",""new"":""2""}",true,3,4'
+    text = f"client,op,argument,out,start,end\n0,write,1,,1,2\n{cas}\n1,read,,{last},5,6"
+    assert code_of(tmp_path, text) == (last != 2)
+
+
+@pytest.mark.parametrize("granted", [0, 1])
+def test_numbers_beside_words_are_the_answers_of_a_lock(granted: int, tmp_path: Path) -> None:
+    done = [(0, "lock", 1), (1, "lock", granted), (0, "unlock", "OK"), (1, "lock", 1), (1, "unlock", "OK")]
+    assert code_of(tmp_path, whole([{"client": who, "op": f, "v": said} for who, f, said in done])) == granted
+
+
+def test_an_error_code_is_no_success_because_its_write_was_read(tmp_path: Path) -> None:
+    rows = [{"op": "write", "value": 5, "sqlstate": "40P01"}, {"op": "read", "value": 5, "sqlstate": "00000"}]
+    assert code_of(tmp_path, whole(rows)) == 2
+
+
+def test_rows_with_written_values_may_be_the_answers(tmp_path: Path) -> None:
+    rows: list[dict[str, Any]] = [{"op": "write", "val": 5, "received": "done"}]
+    rows += [{"op": "read", "received": [[5]]}, {"op": "write", "val": 6, "received": "done"}]
+    assert code_of(tmp_path, whole(rows)) == 2
+
+
+@pytest.mark.parametrize("after", [15, 10])
+def test_empty_arguments_are_no_balances(after: int, tmp_path: Path) -> None:
+    first, last = ({"op": "read", "args": [], "seen": {"a": a, "b": b}} for a, b in ((10, 10), (5, after)))
+    transfer = {"op": "transfer", "args": [{"payer": "a", "payee": "b", "amount": 5}]}
+    assert code_of(tmp_path, whole([first, transfer, last])) == (after != 15)
+
+
+def test_null_is_the_empty_set_also_beside_inserts(tmp_path: Path) -> None:
+    rows: list[dict[str, Any]] = [{"op": "read"}, {"op": "insert", "value": 1}, {"op": "read", "value": [1]}]
+    assert code_of(tmp_path, whole(rows)) == 0
+
+
+@pytest.mark.parametrize("second", [False, True])
+def test_the_field_of_the_inputs_may_hold_the_answer_of_a_cas(second: bool, tmp_path: Path) -> None:
+    done: list[Done] = [(0, "write", 1, 1), (0, "cas", [1, 2], True), (1, "cas", [1, 3], second)]
+    assert code_of(tmp_path, events(done, value="payload")) == second

@@ -46,7 +46,7 @@ class Accounting(Values):
 
     def fit_as_answer(self, field: Field) -> int:
         """How many signs there are that the field holds the answers of reads, if no other field is known to."""
-        said = field.answers(READING)
+        said = field.answers(READING) - {()}
         if not (said and self._lacks_answers(field)):
             return 0
         if "transfer" in self.present or tuple in types(said):
@@ -81,7 +81,7 @@ class Accounting(Values):
 
     def _as_value(self, field: Field) -> Iterator[str]:
         """A field may hold the answers or the inputs of operations that have none so far."""
-        read, written, is_late = elements(field.answers(READING)), self.written(), self.is_late(field)
+        read, written, is_late = elements(elements(field.answers(READING))), self.written(), self.is_late(field)
         is_given = self.draft.invocations and field.inputs(READING) >= field.answers(READING) != set()
         if not is_late and (is_given or field.suggests("remark") or field.is_circumstance):
             return

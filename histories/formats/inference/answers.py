@@ -45,7 +45,8 @@ class _Search(Answers):
         self.placeholders = asked - {None} if len(asked) == 1 else set()
         self.placeholders |= {0 for f in self.named(WRITING) if types(self.said[f]) == {int} and self.said[f] == {0}}
         self.collections()
-        is_counter = "add" in self.names.values() and not self.has_lists and self.are_numbers
+        self.kinds = {*self.names.values()}
+        is_counter = "add" in self.kinds and not self.has_lists and self.are_numbers
         self.counts = bool(self.kinds & COUNTING) or is_counter
 
     def named(self, kinds: Collection[str]) -> list[str]:

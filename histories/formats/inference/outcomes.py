@@ -108,7 +108,8 @@ class _Column:
         """Whether an unknown outcome is the only one that can say done: in the file, or for an operation it names."""
         hopeful = {w for w in self.words if (known_meaning(w) or is_negative(w)) not in ("fail", "info", True)}
         is_named = str(value).lower().startswith(f.lower()[:3]) and str(value).lower().endswith("ed")
-        is_named |= "ok" in parts_of(str(value)) or value in self.visible
+        is_code = re.search(r"\d\d", str(value)) is not None  # a refused write that was read may be the very bug
+        is_named |= "ok" in parts_of(str(value)) or (value in self.visible and not is_code)
         is_own = is_named and {each for each in hopeful if (f, each) in self.seen} == {value}
         are_codes = bool(self.words - {0, 1, None}) and self.words <= {None, *range(200)}  # not those of HTTP
         is_zero = type(value) is int and value == 0 and are_codes

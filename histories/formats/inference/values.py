@@ -95,11 +95,13 @@ class Values(Sample):
         draft = self.draft
         shared = inputs.answers(READING) - (inputs.inputs(READING) if draft.invocations else set())
         shared |= {each for each in inputs.answers({"acquire"}) if known_meaning(each) or is_taken(each)}
+        kinds = READING | {"acquire"} | ({"cas"} if bool in types(inputs.answers({"cas"})) else set())
+        shared |= inputs.answers(kinds & {"cas"}) & {False, True}
         is_placeholder = types(shared) == {str} and len(shared) == 1 and not shared & inputs.inputs(WRITING)
         others = [each.answers(READING) for each in self.free()]
         is_placeholder &= any(each > shared or tuple in types(each) for each in others)
         if shared and not is_placeholder and not (tuple in types(shared) and inputs.stem in LISTS):
-            answering = [each for each in draft.having("input") if self.field(each).answers(READING | {"acquire"})]
+            answering = [each for each in draft.having("input") if self.field(each).answers(kinds)]
             draft.fields["input"] = tuple(each for each in draft.having("input") if each not in answering)
             draft.give("output" if draft.having("input") else "value", *answering)
 
@@ -108,9 +110,10 @@ class Values(Sample):
         draft, said, name = self.draft, values.inputs(CHANGING), values.name
         as_answer = {"output": "+".join((*draft.having("output"), name)), "value": ""}
         are_words = all(type(w) is bool or (type(w) is str and (known_meaning(w) or is_negative(w))) for w in said)
-        if types(said) - {bool} == {str} and self.present <= COUNTING | READING | {"acquire", "release"}:
+        texts = said - {0, 1} if "acquire" in self.present else said  # a lock answers truths, or numbers for them
+        if types(texts) == {str} and self.present <= COUNTING | READING | {"acquire", "release"}:
             is_name = types(values.of({"acquire"})) == {str}
-            are_words |= not is_name and not any(str(each).lstrip("-").isdecimal() for each in said)
+            are_words |= not is_name and not any(each.lstrip("-").isdecimal() for each in texts)
         has_inputs = all(inputs.inputs({kind}) for kind in self.present & WRITING)
         has_parts = PARTS.keys().isdisjoint(self.present) or inputs.inputs(PARTS)
         are_elsewhere = has_inputs or ("ok" in map(known_meaning, said) and self.free())

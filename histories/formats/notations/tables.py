@@ -81,8 +81,10 @@ def rows(source: Source, text: str) -> Iterator[Record]:
 
 
 def cell_of(text: str, delimiter: str = ",") -> Any:
-    """The value in a cell. A table cannot tell "5" from 5, so the texts in its lists are typed as cells are."""
+    """The value in a cell. A table cannot tell "5" from 5, so texts in lists and maps are typed as cells are."""
     found = value_of(text, delimiter)
+    if type(found) is dict:
+        return {name: value_of(v) if type(v) is str and v.isdecimal() else v for name, v in found.items()}
     return [value_of(v) if type(v) is str and v.isdecimal() else v for v in found] if type(found) is list else found
 
 
