@@ -215,9 +215,10 @@ def test_numbers_in_a_map_of_a_cell_are_numbers(last: int, tmp_path: Path) -> No
     assert code_of(tmp_path, text) == (last != 2)
 
 
+@pytest.mark.parametrize("released", ["OK", None])
 @pytest.mark.parametrize("granted", [0, 1])
-def test_numbers_beside_words_are_the_answers_of_a_lock(granted: int, tmp_path: Path) -> None:
-    done = [(0, "lock", 1), (1, "lock", granted), (0, "unlock", "OK"), (1, "lock", 1), (1, "unlock", "OK")]
+def test_zero_and_one_are_the_answers_of_a_lock(granted: int, released: str | None, tmp_path: Path) -> None:
+    done = [(0, "lock", 1), (1, "lock", granted), (0, "unlock", released), (1, "lock", 1), (1, "unlock", released)]
     assert code_of(tmp_path, whole([{"client": who, "op": f, "v": said} for who, f, said in done])) == granted
 
 
@@ -226,10 +227,10 @@ def test_an_error_code_is_no_success_because_its_write_was_read(tmp_path: Path) 
     assert code_of(tmp_path, whole(rows)) == 2
 
 
-def test_rows_with_written_values_may_be_the_answers(tmp_path: Path) -> None:
-    rows: list[dict[str, Any]] = [{"op": "write", "val": 5, "received": "done"}]
-    rows += [{"op": "read", "received": [[5]]}, {"op": "write", "val": 6, "received": "done"}]
-    assert code_of(tmp_path, whole(rows)) == 2
+def test_rows_with_written_values_may_be_the_answers(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    done = [("write", 5, "done"), ("read", None, [[5]]), ("write", 6, "done"), ("read", None, [[6]])]
+    assert code_of(tmp_path, whole([{"op": f, "val": v, "received": said, "ok": True} for f, v, said in done])) == 2
+    assert "--fields output=received" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize("after", [15, 10])
@@ -248,3 +249,9 @@ def test_null_is_the_empty_set_also_beside_inserts(tmp_path: Path) -> None:
 def test_the_field_of_the_inputs_may_hold_the_answer_of_a_cas(second: bool, tmp_path: Path) -> None:
     done: list[Done] = [(0, "write", 1, 1), (0, "cas", [1, 2], True), (1, "cas", [1, 3], second)]
     assert code_of(tmp_path, events(done, value="payload")) == second
+
+
+def test_a_cas_that_answers_the_new_value_is_no_exchange(tmp_path: Path) -> None:
+    """No model has such a cas, so the verdict is unknown."""
+    done = [("write", 4, None), ("cas", [4, 3], 3), ("cas", [3, 3], 3), ("read", None, 3)]
+    assert code_of(tmp_path, whole([{"op": f, "in": given, "out": said} for f, given, said in done])) == 2

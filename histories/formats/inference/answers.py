@@ -146,8 +146,8 @@ class _Search(Answers):
         elif kind == "cas" and 0 in values <= {0, 1} & (self.written | {given[0] for given in self.inputs(f)}):
             self.rename(f, "cas", "compare-exchange")
         elif kind == "cas" and values - {0, 1} and values & self.written and bool not in types(said):
-            places = {given.index(answer) for given, answer in self.pairs(f) if answer in given}
-            self.rename(f, "cas" if places == {1} else "compare-exchange")  # the first answers the new value
+            is_new = {answer == given[1] for given, answer in self.pairs(f) if answer in given}
+            self.rename(f, "cas" if is_new == {True} else "compare-exchange")
 
     def words(self, f: str) -> None:
         """Decide each answer that may be a word. A value that was written is never one."""

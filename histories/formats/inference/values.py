@@ -110,8 +110,9 @@ class Values(Sample):
         draft, said, name = self.draft, values.inputs(CHANGING), values.name
         as_answer = {"output": "+".join((*draft.having("output"), name)), "value": ""}
         are_words = all(type(w) is bool or (type(w) is str and (known_meaning(w) or is_negative(w))) for w in said)
-        texts = said - {0, 1} if "acquire" in self.present else said  # a lock answers truths, or numbers for them
-        if types(texts) == {str} and self.present <= COUNTING | READING | {"acquire", "release"}:
+        has_flags = "acquire" in self.present and int not in types(values.inputs({"release"}))  # else they name locks
+        texts = said - {0, 1} if has_flags else said
+        if types(texts) <= {str} and self.present <= COUNTING | READING | {"acquire", "release"}:
             is_name = types(values.of({"acquire"})) == {str}
             are_words |= not is_name and not any(each.lstrip("-").isdecimal() for each in texts)
         has_inputs = all(inputs.inputs({kind}) for kind in self.present & WRITING)
