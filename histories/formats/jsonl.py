@@ -5,19 +5,17 @@ from contextlib import suppress
 from typing import Annotated, Any, Final, TypeAlias
 
 import msgspec
-from msgspec.structs import asdict
+from msgspec.structs import asdict, astuple
 
 from ...errors import HistoryError
-from ..column_functions import distinct
-from ..columns import OUTCOMES
 from ..event import Completion, Event, Invocation, NemesisEvent
 from ..history import History
-from ..operation import BY_KEY, Value
+from ..operation import BY_KEY, Outcome, Value
 from ..quick_dataclasses import replace
-from ..value import require_key, to_value
+from ..value import ATOMS, to_value
 from .detect import first_line
 from .notations.lines import UNDECODABLE, RawValue, Source, describe
-from .rows import plain
+from .rows.plain import read_ours
 
 VERSIONS: Final = (1, 2)
 
@@ -45,7 +43,7 @@ class _Invoke(_Line, tag="invoke"):
     node: str | None = None
 
 
-class _Completion(_Line):
+class _Ok(_Line, tag="ok"):
     operation: Int64
     process: Int64
     time: Int64
@@ -62,15 +60,20 @@ class _Nemesis(_Line, tag="nemesis"):
     detail: str | None = None
 
 
-_COMPLETIONS: Final[Any] = {each: msgspec.defstruct(each, (), bases=(_Completion,), tag=each) for each in OUTCOMES}
+_Fail: Any = msgspec.defstruct("_Fail", (), bases=(_Ok,), tag="fail")
+_Info: Any = msgspec.defstruct("_Info", (), bases=(_Ok,), tag="info")
+_COMPLETIONS: Final[dict[Outcome, type[_Ok]]] = {"ok": _Ok, "fail": _Fail, "info": _Info}
+_OUTCOMES: Final = {kind: outcome for outcome, kind in _COMPLETIONS.items()}
+
 _encode = msgspec.json.Encoder().encode
-_decode = msgspec.json.Decoder(
-    _Invoke | _COMPLETIONS["ok"] | _COMPLETIONS["fail"] | _COMPLETIONS["info"] | _Nemesis
-).decode
+_decode = msgspec.json.Decoder(_Invoke | _Ok | _Fail | _Info | _Nemesis).decode
 
 
 def read(path: str, data: bytes) -> History:
-    """The history in the file's bytes. A torn last line is left out with a warning. Raises `HistoryError`."""
+    """The history in the file's bytes. A torn last line is left out with a warning.
+
+    Raises `HistoryError` with path, line and reason.
+    """
     number, line, end = first_line(data)
     source = Source(path, data, number)
     try:
@@ -81,11 +84,10 @@ def read(path: str, data: bytes) -> History:
         raise source.blame(f"the format is {header.format!r}, not 'splitbrain'")
     if header.version not in VERSIONS:
         raise source.blame(f"version {header.version} of the format, but the newest known is {VERSIONS[-1]}: upgrade")
-    with suppress(*plain.NOT_PLAIN):
-        if (raw := plain.read("ours", data, end)) and plain.has_texts(columns := plain.to_columns(raw)):
-            require_key(tuple(map(columns.values.__getitem__, distinct(columns.key))))
-            nemesis: Any = [_to_event(msgspec.json.decode(each, type=_Nemesis)) for each in plain.others(data, raw)]
-            return History.from_columns(columns, nemesis, header.warnings, initial=to_value(header.initial))
+    if plain := read_ours(data, end):
+        with suppress(*UNDECODABLE):
+            nemesis = [NemesisEvent(**asdict(msgspec.json.decode(each, type=_Nemesis))) for each in plain[1]]
+            return History.from_columns(plain[0], nemesis, header.warnings, initial=to_value(header.initial))
     source.warnings += header.warnings
     try:
         history = History.from_events(map(_to_event, source.lines(_decode, number + 1)), source.warnings)
@@ -95,9 +97,13 @@ def read(path: str, data: bytes) -> History:
 
 
 def _to_event(line: _Line) -> Event:
-    if isinstance(line, _Completion):
-        return Completion(outcome=type(line).__name__, **asdict(line))  # type: ignore[arg-type]
-    return (Invocation if isinstance(line, _Invoke) else NemesisEvent)(**asdict(line))
+    if isinstance(line, _Invoke):
+        number, process, time, f, key, given, node = astuple(line)
+        return Invocation(operation=number, process=process, f=f, key=key, input=given, time=time, node=node)
+    if isinstance(line, _Ok):
+        outcome, (number, process, time, output, error) = _OUTCOMES[type(line)], astuple(line)
+        return Completion(operation=number, process=process, outcome=outcome, output=output, time=time, error=error)
+    return NemesisEvent(**asdict(line))
 
 
 def write(history: History) -> bytes:
@@ -114,12 +120,12 @@ def to_header(warnings: Sequence[str] = (), initial: Value = None) -> bytes:
 def to_line(event: Event) -> bytes:
     """The event as one line, with its newline. Raises `HistoryError` if it holds something that is not a value."""
     if isinstance(event, Invocation):
-        key, given = to_value(event.key), to_value(event.input)
+        key = event.key if type(event.key) in ATOMS else to_value(event.key)
+        given = event.input if type(event.input) in ATOMS else to_value(event.input)
         line: _Line = _Invoke(event.operation, event.process, event.time, event.f, key, given, event.node)
     elif isinstance(event, Completion):
-        line = _COMPLETIONS[event.outcome](
-            event.operation, event.process, event.time, to_value(event.output), event.error
-        )
+        output = event.output if type(event.output) in ATOMS else to_value(event.output)
+        line = _COMPLETIONS[event.outcome](event.operation, event.process, event.time, output, event.error)
     else:
         line = _Nemesis(**asdict(event))
     try:

@@ -24,6 +24,11 @@ def events(done: list[Done], begins: str = "invoke", ends: str = "ok", **names: 
     return "\n".join(map(json.dumps, lines))
 
 
+def whole(rows: list[dict[str, Any]]) -> str:
+    """Operations that follow each other, each with these fields beside its times."""
+    return "\n".join(json.dumps({"client": 0, "start": 9 * n, "end": 9 * n + 5, **row}) for n, row in enumerate(rows))
+
+
 def code_of(folder: Path, text: str, *options: str) -> int:
     file = folder / "history"
     file.write_text(text + "\n")
@@ -61,10 +66,7 @@ def test_transfers_with_fields(names: tuple[str, str, str], after: int, tmp_path
         {"op": "transfer", **transfer},
         {"op": "read", "out": {"a": 5, "b": after}},
     ]
-    text = "\n".join(
-        json.dumps({"client": 0, "start": 9 * at, "end": 9 * at + 5, **row}) for at, row in enumerate(rows)
-    )
-    assert code_of(tmp_path, text) == (after != 15)
+    assert code_of(tmp_path, whole(rows)) == (after != 15)
 
 
 def test_accounts_whose_numbers_json_has_made_texts(tmp_path: Path) -> None:
@@ -115,11 +117,6 @@ def test_a_text_that_says_that_a_write_was_refused(field: str, tmp_path: Path) -
             json.dumps({"client": 0, "start": 9 * at, "end": 9 * at + 5, **row}) for at, row in enumerate(rows)
         )
         assert code_of(tmp_path, text) == (found == 2)
-
-
-def whole(rows: list[dict[str, Any]]) -> str:
-    """Operations that follow each other, each with these fields beside its times."""
-    return "\n".join(json.dumps({"client": 0, "start": 9 * n, "end": 9 * n + 5, **row}) for n, row in enumerate(rows))
 
 
 @pytest.mark.parametrize("total", [2, 1])

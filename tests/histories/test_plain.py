@@ -2,7 +2,6 @@
 
 import json
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from pathlib import Path
 from random import Random
 
@@ -17,7 +16,7 @@ from splitbrain.histories.columns import Columns
 from splitbrain.histories.formats import jsonl
 from splitbrain.histories.formats.rows import plain
 from splitbrain.histories.formats.rows.known_formats import read_natively
-from splitbrain.histories.history import History, InColumns
+from splitbrain.histories.history import History
 
 HEADER = '{"format":"splitbrain","version":1}\n'
 INVOKE = '{"type":"invoke","operation":0,"process":0,"time":5,"f":"write","key":"x","input":1}\n'
@@ -56,9 +55,8 @@ def both(text: str | bytes, monkeypatch: pytest.MonkeyPatch, format: str = "spli
 
 
 def is_plain(text: str | bytes) -> bool:
-    with suppress(HistoryError):
-        return isinstance(jsonl.read("h", text.encode() if isinstance(text, str) else text), InColumns)
-    return False
+    data = text.encode() if isinstance(text, str) else text
+    return plain.read_ours(data, data.index(b"\n") + 1) is not None
 
 
 @given(histories())

@@ -90,15 +90,22 @@ class Cells:
         types = self.answered("type") if self.reading.invocations else []
         if types:
             yield "type", types
-        for field in self.fields("outcome"):
-            said = self._picked([field], self.layout.answered)  # an operation that never uses it goes by the others
-            users = {f for f, each in zip(self.f, said, strict=True) if each is not None}
-            rows = zip(self.f, said, self.answered("outcome"), strict=True)
-            yield "outcome", [own if f in users else other for f, own, other in rows]
+        yield from (("outcome", each) for each in self._outcome_columns())
         if self.fields("error") and not (types and {*types} <= {"ok", "fail", "info", None}):
             yield "error", [each if type(each) in (str, int) else each and "error" for each in self.errors()]
         for field in self.fields("remark"):
             yield "remark", [*map(failure_in, picked(self.table.column(field), self.layout.answered))]
+
+    def _outcome_columns(self) -> Iterator[list[Any]]:
+        """The words in each field for outcomes. An operation that never uses one of them has those of the others."""
+        fields, anywhere = self.fields("outcome"), self.answered("outcome")
+        if len(fields) == 1:
+            yield anywhere
+            return
+        for field in fields:
+            said = self._picked([field], self.layout.answered)
+            users = {f for f, each in zip(self.f, said, strict=True) if each is not None}
+            yield [own if f in users else other for f, own, other in zip(self.f, said, anywhere, strict=True)]
 
 
 def failure_in(remark: Any) -> str | None:

@@ -143,14 +143,15 @@ class Accounting(Values):
         if is_needed and not has_client and not overlap(cells, self.invoked, self.completed):
             yield "client"
         are_words = all(type(each) is str and len(each) > 1 and known_meaning(each) for each in said)
-        if are_words or field.is_circumstance or {"transfer", "txn"} & self.present:
+        has_no_keys = {"transfer", "txn"} & self.present
+        if are_words or field.is_circumstance or has_no_keys or self.determines(keys, field.name):
             return
         inside, across = self._flows(cells)
         is_phase = len([*groupby(cells)]) == len(said)
         is_clear = inside > 1 or (inside and int not in types(said) and not self.determines(client, field.name))
         has_key = any(stem(each) in OFFICIAL or len(self.field(each).inputs()) > 1 for each in keys)
         allowed = 0 if has_key or (is_phase and int in types(said)) else 1 + inside // 4
-        if across <= allowed and (not has_key or (is_clear and not is_phase)) and not self.determines(keys, field.name):
+        if across <= allowed and (not has_key or (is_clear and not is_phase)):
             yield "key"
 
     def _flows(self, groups: Sequence[Any]) -> tuple[int, int]:

@@ -5,17 +5,15 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from functools import cache
 from itertools import pairwise, product
-from typing import Any, Final
+from typing import Any
 
 from ....errors import HistoryError
 from ...reading import field_option
-from ..notations.times import is_since_1970, is_time, nanoseconds, never_came, span, unit_of
+from ..notations.times import is_recent, is_since_1970, is_time, nanoseconds, never_came, span, unit_of
 from ..rows.table import Table, picked
 from ..vocabulary import UNITS, known_meaning, normal, parts_of
 from .draft import Draft
 from .field_names import CIRCUMSTANCES, HARMLESS, OFFICIAL, named, stem, suggested
-
-_OUR_DAYS: Final = range(15 * 10**17, 20 * 10**17)  # the years 2017 to 2033, in nanoseconds
 
 
 class Intervals:
@@ -90,9 +88,8 @@ class Intervals:
         if not choices:
             stamps = named("time", clocks) or ([] if by_name else [f for f in clocks if f not in durations])
             stamps = [each for each in stamps if begins(each) and len({*values(each)}) > (len(rows) > 1)]
-            anchors = [("call", each) for each in calls[:1]] or [
-                ("return", each) for each in (sure or [*filter(begins, ends)])[:1]
-            ]
+            returns = sure or [*filter(begins, ends)]
+            anchors = [("call", each) for each in calls[:1]] or [("return", each) for each in returns[:1]]
             is_clear = anchors and (len(suggested(anchors[0][1])) == 1 or stem(anchors[0][1]) in OFFICIAL)
             anchors += [] if is_clear else product(("call", "return"), stamps)  # `request` may be a counter
             choices = [{end: field, "duration": took} for end, field in anchors for took in durations if took != field]
@@ -137,7 +134,7 @@ class Intervals:
         possible = [unit for unit, share in load.items() if share is not None]
         busy = [unit for unit in possible if (load[unit] or 0) > 1 / 50]
         likely = [usual] if usual in busy else [*busy, *{usual} & {*possible}] if busy else possible or [usual]
-        likely += [unit for unit in possible if doubtful == clock and nanoseconds(time, UNITS[unit]) in _OUR_DAYS]
+        likely += [unit for unit in possible if unit not in likely and doubtful == clock and is_recent(time, unit)]
         name, draft.units[doubtful] = fields[doubtful], likely[0]
         draft.ask(f"the unit of `{name}`", {unit: field_option(doubtful, name, unit=unit) for unit in likely})
 

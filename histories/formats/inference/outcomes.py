@@ -22,16 +22,9 @@ def infer_outcomes(draft: Draft, table: Table) -> None:
     cells = Cells(draft.reading(), table)
     if not (endings := [*cells.endings()]):
         return
-    kinds, inputs, outputs = cells.kinds, cells.inputs(), cells.outputs()
-    written = elements({*compress(inputs, map(CHANGING.__contains__, kinds))})
-    proven = [kind in READING and proves_answer(v, written) for kind, v in zip(kinds, outputs, strict=True)]
-    read = elements({*compress(outputs, proven)})
-    visible = [kind in WRITING and v in read for kind, v in zip(kinds, inputs, strict=True)]
-    timed_out = [known_meaning(each) == "info" for each in dict(endings).get("error", ())]
+    evidence = _Evidence(cells, dict(endings).get("error", ()))
     for meaning, values in endings:
-        rows = zip(cells.f, values, cells.layout.completed, strict=True)
-        seen = {(f, w) for f, w, end in rows if w is not None or (end is not None and meaning == "outcome")}
-        column = _Column(draft, meaning, seen, *({*compress(values, each)} for each in (proven, visible, timed_out)))
+        column = _Column(draft, cells, evidence, meaning, values)
         for f, value in sorted(column.seen, key=repr):
             said, found = word(value), draft.outcomes.setdefault(f, {})
             if said not in found:
@@ -42,16 +35,36 @@ def infer_outcomes(draft: Draft, table: Table) -> None:
             draft.names = {f: "enqueue" if kind == "put" else "dequeue" for f, kind in draft.names.items()}
 
 
+class _Evidence:
+    """Three marks for each operation, which hold for every column of endings.
+
+    It is `proven` by an answer, `visible` as a change whose value was read, or `timed_out` with an error that leaves
+    the outcome open.
+    """
+
+    def __init__(self, cells: Cells, errors: Sequence[Any]) -> None:
+        kinds, inputs, outputs = cells.kinds, cells.inputs(), cells.outputs()
+        written = elements({*compress(inputs, map(CHANGING.__contains__, kinds))})
+        self.proven = [kind in READING and proves_answer(v, written) for kind, v in zip(kinds, outputs, strict=True)]
+        read = elements({*compress(outputs, self.proven)})
+        self.visible = [kind in WRITING and v in read for kind, v in zip(kinds, inputs, strict=True)]
+        self.timed_out = [known_meaning(each) == "info" for each in errors]
+
+
 class _Column:
     """A column of endings. `seen` has each operation with each of its words.
 
-    A word is `proven` beside an answer, `visible` beside a change whose value was read, and `timed_out` beside an error
-    that leaves the outcome open.
+    A word is `proven`, `visible` or `timed_out` if an operation with that mark has it.
     """
 
-    def __init__(self, draft: Draft, meaning: str, seen: set[tuple[str, Any]], *evidence: set[Any]) -> None:
-        self.draft, self.meaning, self.seen, self.words = draft, meaning, seen, {each for _, each in seen}
-        self.proven, self.visible, self.timed_out = evidence
+    def __init__(self, draft: Draft, cells: Cells, evidence: _Evidence, meaning: str, values: Sequence[Any]) -> None:
+        self.draft, self.meaning = draft, meaning
+        rows = zip(cells.f, values, cells.layout.completed, strict=True)
+        self.seen = {(f, w) for f, w, end in rows if w is not None or (end is not None and meaning == "outcome")}
+        self.words = {each for _, each in self.seen}
+        self.proven = {*compress(values, evidence.proven)}
+        self.visible = {*compress(values, evidence.visible)}
+        self.timed_out = {*compress(values, evidence.timed_out)}
 
     def meanings(self, f: str, value: Any) -> Sequence[str]:
         """The meanings that the word may have for this operation, the safest first."""

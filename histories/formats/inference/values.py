@@ -95,8 +95,9 @@ class Values(Sample):
         draft = self.draft
         shared = inputs.answers(READING) - (inputs.inputs(READING) if draft.invocations else set())
         shared |= {each for each in inputs.answers({"acquire"}) if known_meaning(each) or is_taken(each)}
-        kinds = READING | {"acquire"} | ({"cas"} if bool in types(inputs.answers({"cas"})) else set())
-        shared |= inputs.answers(kinds & {"cas"}) & {False, True}
+        swaps = {each for each in inputs.answers({"cas"}) if type(each) is bool}
+        shared |= swaps
+        kinds = READING | ({"acquire", "cas"} if swaps else {"acquire"})
         is_placeholder = types(shared) == {str} and len(shared) == 1 and not shared & inputs.inputs(WRITING)
         others = [each.answers(READING) for each in self.free()]
         is_placeholder &= any(each > shared or tuple in types(each) for each in others)

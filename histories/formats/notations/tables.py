@@ -84,8 +84,12 @@ def cell_of(text: str, delimiter: str = ",") -> Any:
     """The value in a cell. A table cannot tell "5" from 5, so texts in lists and maps are typed as cells are."""
     found = value_of(text, delimiter)
     if type(found) is dict:
-        return {name: value_of(v) if type(v) is str and v.isdecimal() else v for name, v in found.items()}
-    return [value_of(v) if type(v) is str and v.isdecimal() else v for v in found] if type(found) is list else found
+        return {name: _typed(each) for name, each in found.items()}
+    return [*map(_typed, found)] if type(found) is list else found
+
+
+def _typed(value: Any) -> Any:
+    return value_of(value) if type(value) is str and value.isdecimal() else value
 
 
 def nested(row: Record) -> Record:

@@ -60,6 +60,11 @@ def is_since_1970(time: Any, unit: str) -> bool:
     return not isinstance(found := _number(time), int | float) or found * UNITS[unit] >= SECOND * SECOND
 
 
+def is_recent(time: Any, unit: str) -> bool:
+    """Whether the number, counted from 1970 in this unit, lies between the years 2017 and 2033."""
+    return isinstance(found := _number(time), int | float) and 1.5e18 <= found * UNITS[unit] < 2e18
+
+
 def unit_of(times: Collection[Any]) -> str:
     """The unit of these times, where nothing says it.
 

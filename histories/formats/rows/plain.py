@@ -6,6 +6,7 @@ record by record. So errors are reported in one place, with and without native c
 
 from array import array
 from collections.abc import Sequence
+from contextlib import suppress
 from typing import Any, Final
 
 import msgspec
@@ -14,7 +15,7 @@ from ....errors import HistoryError
 from ..._native import NATIVE as NATIVE
 from ...column_functions import distinct
 from ...columns import Columns
-from ...value import ATOMS, to_value
+from ...value import ATOMS, require_key, to_value
 from ..notations.lines import RawValue
 
 if NATIVE:
@@ -25,8 +26,18 @@ NOT_PLAIN: Final = (HistoryError, msgspec.DecodeError, UnicodeDecodeError, Recur
 
 
 def read(format: str, data: bytes, begin: int = 0) -> Any:
-    """What native code has read from that place on; nothing if the file is not plain."""
+    """The native reader's result for the bytes from `begin` on. It is empty if the file is not plain."""
     return getattr(_reader, f"read_{format}")(data, begin) if NATIVE else ()
+
+
+def read_ours(data: bytes, begin: int) -> tuple[Columns, list[bytes]] | None:
+    """The operations and the other lines from that place on, in our own format; None if not all are plain."""
+    with suppress(*NOT_PLAIN):
+        if (raw := read("ours", data, begin)) and has_texts(columns := to_columns(raw)):
+            for number in distinct(columns.key):
+                require_key(columns.values[number])
+            return columns, others(data, raw)
+    return None
 
 
 def to_columns(raw: Sequence[bytes]) -> Columns:
