@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-RELEASED = Path(os.environ.get("SPLITBRAIN_RELEASED", Path(__file__).resolve().parents[2] / "shared" / "released"))
+RELEASED = Path(os.environ.get("SPLITBRAIN_RELEASED", Path(__file__).resolve().parents[3] / "shared" / "released"))
 CORRECTED = {"06-lock_service-valid 26 9 unknown 26 13": "06-lock_service-valid 26 9 valid 26 13"}
 """Lines that were wrong: no model knew what an `increment` is."""
 NOW_READ = {'splitbrain check "$U/histories/worker.json"': 0}
