@@ -254,30 +254,6 @@ class Stagger:
         return due
 
 
-class Phases:
-    """One generator after another; each begins when the one before is done and all threads are free."""
-
-    def __init__(self, *generators: Generator) -> None:
-        self._left = list(generators)
-        self._barrier = False
-
-    def next(self, context: Context) -> Step:
-        while self._left:
-            if self._barrier and len(context.free) < len(context.threads):
-                return Wait()
-            self._barrier = False
-            step = self._left[0].next(context)
-            if not isinstance(step, Done):
-                return step
-            del self._left[0]
-            self._barrier = True
-        return DONE
-
-    def update(self, update: Update) -> None:
-        if self._left:
-            self._left[0].update(update)
-
-
 class PerKey:
     """An independent generator for each key; requests get their key here. Done when all keys are.
 
@@ -363,67 +339,6 @@ class Anybody:
         return step
 
     def update(self, update: Update) -> None:
-        self._generator.update(update)
-
-
-class EachThread:
-    """An own generator for every thread. Done when all are."""
-
-    def __init__(self, make: Callable[[int], Generator]) -> None:
-        self._make = make
-        self._generators: dict[int, Generator] = {}
-        self._done: set[int] = set()
-
-    def next(self, context: Context) -> Step:
-        waits: list[Wait] = []
-        for thread in context.threads:
-            if thread in self._done:
-                continue
-            if thread not in context.free:
-                waits.append(Wait())
-                continue
-            if thread not in self._generators:
-                self._generators[thread] = self._make(thread)
-            step = self._generators[thread].next(context.only((thread,)))
-            if isinstance(step, Request):
-                return replace(step, thread=thread)
-            if isinstance(step, Wait):
-                waits.append(step)
-            else:
-                self._done.add(thread)
-        return soonest(waits)
-
-    def update(self, update: Update) -> None:
-        if update.thread in self._generators:
-            self._generators[update.thread].update(update)
-
-
-class UntilOk:
-    """Requests of the generator, one at a time, until one of them is ok."""
-
-    def __init__(self, generator: Generator) -> None:
-        self._generator = generator
-        self._asked = False
-        self._open: int | None = None
-        self._ok = False
-
-    def next(self, context: Context) -> Step:
-        if self._ok:
-            return DONE
-        if self._open is not None:
-            return Wait()
-        step = self._generator.next(context)
-        self._asked = isinstance(step, Request)
-        return step
-
-    def update(self, update: Update) -> None:
-        # The runner invokes a request at once: the first update after a request is its invocation.
-        if self._asked and update.completion is None:
-            self._asked = False
-            self._open = update.op.operation
-        elif update.completion is not None and update.op.operation == self._open:
-            self._open = None
-            self._ok = update.completion.outcome == "ok"
         self._generator.update(update)
 
 

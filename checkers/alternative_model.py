@@ -5,13 +5,13 @@ assumption.
 """
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from typing import Final
 
 import msgspec
 
 from ..histories.history import History
 from ..histories.operation import Operation, Value
-from ..histories.quick_dataclasses import replace
 from ..histories.selection import on_keys
 from .checker import Budget, stages
 from .counters import CHANGES

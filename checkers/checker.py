@@ -1,6 +1,7 @@
 """The interface of a checker, which judges a history within a budget, afterwards or while it is recorded."""
 
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
 from datetime import timedelta
 from numbers import Real
 from typing import Any, Final, Protocol, runtime_checkable
@@ -10,7 +11,6 @@ from ..histories.argument_errors import mistaken
 from ..histories.event import Event
 from ..histories.history import History
 from ..histories.operation import Value
-from ..histories.quick_dataclasses import dataclass, field
 from .verdict import Verdict, Violation
 
 SECONDS: Final = 60.0

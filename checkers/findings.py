@@ -1,9 +1,9 @@
 """Findings about single values, such as an element that was lost, and the verdict that they make together."""
 
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
 
 from ..histories.operation import Operation, Value
-from ..histories.quick_dataclasses import dataclass
 from .models.values import show
 from .verdict import Validity, Verdict
 

@@ -6,6 +6,7 @@ same history is always graded the same.
 """
 
 from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass
 from itertools import accumulate
 from time import monotonic
 from typing import Final, cast
@@ -13,7 +14,6 @@ from typing import Final, cast
 from ..histories.garbage_collection import without_collector
 from ..histories.history import History
 from ..histories.operation import Operation, Value
-from ..histories.quick_dataclasses import dataclass
 from ..histories.selection import on_keys, sizes
 from .checker import Budget
 from .models.model import Model

@@ -14,12 +14,12 @@ NP-complete even where values are written once (Gibbons & Korach, "Testing share
 """
 
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from time import monotonic
 from typing import Final, Literal
 
 from ..histories.history import History
 from ..histories.operation import Operation, Value
-from ..histories.quick_dataclasses import dataclass
 from .checker import Budget, Checker
 from .models.model import ANY, Model
 from .models.values import show

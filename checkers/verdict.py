@@ -1,6 +1,8 @@
 """`Verdict` is the result of a checker: valid, invalid or unknown, with a reason and evidence."""
 
 from collections.abc import Mapping
+from dataclasses import dataclass, field
+from dataclasses import replace as replace_data
 from enum import StrEnum
 from typing import ClassVar, Final, cast
 
@@ -11,8 +13,6 @@ from ..histories.argument_errors import as_history, mistaken
 from ..histories.history import History
 from ..histories.lazy_import import above
 from ..histories.operation import Operation, Value
-from ..histories.quick_dataclasses import dataclass, field
-from ..histories.quick_dataclasses import replace as replace_data
 
 SHOWN: Final = 10
 """How many operations evidence names in its line."""

@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
+from dataclasses import dataclass
 from functools import cached_property, partial
 from heapq import heappop, heappush
 from operator import itemgetter
@@ -15,7 +16,6 @@ from .columns import OUTCOMES, Columns
 from .event import Completion, Event, Invocation, NemesisEvent
 from .lazy_import import above
 from .operation import Operation, Outcome, Value, is_of_lock
-from .quick_dataclasses import dataclass
 from .value import ATOMS, to_key, to_value
 
 if TYPE_CHECKING:

@@ -1,10 +1,10 @@
 """An anomaly that is to be put into words, with all that may be said about it."""
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import Final
 
 from ..histories.operation import Operation, Value
-from ..histories.quick_dataclasses import dataclass
 from .implied_values import installs, refused, shown
 from .words import Clock
 

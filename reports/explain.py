@@ -6,12 +6,12 @@ general one is used.
 
 from collections import Counter
 from collections.abc import Mapping, Sequence, Set
+from dataclasses import dataclass, replace
 from typing import Final
 
 from ..checkers.verdict import Evidence, Verdict
 from ..histories.history import History
 from ..histories.operation import Operation
-from ..histories.quick_dataclasses import dataclass, replace
 from ..histories.selection import concerning
 from .anomalies import about
 from .anomaly_context import Case

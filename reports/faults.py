@@ -2,10 +2,10 @@
 
 import re
 from collections.abc import Iterable
+from dataclasses import dataclass
 from typing import Final
 
 from ..histories.event import NemesisEvent
-from ..histories.quick_dataclasses import dataclass
 from ..nemesis.fault import NO_TARGET
 from .words import Clock, plain
 

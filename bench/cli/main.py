@@ -11,9 +11,9 @@ from types import FrameType
 from typing import Final
 
 from ...errors import ContractError, SplitbrainError
-from ...histories.garbage_collection import loading_modules
 from ..exits import BAD_INPUT, NOT_A_PASS, OWN_ERROR
 from ..interrupts import PRESSES
+from .commands import dispatch
 from .output import echo
 
 TRACEBACK: Final = "SPLITBRAIN_TRACEBACK"
@@ -26,7 +26,7 @@ def run(arguments: Sequence[str]) -> int:
             stream.reconfigure(errors="backslashreplace")  # an arrow must not end a run where there are only letters
     try:
         with _ending_alike():
-            code = _command(arguments)
+            code = dispatch(arguments)
         if sys.stdout is not None:  # as it is where the caller has closed it
             sys.stdout.flush()
         return code
@@ -46,22 +46,6 @@ def run(arguments: Sequence[str]) -> int:
     except Exception as error:
         hint = f"set {TRACEBACK}=1 for the traceback"
         return _fail(f"internal error: {type(error).__name__}: {_one_line(error)} ({hint})", OWN_ERROR)
-
-
-def is_plain_check(arguments: Sequence[str]) -> bool:
-    """Whether the command is `check` with paths and without options."""
-    return len(arguments) > 1 and arguments[0] == "check" and not any(each.startswith("-") for each in arguments)
-
-
-def _command(arguments: Sequence[str]) -> int:
-    """Run the command. A `check` without options needs no parser, which takes longer to load than a small check."""
-    if is_plain_check(arguments):
-        with loading_modules():
-            from .checking import check_paths
-        return check_paths(arguments[1:])
-    with loading_modules():
-        from .commands import dispatch
-    return dispatch(arguments)
 
 
 @contextmanager

@@ -2,6 +2,7 @@
 
 from collections import deque
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from time import monotonic
 from typing import TYPE_CHECKING, Final
 
@@ -10,7 +11,6 @@ from msgspec import Struct
 from ...checkers.checker import Budget
 from ...errors import HistoryError
 from ...histories.history import History
-from ...histories.quick_dataclasses import replace
 from ...histories.reading import Options, Question, command_line
 
 if TYPE_CHECKING:

@@ -4,6 +4,7 @@ The result of each stage is reported at once, so an interrupt loses only the lat
 """
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from time import monotonic
 from typing import TYPE_CHECKING, Final
 
@@ -13,7 +14,6 @@ from ...checkers.checker import Budget, Checker, stages
 from ...checkers.verdict import Validity, Verdict
 from ...errors import AnswerError
 from ...histories.history import History
-from ...histories.quick_dataclasses import replace
 from ..interrupts import PRESSES
 from .grades import grade_verdicts
 

@@ -3,16 +3,11 @@
 import os
 from array import array
 from collections.abc import Callable, Container, Iterator, Mapping, Sequence
+from dataclasses import replace
+from hashlib import blake2b
 from math import inf
 
 from msgspec import Struct, structs
-
-from ...histories.quick_dataclasses import replace
-
-try:  # hashlib loads OpenSSL, which takes longer than to judge a short history
-    from _blake2 import blake2b
-except ImportError:
-    from hashlib import blake2b
 
 from ...errors import HistoryError, UsageError
 from ...histories.column_functions import distinct, rows_with

@@ -2,10 +2,10 @@
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 from time import monotonic, thread_time
 from typing import Final
 
-from ...histories.quick_dataclasses import replace
 from ..checker import Budget
 from .engines.meter import Limits
 

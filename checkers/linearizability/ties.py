@@ -6,6 +6,7 @@ client's next operation is possible only after its previous one.
 """
 
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from itertools import groupby
 from math import inf
 from typing import TypeAlias, cast
@@ -14,7 +15,6 @@ from msgspec.structs import replace as with_fields
 
 from ...histories.history import History
 from ...histories.operation import Operation, Value
-from ...histories.quick_dataclasses import replace
 from ..checker import Budget
 from ..models.model import Model, State, Step
 from ..verdict import Validity

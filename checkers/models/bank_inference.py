@@ -4,6 +4,7 @@
 """
 
 from collections.abc import Mapping, Sequence, Set
+from dataclasses import replace as with_hints
 from functools import partial
 from typing import Any, Final, TypeAlias, cast
 
@@ -13,7 +14,6 @@ from msgspec.structs import replace
 from ...errors import HistoryError
 from ...histories.formats.inference.field_names import NAMES, stem
 from ...histories.operation import Operation, Value
-from ...histories.quick_dataclasses import replace as with_hints
 from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
 from .operation_names import renamed, with_values
 from .programs import Do, Instruction, NoProgramError, Programmed

@@ -5,6 +5,7 @@ of CHECKERS.
 """
 
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from importlib import import_module
 from types import FunctionType
@@ -16,7 +17,6 @@ from msgspec import Struct
 from ...errors import HistoryError, UsageError
 from ...histories.argument_errors import mistaken
 from ...histories.history import History
-from ...histories.quick_dataclasses import replace
 from ...histories.value import to_value
 from ..checker import Budget, Checker
 from ..verdict import Validity, Verdict

@@ -1,6 +1,7 @@
 """`drain` of a queue: who drains it dequeues until it is empty, and others may do so meanwhile."""
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace as replace_data
 from itertools import count
 from typing import TypeAlias, cast
 
@@ -9,7 +10,6 @@ from msgspec.structs import replace
 
 from ...histories.history import History
 from ...histories.operation import Operation, Value
-from ...histories.quick_dataclasses import replace as replace_data
 from .model import Adapted, Model, State, Step
 from .operation_names import functions
 from .programs import Do, Instruction, Programmed

@@ -1,11 +1,11 @@
 """Models in which each key has a first value of its own, as in `register:{"x": 5, "y": 6}`."""
 
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from typing import Final
 
 from ...histories.history import History
 from ...histories.operation import Operation, Value
-from ...histories.quick_dataclasses import replace
 from .model import Adapted, Model, State, Step, unnamed
 from .values import same
 

@@ -4,6 +4,7 @@ A history from elsewhere may hold other values, delete keys, and read null or ""
 """
 
 from collections.abc import Iterable, Sequence, Set
+from dataclasses import replace as with_other
 from typing import Final
 
 from msgspec.structs import replace
@@ -11,7 +12,6 @@ from msgspec.structs import replace
 from ...errors import HistoryError
 from ...histories.history import History
 from ...histories.operation import Operation, Value
-from ...histories.quick_dataclasses import replace as with_other
 from . import stale_or_lost
 from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
 from .operation_names import functions, listed_answers, listed_inputs, renamed, with_values

@@ -1,7 +1,8 @@
 """The register of Knossos' test data: `cas` from 0 on, and a read that answers nil has answered nothing."""
 
+from dataclasses import replace
+
 from ...histories.operation import Operation
-from ...histories.quick_dataclasses import replace
 from .model import ANY, Access, Model, State, Step
 from .registers import access as access_of_register
 from .registers import blind, cas_register

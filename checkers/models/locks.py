@@ -4,6 +4,7 @@ All have `acquire` and `release`, and unless they say otherwise only who holds o
 """
 
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from typing import Final, cast
 
 from msgspec import structs
@@ -11,7 +12,6 @@ from msgspec import structs
 from ...errors import UsageError
 from ...histories.history import History
 from ...histories.operation import Operation, Value
-from ...histories.quick_dataclasses import replace
 from . import lock_names
 from .model import ANY, Adapted, Anomaly, Model, State, Step
 from .mutexes import describe

@@ -1,6 +1,7 @@
 """`Model` is a sequential specification, with optional properties that checkers may rely on."""
 
 from collections.abc import Callable, Hashable, Iterable, Sequence, Set
+from dataclasses import dataclass
 from typing import Any, Final, TypeAlias
 
 from msgspec import Struct
@@ -9,7 +10,6 @@ from ...errors import UsageError
 from ...histories.argument_errors import mistaken
 from ...histories.history import History
 from ...histories.operation import Operation, Value
-from ...histories.quick_dataclasses import dataclass
 from .values import canonical, same, show
 
 

@@ -1,12 +1,12 @@
 """Transactions on several keys, each of which takes effect at once: linearizable, that is strict serializability."""
 
 from collections.abc import Sequence
+from dataclasses import replace as with_hints
 
 from msgspec.structs import replace
 
 from ...errors import HistoryError
 from ...histories.operation import Operation, Value
-from ...histories.quick_dataclasses import replace as with_hints
 from .model import ANY, Model, State, Step, one_object
 from .programs import CANNOT, Do, Instruction, Programmed
 from .values import canonical

@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace
 from typing import Annotated, Any, Final, TypeAlias
 
 import msgspec
@@ -11,7 +12,6 @@ from ...errors import HistoryError
 from ..event import Completion, Event, Invocation, NemesisEvent
 from ..history import History
 from ..operation import BY_KEY, Outcome, Value
-from ..quick_dataclasses import replace
 from ..value import ATOMS, to_value
 from .detect import first_line
 from .notations.lines import UNDECODABLE, RawValue, Source, describe

@@ -194,17 +194,8 @@ def test_nobody_waits_for_what_a_valid_history_does_not_need() -> None:
         "checkers.linearizability.streaming",
         "checkers.linearizability.evidence.confirm",
     )
-    heavy = ("rich", "jinja2", "importlib.metadata", "hashlib", "shutil", "pathlib", "json")
+    heavy = ("rich", "jinja2", "importlib.metadata", "networkx", "pandas", "shutil", "pathlib", "json")
     assert loaded.isdisjoint({*heavy, *(f"splitbrain.{each}" for each in others)})
-
-
-def test_a_plain_check_does_without_the_slow_parts_of_the_standard_library() -> None:
-    Path("h.jsonl").write_text('{"client":0,"op":"write","key":"x","in":1,"out":null,"call":1,"return":2}\n')
-    command = [sys.executable, "-X", "importtime", "-m", "splitbrain", "check", "h.jsonl"]
-    ended = subprocess.run(command, capture_output=True, text=True, check=False)
-    loaded = {line.rpartition("|")[2].strip() for line in ended.stderr.splitlines()}
-    assert "1 operation on 1 key linearizable" in ended.stdout
-    assert loaded.isdisjoint({"dataclasses", "inspect", "click"})
 
 
 def test_answers_of_our_own_runs_are_values_whatever_they_say() -> None:
@@ -215,18 +206,6 @@ def test_answers_of_our_own_runs_are_values_whatever_they_say() -> None:
 def test_devices_are_refused(capsys: pytest.CaptureFixture[str]) -> None:
     assert check("/dev/zero") == 254
     assert capsys.readouterr().err == "splitbrain: /dev/zero: a device, not a file\n"
-
-
-def test_a_check_without_options_loads_no_parser_and_prints_the_same() -> None:
-    write("h.jsonl", OURS)
-    command = [sys.executable, "-X", "importtime", "-m", "splitbrain", "check"]
-    short, parsed = (
-        subprocess.run([*command, *more, "h.jsonl", "missing"], capture_output=True, text=True)
-        for more in ((), ("--",))
-    )
-    assert (short.returncode, short.stdout) == (parsed.returncode, parsed.stdout)
-    assert short.stdout.startswith("VALID")
-    assert ["click.core" in each.stderr for each in (short, parsed)] == [False, True]
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="rich chooses the colours there")

@@ -13,18 +13,15 @@ from splitbrain.bench.generators import (
     Context,
     Done,
     Each,
-    EachThread,
     Generator,
     Limit,
     Mix,
     PerKey,
-    Phases,
     Repeat,
     Request,
     Reserve,
     Stagger,
     TimeLimit,
-    UntilOk,
     Update,
     Wait,
 )
@@ -139,13 +136,6 @@ def test_stagger_keeps_the_mean_interval_with_bursts_and_pauses() -> None:
     assert max(gaps) > 5_000_000
 
 
-def test_phases_wait_for_all_threads_before_the_next_begins() -> None:
-    updates = dry_run(Phases(letters("aaaa"), letters("bb")))
-    assert names(updates) == "aaaabb"
-    first_b = next(update.op.time for update in updates if update.op.f == "b")
-    assert all(update.completion.time <= first_b for update in updates if update.completion and update.op.f == "a")
-
-
 def test_per_key_keeps_keys_apart_and_uses_the_first_more() -> None:
     generator = PerKey(Random(1), {key: Limit(100, forever("a")) for key in "xyz"})
     ops = invoked(dry_run(generator))
@@ -167,29 +157,6 @@ def test_reserve_keeps_threads_for_their_generators() -> None:
 
 def test_reserve_with_fewer_threads_than_groups() -> None:
     assert names(dry_run(Reserve((1, letters("aa")), (2, letters("bb")), rest=letters("c")), threads=1)) == "aa"
-
-
-def test_each_thread_has_its_own() -> None:
-    updates = dry_run(EachThread(lambda thread: letters("ab")))
-    for thread in range(3):
-        assert names([update for update in updates if update.thread == thread]) == "ab"
-
-
-def test_until_ok_tries_again_until_it_succeeds() -> None:
-    def third_time(op: Invocation) -> tuple[int, Outcome, Value]:
-        return 10, "ok" if op.time >= 20 else "fail", None
-
-    updates = dry_run(UntilOk(forever("a")), third_time)
-    assert [update.completion.outcome for update in updates if update.completion] == ["fail", "fail", "ok"]
-
-
-def test_until_ok_looks_at_its_own_requests_only() -> None:
-    def client(op: Invocation) -> tuple[int, Outcome, Value]:
-        return 10, "ok" if op.f == "b" or op.time > 100 else "fail", None
-
-    updates = dry_run(Mix(Random(1), (1, UntilOk(forever("a"))), (1, Limit(20, forever("b")))), client)
-    outcomes = [update.completion.outcome for update in updates if update.completion and update.op.f == "a"]
-    assert outcomes == ["fail"] * (len(outcomes) - 1) + ["ok"]
 
 
 @pytest.mark.parametrize("client", [perfect, imperfect])

@@ -83,10 +83,6 @@ class Simulation(BaseWorld[Simulator]):
             pickle_nodes=pickle_nodes,
             platform=self._platform,
         )
-        if self._platform is not None:
-            from .services import use_twins  # only services need asyncio
-
-            use_twins(self._controls._native)
         makers: dict[str, Callable[[], Node]] = dict(deployment.servers)
         threads = [f"c{thread}" for thread in range(clients)]
         makers |= dict.fromkeys(threads, deployment.client)

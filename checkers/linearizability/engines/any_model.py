@@ -1,11 +1,11 @@
 """The engines that take any model, and the choice among them: linear time if possible, else a search."""
 
 from collections.abc import Sequence
+from dataclasses import replace as replace_data
 
 from msgspec.structs import replace
 
 from ....histories.operation import Operation
-from ....histories.quick_dataclasses import replace as replace_data
 from ...checker import Budget
 from ...models.model import Model
 from ...verdict import Validity

@@ -3,6 +3,7 @@
 from array import array
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace as replace_data
 from importlib import import_module
 from types import FunctionType
 from typing import Final
@@ -10,7 +11,6 @@ from typing import Final
 from msgspec.structs import replace
 
 from ....histories.operation import Operation
-from ....histories.quick_dataclasses import replace as replace_data
 from ... import models
 from ...checker import Budget
 from ...models.model import Model

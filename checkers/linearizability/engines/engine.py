@@ -1,4 +1,9 @@
-"""The interface of an engine, which decides whether the operations of one object are linearizable."""
+"""The interface of an engine, which decides whether the operations of one object are linearizable.
+
+None of them is of outcome `fail`. An operation with `return_=None` may take effect at any time after its call, or
+never. One of outcome `info` with a `return_` took effect by then, with any output. Calls may share a position, and so
+may returns.
+"""
 
 from collections.abc import Callable, Sequence
 from typing import TypeAlias
@@ -6,7 +11,6 @@ from typing import TypeAlias
 from msgspec import Struct
 
 from ....histories.operation import Operation, Value
-from ...checker import Budget
 from ...models.model import Model
 from ...verdict import Validity
 
@@ -42,13 +46,6 @@ class EngineResult(Struct, frozen=True):
     reached: int | None = None
 
 
-Engine: TypeAlias = Callable[[Model, Sequence[Operation], Budget], EngineResult]
-"""Decides whether operations of one object are linearizable.
-
-None is of outcome `fail`. Those with `return_=None` may take effect at any time after their call, or never. Those of
-outcome `info` with a `return_` took effect by then, with any output. Calls may share a position, and so may returns.
-"""
-
 Solution: TypeAlias = "tuple[Operation, ...] | Conflict"
 """A linearization, or why there is none."""
 
@@ -60,5 +57,5 @@ class InapplicableError(Exception):
 Specialist: TypeAlias = Callable[[Model, Sequence[Operation]], Solution]
 """Decides the same in about linear time for one model, or raises InapplicableError.
 
-It is given what an Engine is given, and no call position is a return position too.
+In its operations no call position is a return position too.
 """

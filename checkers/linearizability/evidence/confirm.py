@@ -1,10 +1,10 @@
 """Confirms evidence before it is shown: it must not be linearizable, and be taken from the history soundly."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Final
 
 from ....histories.operation import Operation
-from ....histories.quick_dataclasses import replace
 from ...checker import Budget
 from ...models.model import Model
 from ...verdict import Evidence, Validity

@@ -6,11 +6,11 @@ confirmed (confirm.py) and named (naming.py).
 """
 
 from collections.abc import Hashable, Iterable, Iterator, Sequence, Set
+from dataclasses import replace
 from itertools import chain
 from typing import Final
 
 from ....histories.operation import Operation, Value
-from ....histories.quick_dataclasses import replace
 from ...checker import Budget
 from ...models.model import Model
 from ...models.values import canonical

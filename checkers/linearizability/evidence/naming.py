@@ -1,10 +1,10 @@
 """Names the anomaly that evidence shows, such as `stale read`, and adds operations that help people see it."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Final
 
 from ....histories.operation import Operation
-from ....histories.quick_dataclasses import replace
 from ...models.model import Model, unnamed
 from ...models.values import canonical
 from ...verdict import Evidence, Validity, weakened

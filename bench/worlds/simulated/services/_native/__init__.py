@@ -1,1 +1,0 @@
-"""Methods of systems/services in C++, behind one binding."""
