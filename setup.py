@@ -54,7 +54,8 @@ def extension(types: Path) -> Extension:
 
 
 folders = [init.parent for layer in LAYERS for init in sorted((ROOT / layer).rglob("__init__.py"))]
-packages = {"splitbrain": "splitbrain"} | {package(path): path.relative_to(ROOT).as_posix() for path in folders}
+packages = {"splitbrain": "splitbrain", "splitbrain.support": "splitbrain/support"}
+packages |= {package(path): path.relative_to(ROOT).as_posix() for path in folders}
 
 # Through the links in src/ an editable installation is a plain path, which type checkers and editors follow. All other
 # packages are built from the folders themselves, because an archive of sources has no links. A checkout on Windows has

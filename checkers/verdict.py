@@ -11,8 +11,8 @@ from msgspec.structs import replace
 from ..errors import UsageError
 from ..histories.argument_errors import as_history, mistaken
 from ..histories.history import History
-from ..histories.lazy_import import above
 from ..histories.operation import Operation, Value
+from ..support.loading import resolve
 
 SHOWN: Final = 10
 """How many operations evidence names in its line."""
@@ -128,7 +128,7 @@ class Verdict:
 
     def _repr_html_(self) -> str:
         """What a notebook shows."""
-        return cast(str, above("reports.notebook.verdict_html")(self, self._history))
+        return cast(str, resolve("splitbrain.reports.notebook:verdict_html")(self, self._history))
 
     def explain(self, history: History | None = None) -> str:
         """The evidence in words: what is wrong, and the operations that show it; "" if nothing is.
@@ -140,7 +140,7 @@ class Verdict:
             raise UsageError("explain() needs the history that was judged: verdict.explain(history)")
         if not isinstance(known, History):
             raise mistaken("explain() takes the history that was judged", known, as_history(known))
-        return "\n".join(above("reports.explain.explain")(self, known))
+        return "\n".join(resolve("splitbrain.reports.explain:explain")(self, known))
 
     def of(self, history: History) -> "Verdict":
         """This verdict with the history that it is about, which a notebook shows with it."""

@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING, Any, ClassVar, cast, overload
 from msgspec.structs import replace
 
 from ..errors import HistoryError, UsageError
+from ..support.loading import resolve
 from .argument_errors import as_history, mistaken
 from .columns import OUTCOMES, Columns
 from .event import Completion, Event, Invocation, NemesisEvent
-from .lazy_import import above
 from .operation import Operation, Outcome, Value, is_of_lock
 from .value import ATOMS, to_key, to_value
 
@@ -192,7 +192,7 @@ class History:
 
     def _repr_html_(self) -> str:
         """What a notebook shows."""
-        return cast(str, above("reports.notebook.history_html")(self))
+        return cast(str, resolve("splitbrain.reports.notebook:history_html")(self))
 
     def filter(self, keep: Callable[[Operation], bool] | None = None, /, **fields: object) -> "History":
         """The history of some operations only: those of which `keep` is true, and whose fields have these values.
@@ -216,11 +216,11 @@ class History:
 
         Draws on `axes`, or on new ones, and returns them.
         """
-        return cast("Axes", above("reports.plot.latencies")(self, axes))
+        return cast("Axes", resolve("splitbrain.reports.plot:latencies")(self, axes))
 
     def to_porcupine(self) -> list[Any]:
         """The operations for porcupine-py: inputs are `(f, key, input)`, and refused operations are left out."""
-        return cast(list[Any], above("checkers.as_porcupine.operations")(self))
+        return cast(list[Any], resolve("splitbrain.checkers.as_porcupine:operations")(self))
 
     def with_operations(self, operations: Iterable[Operation]) -> "History":
         """The same history of other operations: some of its own, or its own in other words."""
@@ -247,7 +247,9 @@ class History:
         `{"client": 0, "op": "write", "value": 3, "start": 0.1, "end": 0.2}`: their fields may have any names that those
         of files may have, and `fields` says what is not understood, as in `{"client": "worker"}`.
         """
-        return cast("History", above("histories.dictionaries.from_records")(records, fields, answers))
+        from .dictionaries import from_records  # which imports this module
+
+        return from_records(records, fields, answers)
 
     @classmethod
     def from_pandas(cls, frame: "pd.DataFrame", fields: "Spelled" = "", answers: "Spelled" = "") -> "History":
@@ -255,11 +257,15 @@ class History:
 
         `fields` says what columns mean that are not understood, as in `"client=worker,input=argument"`, or a mapping.
         """
-        return cast("History", above("histories.table.from_pandas")(frame, fields, answers))
+        from .table import from_pandas  # which imports this module
+
+        return from_pandas(frame, fields, answers)
 
     def to_pandas(self) -> "pd.DataFrame":
         """A data frame with one row per operation (columns: see `histories.table`). Imports pandas."""
-        return cast("pd.DataFrame", above("histories.table.to_pandas")(self))
+        from .table import to_pandas  # which imports this module
+
+        return to_pandas(self)
 
     @cached_property
     def _by_key(self) -> dict[Value, tuple[Operation, ...]]:

@@ -1,12 +1,12 @@
 """The breadth-first search over rows of numbers. _native/search.hpp is its twin, and visits the same states."""
 
-import os
 from bisect import insort
 from collections.abc import Callable, Iterator, Sequence
 from functools import cache
 from itertools import islice
 from typing import Final, NamedTuple
 
+from ...support import native
 from .execution import Step
 from .judges import BROKEN
 from .space import (
@@ -36,7 +36,7 @@ try:
 except ImportError:
     NATIVE = False
 else:
-    NATIVE = os.environ.get("SPLITBRAIN_KERNEL") != "python"
+    NATIVE = native.WANTED
 
 EXHAUSTED, STOPPED, FAILED, REACHED = range(4)
 EVERY: Final = 256

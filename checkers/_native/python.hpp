@@ -1,9 +1,7 @@
 // Connects the kernel to Python: buffers, the global lock, limits and exceptions.
 #pragma once
 
-#define PY_SSIZE_T_CLEAN
-#define Py_LIMITED_API 0x030B0000
-#include <Python.h>
+#include "../../splitbrain/support/python.hpp"
 
 #include <chrono>
 #include <exception>
@@ -15,9 +13,6 @@
 namespace splitbrain {
 
 using Clock = std::chrono::steady_clock;
-
-// Thrown where Python has set an exception.
-struct PythonError {};
 
 // Lets other threads run while it lives.
 class WithoutGil {
@@ -130,12 +125,6 @@ Reason limited(const Budget& budget, Body body) {
     return Reason::none;
 }
 
-template <class Element>
-PyObject* bytes_of(const std::vector<Element>& elements) {
-    return PyBytes_FromStringAndSize(reinterpret_cast<const char*>(elements.data()),
-                                     static_cast<Py_ssize_t>(elements.size() * sizeof(Element)));
-}
-
 template <size_t Size>
 void unpack(PyObject* tuple, PyObject* (&items)[Size]) {
     for (size_t i = 0; i < Size; ++i)
@@ -210,19 +199,5 @@ private:
 
     std::vector<PyObject*> columns_;
 };
-
-// Runs the body, with what it throws turned into Python exceptions.
-template <class Body>
-PyObject* guarded(Body body) {
-    try {
-        return body();
-    } catch (const PythonError&) {
-    } catch (const std::bad_alloc&) {
-        PyErr_NoMemory();
-    } catch (const std::exception& error) {
-        PyErr_SetString(PyExc_ValueError, error.what());
-    }
-    return nullptr;
-}
 
 }  // namespace splitbrain

@@ -3,12 +3,12 @@
 The environment variable SPLITBRAIN_KERNEL=python turns native code off.
 """
 
-import os
 from array import array
 from collections.abc import Sequence
 from itertools import pairwise
 from typing import Any
 
+from ...support import native
 from . import dependencies as finding
 from . import graphs, visibility
 from .columns import Transactions
@@ -21,7 +21,7 @@ try:
 except ImportError:
     NATIVE = False
 else:
-    NATIVE = os.environ.get("SPLITBRAIN_KERNEL") != "python"
+    NATIVE = native.WANTED
 """Whether native code is used."""
 
 

@@ -1,11 +1,11 @@
 """Native code for histories: C++ headers without Python in them, behind one binding."""
 
-import os
+from ...support import native
 
 try:
     from . import _reader as _reader
 except ImportError:
     NATIVE = False
 else:
-    NATIVE = os.environ.get("SPLITBRAIN_KERNEL") != "python"
+    NATIVE = native.WANTED
 """Whether native code is used."""

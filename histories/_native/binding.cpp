@@ -1,8 +1,6 @@
 // The native reader of JSON Lines, and passes over columns, as a Python module in the limited API. What it gives is in
 // plain.py and column_functions.py.
-#define PY_SSIZE_T_CLEAN
-#define Py_LIMITED_API 0x030B0000
-#include <Python.h>
+#include "../../splitbrain/support/python.hpp"
 
 #include <exception>
 #include <new>
@@ -16,15 +14,6 @@
 namespace {
 
 using namespace splitbrain;
-
-// Thrown where Python has set an exception.
-struct PythonError {};
-
-template <class Element>
-PyObject* bytes_of(const std::vector<Element>& elements) {
-    return PyBytes_FromStringAndSize(reinterpret_cast<const char*>(elements.data()),
-                                     static_cast<Py_ssize_t>(elements.size() * sizeof(Element)));
-}
 
 // Runs the body without the GIL. What it is given lets Python look after Ctrl-C.
 template <class Body>
@@ -170,20 +159,6 @@ PyObject* pairs_in(PyObject*, PyObject* arguments) {
         for (const Beside& each : beside(column.data(), small.data(), rows_of(column, small)))
             append(list, Py_BuildValue("((ii)L)", each.number, each.small, static_cast<long long>(each.times)));
     });
-}
-
-// Runs the body, and turns its exceptions into those of Python.
-template <class Body>
-PyObject* guarded(Body body) {
-    try {
-        return body();
-    } catch (const PythonError&) {
-    } catch (const std::out_of_range&) {
-        PyErr_SetString(PyExc_IndexError, "a number is out of range");
-    } catch (const std::exception&) {
-        PyErr_NoMemory();
-    }
-    return nullptr;
 }
 
 // Calls the body with a column of type `B` or `i`.

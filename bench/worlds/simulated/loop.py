@@ -1,7 +1,6 @@
 """The loop of the simulator, which takes events from a heap in virtual time and calls their handlers."""
 
 import heapq
-import os
 import traceback
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
@@ -9,6 +8,7 @@ from typing import Any, Final
 from ....errors import ContractError
 from ....histories.event import Invocation
 from ....nemesis.fault import Moment
+from ....support import native
 from ....systems.codec import Codec
 from ....systems.node import Message
 from ....systems.system import Monitor, Platform
@@ -34,7 +34,7 @@ except ImportError:
     NATIVE = False
 else:
     add_twins(NativeContext)
-    NATIVE = os.environ.get("SPLITBRAIN_KERNEL") != "python"
+    NATIVE = native.WANTED
 """Whether native code is used."""
 
 MESSAGE: Final = 0

@@ -4,7 +4,6 @@ Both give the same answers; which linearization they find, and how soon, may dif
 SPLITBRAIN_KERNEL=python turns native code off.
 """
 
-import os
 from array import array
 from collections.abc import Callable, Iterator, Sequence
 from functools import cache
@@ -16,6 +15,7 @@ from msgspec.structs import replace
 from ....histories.column_functions import picked
 from ....histories.columns import Columns
 from ....histories.operation import Operation
+from ....support import native
 from ...models.model import Model
 from .answer import ALL_RULES, PATIENCE, Rule, SearchResult, Way
 from .cells import CellColumns, cell_columns
@@ -27,7 +27,7 @@ try:
 except ImportError:
     NATIVE = False
 else:
-    NATIVE = os.environ.get("SPLITBRAIN_KERNEL") != "python"
+    NATIVE = native.WANTED
 """Whether native code is used."""
 
 _UNLIMITED: Final = 2**63

@@ -1,7 +1,5 @@
 // Transactions as a Python module, in the limited API. What each function takes is in kernel.py.
-#define PY_SSIZE_T_CLEAN
-#define Py_LIMITED_API 0x030B0000
-#include <Python.h>
+#include "../../../splitbrain/support/python.hpp"
 
 #include <deque>
 #include <exception>
@@ -15,9 +13,6 @@
 namespace {
 
 using namespace splitbrain;
-
-// Thrown where Python has set an exception.
-struct PythonError {};
 
 // Runs the body without the GIL.
 template <class Body>
@@ -59,26 +54,6 @@ public:
 private:
     std::deque<Py_buffer> views_;
 };
-
-template <class Element>
-PyObject* bytes_of(const std::vector<Element>& elements) {
-    return PyBytes_FromStringAndSize(reinterpret_cast<const char*>(elements.data()),
-                                     static_cast<Py_ssize_t>(elements.size() * sizeof(Element)));
-}
-
-// Runs the body, with what it throws turned into Python exceptions.
-template <class Body>
-PyObject* guarded(Body body) {
-    try {
-        return body();
-    } catch (const PythonError&) {
-    } catch (const std::bad_alloc&) {
-        PyErr_NoMemory();
-    } catch (const std::exception& error) {
-        PyErr_SetString(PyExc_ValueError, error.what());
-    }
-    return nullptr;
-}
 
 Transactions transactions_of(Held& held, PyObject* columns) {
     Transactions given;

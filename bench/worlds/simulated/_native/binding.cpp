@@ -415,42 +415,40 @@ private:
 };
 
 template <class Body>
-PyObject* guarded(Body body) {
-    try {
+PyObject* returning_none(Body body) {
+    return guarded([&] {
         body();
         Py_RETURN_NONE;
-    } catch (const PythonError&) {
-        return nullptr;
-    }
+    });
 }
 
 PyObject* run(PyObject*, PyObject* arguments) {
     PyObject *self, *until;
     if (!PyArg_ParseTuple(arguments, "OO", &self, &until)) return nullptr;
-    return guarded([&] { Simulator(self).run(until); });
+    return returning_none([&] { Simulator(self).run(until); });
 }
 
 PyObject* emit(PyObject*, PyObject* arguments) {
     PyObject *self, *host, *outputs;
     if (!PyArg_ParseTuple(arguments, "OOO", &self, &host, &outputs)) return nullptr;
-    return guarded([&] { Simulator(self).emit(host, outputs); });
+    return returning_none([&] { Simulator(self).emit(host, outputs); });
 }
 
 PyObject* settle(PyObject*, PyObject* arguments) {
     PyObject *self, *host, *event;
     if (!PyArg_ParseTuple(arguments, "OOO", &self, &host, &event)) return nullptr;
-    return guarded([&] { Simulator(self).settle(host, event); });
+    return returning_none([&] { Simulator(self).settle(host, event); });
 }
 
 PyObject* heappush(PyObject*, PyObject* arguments) {
     PyObject *heap, *event;
     if (!PyArg_ParseTuple(arguments, "OO", &heap, &event)) return nullptr;
-    return guarded([&] { Heap::of(heap).push(Ref::to(event)); });
+    return returning_none([&] { Heap::of(heap).push(Ref::to(event)); });
 }
 
 // The twins of two methods of NodeContext in host.py. They leave to those what is new or wrong.
 PyObject* in_python(PyObject* context, const char* method, PyObject* const* given, Py_ssize_t count, PyObject* keywords) {
-    return guarded([&] {
+    return returning_none([&] {
         const Ref base(PyObject_GetAttrString(reinterpret_cast<PyObject*>(Py_TYPE(context)), "__base__"));
         const Ref arguments(PySequence_Concat(tuple(context), tuple_of(given, count))), named(PyDict_New());
         for (Py_ssize_t place = 0; keywords && place < PyTuple_Size(keywords); ++place)
@@ -493,7 +491,7 @@ PyObject* add_twins(PyObject*, PyObject* kind) {
         {"send", reinterpret_cast<PyCFunction>(reinterpret_cast<void*>(send)), flags, nullptr},
         {"set_timer", reinterpret_cast<PyCFunction>(reinterpret_cast<void*>(set_timer)), flags, nullptr},
     };
-    return guarded([&] {
+    return returning_none([&] {
         for (PyMethodDef& twin : twins) {
             const Ref method(PyDescr_NewMethod(reinterpret_cast<PyTypeObject*>(kind), &twin));
             if (PyObject_SetAttrString(kind, twin.ml_name, method) < 0) throw PythonError{};

@@ -1,42 +1,14 @@
 // Python's objects as the simulator's loop handles them: references, attributes, calls, in the limited API.
 #pragma once
 
-#define PY_SSIZE_T_CLEAN
-#define Py_LIMITED_API 0x030B0000
-#include <Python.h>
+#include "../../../../splitbrain/support/python.hpp"
+
 #include <structmember.h>
 
 #include <limits>
 #include <utility>
 
-// Thrown where Python has set an exception.
-struct PythonError {};
-
-// A reference that is given up with its scope.
-class Ref {
-public:
-    Ref() = default;
-    explicit Ref(PyObject* owned) : object_(owned) {
-        if (!owned) throw PythonError{};
-    }
-    Ref(Ref&& other) noexcept : object_(std::exchange(other.object_, nullptr)) {}
-    Ref& operator=(Ref&& other) noexcept {
-        std::swap(object_, other.object_);
-        return *this;
-    }
-    ~Ref() { Py_XDECREF(object_); }
-
-    static Ref to(PyObject* borrowed) {
-        Py_INCREF(borrowed);
-        return Ref(borrowed);
-    }
-
-    operator PyObject*() const { return object_; }
-    PyObject* release() { return std::exchange(object_, nullptr); }
-
-private:
-    PyObject* object_ = nullptr;
-};
+using namespace splitbrain;
 
 // The name of an attribute or method, made once. It remembers where objects of the class that was last asked for it have
 // it, if that is in a slot (__slots__): to read it from there takes a fraction of the time.

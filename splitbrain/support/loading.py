@@ -1,0 +1,13 @@
+"""Late loading: code is named as `module:attribute`, and its module is imported when it is first needed."""
+
+from importlib import import_module
+from typing import Any
+
+
+def resolve(home: str) -> Any:
+    """The attribute with this name, such as `splitbrain.checkers.models.queues:queue`.
+
+    Write such names in full, because tests/test_layout.py finds them in the source and resolves each.
+    """
+    module, _, attribute = home.partition(":")
+    return getattr(import_module(module), attribute)
