@@ -23,25 +23,25 @@ from ..reports.server_record import ServerRecord
 from ..reports.story.outline import outline
 from ..reports.story.steps import Step
 from ..reports.story.story import Story
+from ..support.interrupts import PRESSES
+from .definition.catalogue import has_bundled_client
+from .definition.test import Test
+from .definition.workload import Workload
+from .definition.world_names import RUNNING
 from .directories.directory import CAPTURE, DATA
-from .directories.writer import Keeper
-from .driver import Played, Record, drive, event_log_of
-from .driver import Progress as Progress
+from .driving.driver import Played, Record, drive, event_log_of
+from .driving.driver import Progress as Progress
+from .driving.preparation import Prepared, prepare, recorded_now
+from .driving.result import record_of, unpromised, warnings_of
+from .driving.runner import Runner, Summary
 from .exits import of_grade
-from .interrupts import PRESSES
+from .inquiry.servers import servers_of
 from .judging.guarded_checker import Guarded
 from .judging.live_check import Watch
-from .judging.stages import Judged, judging
-from .preparation import Prepared, prepare, recorded_now
-from .registry import has_bundled_client
-from .result import record_of, unpromised, warnings_of
-from .runner import Runner, Summary
-from .story.servers import servers_of
-from .test import Test
-from .workloads.workload import Workload
+from .judging.stages import Verdicts, judging
+from .keeper import Keeper
+from .worlds.choice import world_of
 from .worlds.loops import own_loop
-from .worlds.names import RUNNING
-from .worlds.world import world_of
 
 
 @dataclass(frozen=True)
@@ -147,7 +147,7 @@ def run(
     PRESSES.taken()  # Ctrl-C that nobody has taken yet was meant for the run before
     with Keeper(place, lambda: recorded_now(prepared.test, prepared.system), late=late) as keeper:
         driven = _drive(prepared, keeper, progress, pcap, keep_data)
-        judging = _Judging(prepared, driven, keeper, say, tell, recording)
+        judging = _Analysis(prepared, driven, keeper, say, tell, recording)
         left = judging.judge(budget_of(budget))
         servers = judging.explain(left, tried=keep_valid and trials) if keeper.path is not None else None
         result = judging.result
@@ -222,11 +222,11 @@ def _drive(
     return _Driven(played, events.events, warnings, watch)
 
 
-class _Judging:
+class _Analysis:
     """Finds out what a run amounts to, stage by stage. Each stage is written and reported at once, as `result`."""
 
     result: RunResult
-    judged: Judged
+    judged: Verdicts
 
     def __init__(
         self,
@@ -277,7 +277,7 @@ class _Judging:
                 events = () if world.compressed_trace else world.trace
                 servers = servers_of(tuple(prepared.deployment.servers), events, steps)
             elif prepared.system.program:
-                from .story.messages import story_of
+                from .inquiry.messages import story_of
                 from .worlds.maelstrom.requests import keys_in_messages
 
                 story = story_of(played, self._driven.events, verdicts, keys_in_messages(prepared.test))
@@ -291,14 +291,14 @@ class _Judging:
 
     def _inquire(self, seconds: float | None, tried: bool) -> tuple[Story | None, Sequence[Step]]:
         """The story of a simulated run that failed, and the steps that were observed for it."""
-        from .story.story import Inquiry  # A valid run does without its many modules.
+        from .inquiry.inquiry import Inquiry  # A valid run does without its many modules.
 
         history, verdicts = self._driven.played.history, self.judged.verdicts
         inquiry = Inquiry(self._prepared, self.result.record, history, verdicts, seconds)
         story = inquiry.story(tried=tried, minimal=self._recording is not None and self._recording.minimal)
         return story, inquiry.steps
 
-    def _keep(self, record: RunRecord, judged: Judged) -> None:
+    def _keep(self, record: RunRecord, judged: Verdicts) -> None:
         """Write what is known by now."""
         keeper, played = self._keeper, self._driven.played
         keeper.results(record, judged, played.history, self._driven.events)
@@ -316,10 +316,10 @@ class _Judging:
         )
 
 
-def _stages(played: Played, workload: Workload, budget: Budget) -> Iterator[tuple[Judged, str]]:
+def _stages(played: Played, workload: Workload, budget: Budget) -> Iterator[tuple[Verdicts, str]]:
     """Judge the history, and give more each time; with it, what interrupted the run or its judgement."""
     if played.interrupted:
-        yield Judged(()), played.interrupted
+        yield Verdicts(()), played.interrupted
         return
     decided = False
     checkers = [Guarded(checker) for checker in workload.checkers]
@@ -331,7 +331,7 @@ def _stages(played: Played, workload: Workload, budget: Budget) -> Iterator[tupl
     except KeyboardInterrupt:
         if decided:
             raise
-        yield Judged(()), "the check was interrupted; the history is complete"
+        yield Verdicts(()), "the check was interrupted; the history is complete"
 
 
 def _come_to(faults: tuple[Fault, ...], summary: Summary, test: Test) -> tuple[Fault, ...]:

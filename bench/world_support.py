@@ -12,9 +12,9 @@ from ..nemesis.partitions import SHAPES
 from ..nemesis.schedule import SHAPE_WEIGHTS
 from ..nemesis.selection import NONE, SWARM, parse
 from ..systems.system import System
-from .test import Test
-from .worlds.names import RUNNING
-from .worlds.networks.names import CAPTURING, CARRIED, NETWORKS
+from .definition.network_names import CAPTURING, CARRIED, NETWORKS
+from .definition.test import Test
+from .definition.world_names import RUNNING
 
 NEED_CUTS: Final = ("partition", "moving")
 FOR_DATABASES: Final = ("loopback", "proxies", "namespaces", "nftables")

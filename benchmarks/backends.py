@@ -14,11 +14,11 @@ import time
 
 import click
 
+from splitbrain.bench.definition.network_names import NETWORKS
+from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
-from splitbrain.bench.test import Test
-from splitbrain.bench.worlds.networks.names import NETWORKS
-from splitbrain.bench.worlds.networks.network import Network, missing, network_of
-from splitbrain.histories.units import SECOND
+from splitbrain.bench.worlds.machine.networks.network import Network, missing, network_of
+from splitbrain.support.units import SECOND
 
 REQUESTS = 2000
 AS_FAST_AS_POSSIBLE = 1_000_000

@@ -19,13 +19,13 @@ from itertools import cycle
 import click
 from msgspec.structs import replace
 
-from splitbrain.bench import registry
 from splitbrain.bench.campaign.job import Job
 from splitbrain.bench.campaign.loop import Executor, until, work_off
 from splitbrain.bench.campaign.pool import Pool, cores
 from splitbrain.bench.campaign.row import NOT_STARTED, Row
-from splitbrain.bench.preparation import plan_of
-from splitbrain.bench.test import Test
+from splitbrain.bench.definition import catalogue
+from splitbrain.bench.definition.test import Test
+from splitbrain.bench.driving.preparation import plan_of
 from splitbrain.nemesis.fault import Fault
 from splitbrain.nemesis.selection import NONE
 
@@ -49,7 +49,7 @@ class Campaign:
 
 def hunt(pool: Executor, system: str, bug: str, first: int, limit: float) -> Campaign:
     """Try seeds from the first one on until one finds the bug."""
-    tested = registry.system(system)
+    tested = catalogue.system(system)
     tests = (
         Test(system=system, workload=workload, seed=first + runs, bug=bug, servers=tested.servers)
         for runs, workload in enumerate(cycle(tested.workloads), start=1)
@@ -111,11 +111,11 @@ def counted(names: Iterable[str]) -> str:
 def asked(names: Sequence[str]) -> list[tuple[str, str]]:
     """The systems and bugs meant, all if none is named."""
     pairs = []
-    for name in names or registry.SYSTEMS:
+    for name in names or catalogue.SYSTEMS:
         system, _, bug = name.partition("/")
-        tested = registry.system(system)
+        tested = catalogue.system(system)
         pairs += (
-            [(tested.name, registry.bug(tested, bug).name)] if bug else [(tested.name, each) for each in tested.bugs]
+            [(tested.name, catalogue.bug(tested, bug).name)] if bug else [(tested.name, each) for each in tested.bugs]
         )
     return pairs
 

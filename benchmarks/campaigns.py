@@ -21,7 +21,6 @@ from tempfile import TemporaryDirectory
 
 import click
 
-from splitbrain.bench import registry
 from splitbrain.bench.campaign.job import Job
 from splitbrain.bench.campaign.loop import work_off
 from splitbrain.bench.campaign.plan import Plan
@@ -29,9 +28,10 @@ from splitbrain.bench.campaign.pool import Pool
 from splitbrain.bench.campaign.row import Row
 from splitbrain.bench.campaign.store import Store, read_rows
 from splitbrain.bench.campaign.tally import Tally
-from splitbrain.bench.test import Test
-from splitbrain.bench.worlds.processes.throttling import tree
-from splitbrain.bench.worlds.processes.workspace import cpu_of
+from splitbrain.bench.definition import catalogue
+from splitbrain.bench.definition.test import Test
+from splitbrain.bench.worlds.machine.throttling import tree
+from splitbrain.bench.worlds.machine.workspace import cpu_of
 
 TURNS = 4
 SHORT = ("ping_pong", "--operations", "10", "--faults", "none")
@@ -53,7 +53,7 @@ class Sums:
 
 def measured(system: str, seeds: int) -> tuple[float, float, float]:
     """Seconds of the processor for a test, the share of what comes on top, and the gain of a second process."""
-    plan = Plan(tests=(Job(test=Test(system=system, seed=0, servers=registry.system(system).servers)),), seeds=seeds)
+    plan = Plan(tests=(Job(test=Test(system=system, seed=0, servers=catalogue.system(system).servers)),), seeds=seeds)
     tally, everything = Tally(), 0.0
     with TemporaryDirectory() as directory, Store(Path(directory)) as store, Pool(1) as one, Pool(2) as two:
 

@@ -16,13 +16,13 @@ from itertools import combinations, cycle, islice
 
 import click
 
-from splitbrain.bench import registry
 from splitbrain.bench.campaign.job import Job
 from splitbrain.bench.campaign.loop import work_off
 from splitbrain.bench.campaign.pool import Pool
 from splitbrain.bench.campaign.row import Row
+from splitbrain.bench.definition import catalogue
+from splitbrain.bench.definition.test import Test
 from splitbrain.bench.exits import INVALID
-from splitbrain.bench.test import Test
 
 LEAST = 4
 """A system with fewer bugs says little."""
@@ -30,7 +30,7 @@ LEAST = 4
 
 def jobs(system: str, seeds: int) -> Iterator[Job]:
     """Each bug with each seed, the workloads taking turns."""
-    tested = registry.system(system)
+    tested = catalogue.system(system)
     for seed, workload in enumerate(islice(cycle(tested.workloads), seeds)):
         for bug in tested.bugs:
             yield Job(test=Test(system=system, workload=workload, seed=seed, bug=bug, servers=tested.servers))
@@ -72,8 +72,8 @@ def main(systems: Sequence[str], seeds: int, most: int, processes: int) -> None:
     names = ("bugs", "failures", "right", "all in one", "each alone", "together", "apart")
     click.echo(f"{'system':20}" + "".join(f"{name:>12}" for name in names))
     table = []
-    for system in systems or registry.SYSTEMS:
-        if len(registry.system(system).bugs) < LEAST:
+    for system in systems or catalogue.SYSTEMS:
+        if len(catalogue.system(system).bugs) < LEAST:
             continue
         rows = failures(system, seeds, most, processes)
         shares = (

@@ -16,7 +16,7 @@ from tempfile import TemporaryDirectory
 from time import process_time
 
 from splitbrain.bench.cli.main import run
-from splitbrain.bench.registry import system
+from splitbrain.bench.definition.catalogue import system
 
 TABLE = Path(__file__).resolve().parents[1] / "tests" / "quality" / "found.json"
 BUGS = 20

@@ -10,7 +10,7 @@ import click
 from msgspec.structs import replace
 
 from splitbrain import Test, run
-from splitbrain.bench import registry
+from splitbrain.bench.definition import catalogue
 from splitbrain.bench.exploring.exploration import Plan, explore
 from splitbrain.bench.exploring.problem import Bounds, Problem
 from splitbrain.bench.exploring.traces import as_test
@@ -46,7 +46,7 @@ def bugs(names: tuple[str, ...], seconds: float, goals: tuple[str, ...]) -> None
     """Search for each bug with the defaults of the command. A bug counts if an ordinary run of its trace fails."""
     found = []
     for name, _, only in (each.partition(":") for each in names or SYSTEMS):
-        for bug in [only] if only else registry.system(name).bugs:
+        for bug in [only] if only else catalogue.system(name).bugs:
             test = Test(system=name, bug=bug, seed=0, clients=3, keys=1)
             larger = Problem(test, goals) if test.servers > 3 else None
             problem = Problem(replace(test, servers=min(test.servers, 3)), goals)

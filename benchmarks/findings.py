@@ -27,13 +27,13 @@ import msgspec
 from cases import CASES, Case
 from msgspec.structs import replace
 
-from splitbrain.bench import registry
+from splitbrain.bench.definition import catalogue
+from splitbrain.bench.definition.test import Test
 from splitbrain.bench.directories.directory import place, read_recorded
-from splitbrain.bench.replay_command import command
+from splitbrain.bench.driving.replay_command import command
 from splitbrain.bench.run import RunResult, run
-from splitbrain.bench.test import Test
-from splitbrain.bench.worlds.external.programs import find
-from splitbrain.bench.worlds.networks.network import missing
+from splitbrain.bench.worlds.databases.programs import find
+from splitbrain.bench.worlds.machine.networks.network import missing
 from splitbrain.errors import SplitbrainError, UsageError
 from splitbrain.nemesis.handwritten import load_schedule
 from splitbrain.systems.database import programs_of
@@ -89,7 +89,7 @@ class Outcome:
 
 def tests(case: Case) -> Iterator[Test]:
     """The tests of a case, one for each seed."""
-    system = registry.system(case.system)
+    system = catalogue.system(case.system)
     test = Test(
         system=case.system,
         workload=case.workload,
@@ -110,7 +110,7 @@ def tests(case: Case) -> Iterator[Test]:
 
 def problem(case: Case) -> str:
     """Why the case cannot be run here, in one line; "" if it can."""
-    system = registry.system(case.system)
+    system = catalogue.system(case.system)
     assert system.database is not None
     try:
         find(programs_of(system.database), case.binaries)

@@ -14,9 +14,9 @@ from typing import Any
 
 import click
 
+from splitbrain.bench.definition.test import SECOND, Test
 from splitbrain.bench.directories.directory import place
 from splitbrain.bench.run import run
-from splitbrain.bench.test import SECOND, Test
 
 LATE, POWER, SWARM, HOLDS = "late-answers", "power", "swarm", "links.hold,pause"
 USUAL = (("register", LATE), ("set", POWER), ("watch", SWARM), ("register", HOLDS), ("watch", LATE), ("watch", POWER))

@@ -12,7 +12,7 @@ from time import process_time
 import click
 
 from splitbrain import run
-from splitbrain.bench import registry
+from splitbrain.bench.definition import catalogue
 from splitbrain.bench.labs.grading import failure
 from splitbrain.bench.labs.lab import LABS, PUBLIC_SEEDS, Case, cases_of
 
@@ -50,7 +50,7 @@ def bugs(names: tuple[str, ...]) -> None:
     """Find a case and a public seed for each planted bug, and record them for the tests."""
     caught = json.loads(CAUGHT.read_text())
     for lab, _, only in (each.partition(":") for each in names or LABS):
-        for bug in [only] if only else registry.system(lab).bugs:
+        for bug in [only] if only else catalogue.system(lab).bugs:
             known = caught.pop(f"{lab}:{bug}", None)
             tries = {f"{case.name}:{seed}": (case, seed) for seed in PUBLIC_SEEDS for case in cases_of(lab)}
             for name in sorted(tries, key=lambda name: name != known):

@@ -17,9 +17,9 @@ from pathlib import Path
 
 import click
 
+from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import RunResult, run
-from splitbrain.bench.test import Test
-from splitbrain.histories.units import SECOND
+from splitbrain.support.units import SECOND
 
 REQUESTS = 2000
 AS_FAST_AS_POSSIBLE = 1_000_000

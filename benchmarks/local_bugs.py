@@ -11,10 +11,10 @@ import time
 
 import click
 
-from splitbrain.bench import registry
+from splitbrain.bench.definition import catalogue
+from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
-from splitbrain.bench.test import Test
-from splitbrain.histories.units import SECOND
+from splitbrain.support.units import SECOND
 
 TEN = (
     "raft/reads-locally",
@@ -52,7 +52,7 @@ def main(bugs: tuple[str, ...], seeds: int) -> None:
 
 def found_by(system: str, bug: str, seed: int) -> tuple[str, ...]:
     """What finds a run of the system with this bug wrong."""
-    tested = registry.system(system)
+    tested = catalogue.system(system)
     test = Test(
         system=system,
         workload=tested.workloads[0],

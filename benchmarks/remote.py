@@ -14,11 +14,11 @@ from pathlib import Path
 
 import click
 
-from splitbrain.bench.registry import system
+from splitbrain.bench.definition.catalogue import system
+from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
-from splitbrain.bench.test import Test
-from splitbrain.bench.worlds.remote.machines import Hosts
-from splitbrain.histories.units import SECOND
+from splitbrain.bench.worlds.local.on_hosts import Hosts
+from splitbrain.support.units import SECOND
 
 sys.path.append(str(Path(__file__).parents[1] / "tests" / "helpers"))
 import sshd

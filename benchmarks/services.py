@@ -20,7 +20,7 @@ from typing import Any
 import click
 
 from splitbrain import Invocation, Site, Test, run, service
-from splitbrain.bench.actions import Completed, Invoke
+from splitbrain.bench.worlds.actions import Completed, Invoke
 from splitbrain.bench.worlds.simulated import Simulation
 
 PORT = 7007

@@ -20,11 +20,11 @@ from itertools import count, islice
 from statistics import median
 
 from splitbrain import Test, run
-from splitbrain.bench.campaign.cause import cause
-from splitbrain.bench.preparation import plan_of
+from splitbrain.bench.driving.preparation import plan_of
 from splitbrain.bench.run import RunResult
 from splitbrain.bench.shrinking.emit import emitted
 from splitbrain.bench.shrinking.search import shrink
+from splitbrain.reports.cause import cause
 
 BUGS = (
     "broadcast/no-resend",

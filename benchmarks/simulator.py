@@ -27,12 +27,12 @@ from tempfile import TemporaryDirectory
 
 import click
 
-from splitbrain.bench import registry
-from splitbrain.bench.actions import Action, Completed, Invoke
-from splitbrain.bench.preparation import resolve
+from splitbrain.bench.definition import catalogue
+from splitbrain.bench.definition.test import Test
+from splitbrain.bench.driving.preparation import resolve
+from splitbrain.bench.driving.runner import Runner
 from splitbrain.bench.run import run
-from splitbrain.bench.runner import Runner
-from splitbrain.bench.test import Test
+from splitbrain.bench.worlds.actions import Action, Completed, Invoke
 from splitbrain.bench.worlds.simulated import Simulation
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.journal import MemoryJournal
@@ -65,7 +65,7 @@ class Options:
 
 def world(test: Test, options: Options) -> Simulation:
     """A fresh world for the test."""
-    system = registry.system(test.system)
+    system = catalogue.system(test.system)
     return Simulation(
         system.deploy(test.servers, test.bug),
         test.clients,
@@ -80,7 +80,7 @@ def world(test: Test, options: Options) -> Simulation:
 
 def test_of(system: str, servers: int | None, seed: int) -> Test:
     """A test without faults."""
-    tested = registry.system(system)
+    tested = catalogue.system(system)
     return Test(
         system=system,
         workload=tested.workloads[0],

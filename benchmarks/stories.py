@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from splitbrain import Test, run
-from splitbrain.bench.registry import system
+from splitbrain.bench.definition.catalogue import system
 from splitbrain.bench.shrinking.smallest import keep_smallest
 from splitbrain.reports.story.story import Story
 from splitbrain.reports.violation import violation_of

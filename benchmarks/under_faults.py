@@ -16,13 +16,13 @@ from dataclasses import dataclass
 
 import click
 
-from splitbrain.bench import registry
+from splitbrain.bench.definition import catalogue
+from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
-from splitbrain.bench.test import Test
 from splitbrain.errors import SplitbrainError, UsageError
-from splitbrain.histories.units import SECOND
 from splitbrain.reports.fault_phase import PARTS, in_force, over, served
 from splitbrain.reports.record import Grade
+from splitbrain.support.units import SECOND
 
 FOR_EVER = 1_000_000 * SECOND
 
@@ -74,9 +74,9 @@ def main(names: tuple[str, ...], world: str | None, operations: int | None, seed
     click.echo(f"{'system':20}{'valid':>6}   {head}")
     failed = False
     more = {} if operations is None else {"operations": operations, "time": FOR_EVER}
-    for name in names or registry.SYSTEMS:
+    for name in names or catalogue.SYSTEMS:
         chosen = {**more, **({} if world is None else {"world": world})}
-        bundled = registry.system(name).database is None
+        bundled = catalogue.system(name).database is None
         try:
             runs = [measured(Test(system=name, seed=seed, **chosen)) for seed in range(seeds)]  # type: ignore[arg-type]
         except SplitbrainError as error:

@@ -20,7 +20,7 @@ from dataclasses import dataclass
 from ..histories.history import History
 from ..histories.operation import Operation, Value
 from .checker import Budget, Checker
-from .findings import Finding, verdict
+from .findings import ValueAnomaly, verdict
 from .models.values import canonical, show
 from .verdict import Verdict
 
@@ -31,7 +31,7 @@ class _Causal:
     together: bool
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        wrong: list[Finding] = []
+        wrong: list[ValueAnomaly] = []
         parts = [history.operations] if self.together else list(history.by_key().values())
         for part in parts:
             operations = relevant(part)
@@ -76,21 +76,21 @@ def relevant(operations: Sequence[Operation]) -> list[Operation]:
     ]
 
 
-def from_nowhere(operations: Sequence[Operation]) -> list[Finding]:
+def from_nowhere(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Reads of what nobody wrote."""
     written = {(canonical(each.key), canonical(each.input)) for each in operations if each.f == "write"}
     return [
-        Finding("value nobody wrote", each.output, (each,))
+        ValueAnomaly("value nobody wrote", each.output, (each,))
         for each in operations
         if each.f == "read" and each.output is not None and (canonical(each.key), canonical(each.output)) not in written
     ]
 
 
-def overwritten(operations: Sequence[Operation]) -> list[Finding]:
+def overwritten(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Cycles, and reads that come causally after the write that replaced what they found."""
     after = causal_order(operations)
     if after is None:
-        return [Finding("cycle in the causal order", None)]
+        return [ValueAnomaly("cycle in the causal order", None)]
     writes: dict[object, list[int]] = {}
     for place, operation in enumerate(operations):
         if operation.f != "read":
@@ -102,7 +102,7 @@ def overwritten(operations: Sequence[Operation]) -> list[Finding]:
             if other is not None:
                 name = "initial value" if operation.output is None else "overwritten value"
                 pair = (operations[other], operation)
-                wrong.append(Finding(f"{name} read causally after it was replaced", operation.output, pair))
+                wrong.append(ValueAnomaly(f"{name} read causally after it was replaced", operation.output, pair))
     return wrong
 
 

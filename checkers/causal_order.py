@@ -10,7 +10,7 @@ from collections.abc import Hashable, Sequence
 from ..histories.history import History
 from ..histories.operation import Operation
 from .checker import Budget, Checker
-from .findings import Finding, verdict
+from .findings import ValueAnomaly, verdict
 from .models.values import canonical
 from .verdict import Verdict
 
@@ -49,7 +49,7 @@ def causes(operations: Sequence[Operation]) -> dict[Hashable, dict[Hashable, Ope
     return before
 
 
-def _too_early(read: Operation, before: dict[Hashable, dict[Hashable, Operation]]) -> list[Finding]:
+def _too_early(read: Operation, before: dict[Hashable, dict[Hashable, Operation]]) -> list[ValueAnomaly]:
     """Values in the read that come before, or without, what caused them."""
     assert isinstance(read.output, tuple)
     seen: set[Hashable] = set()
@@ -57,7 +57,7 @@ def _too_early(read: Operation, before: dict[Hashable, dict[Hashable, Operation]
     for value in read.output:
         for cause, operation in before.get(canonical(value), {}).items():
             if cause not in seen:
-                wrong.append(Finding("before what caused it", value, (operation, read)))
+                wrong.append(ValueAnomaly("before what caused it", value, (operation, read)))
                 break
         seen.add(canonical(value))
     return wrong

@@ -9,7 +9,7 @@ from itertools import combinations
 from ..histories.history import History
 from ..histories.operation import Operation
 from .checker import Budget, Checker
-from .findings import Finding, verdict
+from .findings import ValueAnomaly, verdict
 from .verdict import Verdict
 
 ACCURACY = 1_000_000_000
@@ -26,7 +26,7 @@ class _Bounds:
         """`time` gives (time, error): the time was within `error` of that when it was read."""
         read = _answered(history)
         wrong = [
-            Finding("off by more than its bound", shown, (operation,))
+            ValueAnomaly("off by more than its bound", shown, (operation,))
             for operation, (shown, error, *_) in read
             if _beyond(operation, shown, error)
         ]
@@ -40,7 +40,7 @@ class _Together:
         """`time` gives (time, error, round): the clock was within `error` of those that were set in the same round."""
         read = _answered(history)
         wrong = [
-            Finding("far from the time", shown, (operation,))
+            ValueAnomaly("far from the time", shown, (operation,))
             for operation, (shown, error, *_) in read
             if _beyond(operation, shown, error + ACCURACY)
         ]
@@ -49,7 +49,7 @@ class _Together:
             rounds.setdefault(answer[2], []).append((operation, answer))
         for members in rounds.values():
             wrong += [
-                Finding("further apart than their bounds", one[1][0] - other[1][0], (one[0], other[0]))
+                ValueAnomaly("further apart than their bounds", one[1][0] - other[1][0], (one[0], other[0]))
                 for one, other in combinations(members, 2)
                 if _apart(one, other)
             ]

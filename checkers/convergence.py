@@ -11,7 +11,7 @@ from ..histories.history import History
 from ..histories.operation import Operation, Value
 from .checker import Budget, Checker
 from .counters import bounded
-from .findings import Finding, verdict
+from .findings import ValueAnomaly, verdict
 from .models.values import canonical, show
 from .sets import impossible
 from .verdict import Verdict
@@ -20,7 +20,7 @@ from .verdict import Verdict
 @dataclass(frozen=True)
 class _Converged:
     name: str
-    wrong: Callable[[Sequence[Operation], Sequence[Operation]], list[Finding]]
+    wrong: Callable[[Sequence[Operation], Sequence[Operation]], list[ValueAnomaly]]
 
     def check(self, history: History, budget: Budget) -> Verdict:
         last: dict[tuple[Value, Value], Operation] = {}
@@ -36,32 +36,32 @@ class _Converged:
         return verdict(self.name, self.wrong(history.operations, finals), good, unknown=unknown)
 
 
-def _set_wrong(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[Finding]:
+def _set_wrong(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[ValueAnomaly]:
     wrong = impossible(operations)
     added = [each for each in operations if each.f == "add" and each.outcome == "ok"]
     for read in finals:
         found = {canonical(value) for value in read.output} if isinstance(read.output, tuple) else set()
         wrong += [
-            Finding(f"missing at {show(read.input)}", each.input, (each, read))
+            ValueAnomaly(f"missing at {show(read.input)}", each.input, (each, read))
             for each in added
             if each.precedes(read) and canonical(each.input) not in found
         ]
     return wrong
 
 
-def _counter_wrong(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[Finding]:
+def _counter_wrong(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[ValueAnomaly]:
     wrong = []
     last = {each.index for each in finals}
     for read, bounds in bounded(operations):
         if read.index in last and (missed := bounds.missed(read.output)):
-            wrong.append(Finding(f"{missed} at {show(read.input)}", read.output, (read,)))
+            wrong.append(ValueAnomaly(f"{missed} at {show(read.input)}", read.output, (read,)))
     return wrong
 
 
-def _register_wrong(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[Finding]:
+def _register_wrong(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[ValueAnomaly]:
     written = {(canonical(each.key), canonical(each.input)) for each in operations if each.f == "write"}
     wrong = [
-        Finding("value nobody wrote", each.output, (each,))
+        ValueAnomaly("value nobody wrote", each.output, (each,))
         for each in operations
         if each.f == "read"
         and each.outcome == "ok"
@@ -80,7 +80,7 @@ def _register_wrong(operations: Sequence[Operation], finals: Sequence[Operation]
         first = reads[0]
         other = next((each for each in reads if canonical(each.output) != canonical(first.output)), None)
         if other is not None:
-            wrong.append(Finding(f"{show(first.input)} and {show(other.input)} differ", first.key, (first, other)))
+            wrong.append(ValueAnomaly(f"{show(first.input)} and {show(other.input)} differ", first.key, (first, other)))
     return wrong
 
 

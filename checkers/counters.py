@@ -16,7 +16,7 @@ from msgspec import Struct
 from ..histories.history import History
 from ..histories.operation import Operation, Value
 from .checker import Budget, Checker
-from .findings import Finding, verdict
+from .findings import ValueAnomaly, verdict
 from .verdict import Verdict
 
 CHANGES: Final = frozenset({"add", "inc", "decr"})
@@ -54,12 +54,12 @@ class Bounds(Struct, frozen=True):
         return f"{where} the range {self.lower} to {self.upper}"
 
 
-def out_of_bounds(operations: Sequence[Operation]) -> list[Finding]:
+def out_of_bounds(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """The reads that no counter could have answered."""
     wrong = []
     for read, bounds in bounded(operations):
         if missed := bounds.missed(read.output):
-            wrong.append(Finding(missed, read.output, (read,)))
+            wrong.append(ValueAnomaly(missed, read.output, (read,)))
     return wrong
 
 

@@ -15,7 +15,7 @@ KINDS = 3
 
 
 @dataclass(frozen=True)
-class Finding:
+class ValueAnomaly:
     """What is wrong with a value, by name, and the operations that show it."""
 
     anomaly: str
@@ -28,24 +28,26 @@ def about(anomaly: str, operation: Operation) -> dict[str, object]:
     return {"findings": [{"anomaly": anomaly, "value": operation.output, "operations": [operation.index]}]}
 
 
-def no_lists(operations: Iterable[Operation], f: str) -> list[Finding]:
+def no_lists(operations: Iterable[Operation], f: str) -> list[ValueAnomaly]:
     """Answers that should be lists, and are none: nobody knows what they hold. (Null is an empty one.)"""
     answered = (each for each in operations if each.f == f and each.outcome == "ok" and each.output is not None)
     return [
-        Finding(f"{f} answered no list", each.output, (each,)) for each in answered if type(each.output) is not tuple
+        ValueAnomaly(f"{f} answered no list", each.output, (each,))
+        for each in answered
+        if type(each.output) is not tuple
     ]
 
 
 def verdict(
     checker: str,
-    wrong: Sequence[Finding],
+    wrong: Sequence[ValueAnomaly],
     fine: str,
     *,
     unknown: str = "",
     details: Mapping[str, object] | None = None,
 ) -> Verdict:
     """Invalid if something is wrong; else `unknown` for that reason, if there is one; else valid, because `fine`."""
-    by_name: dict[str, list[Finding]] = {}
+    by_name: dict[str, list[ValueAnomaly]] = {}
     for finding in wrong:
         by_name.setdefault(finding.anomaly, []).append(finding)
     told = {
@@ -65,12 +67,12 @@ def verdict(
     return Verdict(checker, Validity.VALID, fine, details=told)
 
 
-def _named(findings: Sequence[Finding]) -> str:
+def _named(findings: Sequence[ValueAnomaly]) -> str:
     shown = ", ".join(_one(each) for each in findings[:SHOWN])
     return shown if len(findings) <= SHOWN else f"{shown} and {len(findings) - SHOWN} more"
 
 
-def _one(finding: Finding) -> str:
+def _one(finding: ValueAnomaly) -> str:
     places = ", ".join(str(operation.index) for operation in finding.operations[:3])
     several = "s" if len(finding.operations) > 1 else ""
     return f"{show(finding.value)} (operation{several} {places})" if places else show(finding.value)

@@ -11,10 +11,10 @@ from itertools import accumulate
 from time import monotonic
 from typing import Final, cast
 
-from ..histories.garbage_collection import without_collector
 from ..histories.history import History
 from ..histories.operation import Operation, Value
 from ..histories.selection import on_keys, sizes
+from ..support.garbage_collection import without_collector
 from .checker import Budget
 from .models.model import Model
 from .orders.sequential_orders import guess, is_sequential

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import TypeAlias
 
 from ..histories.operation import Operation, Value
-from .findings import Finding
+from .findings import ValueAnomaly
 from .models.values import show
 
 Log: TypeAlias = list[tuple[Value, Operation]]
@@ -25,7 +25,7 @@ def client(operation: Operation) -> str:
     return f"client {node[1:]}" if node[:1] == "c" and node[1:].isdigit() else f"process {operation.process}"
 
 
-def judge(operations: Sequence[Operation]) -> tuple[list[Finding], int, str]:
+def judge(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly], int, str]:
     """The findings, the number of changes that were delivered, and why the history may prove too little."""
     possible = [each for each in operations if each.f == "write" and each.outcome != "fail"]
     writes = {each.input: each for each in possible}
@@ -35,7 +35,9 @@ def judge(operations: Sequence[Operation]) -> tuple[list[Finding], int, str]:
     wrong = []
     for each in operations:
         if "nonmonotonic-watch" in (each.error or ""):
-            wrong.append(Finding("repeated or reordered change", f"{client(each)} received an old revision", (each,)))
+            wrong.append(
+                ValueAnomaly("repeated or reordered change", f"{client(each)} received an old revision", (each,))
+            )
         if each.f in ("watch", "final-watch") and each.outcome == "ok":
             values = _logged(each.output)
             if values is None:
@@ -64,31 +66,31 @@ def _logged(output: Value) -> tuple[Value, ...] | None:
 
 def _against_writes(
     log: Log, writes: Mapping[Value, Operation], acknowledged: Sequence[Operation]
-) -> Iterator[Finding]:
+) -> Iterator[ValueAnomaly]:
     """Each value was written, comes once, and comes after all writes that were acknowledged before its own began."""
     seen: set[Value] = set()
     ever, due = dict(log), 0
     for value, watch in log:
         write, who = writes.get(value), client(watch)
         if write is None or watch.precedes(write):
-            yield Finding("invented change", f"{who} received {show(value)}, which nobody had written", (watch,))
+            yield ValueAnomaly("invented change", f"{who} received {show(value)}, which nobody had written", (watch,))
             continue
         if value in seen:
-            yield Finding("repeated or reordered change", f"{who} received {show(value)} twice", (write, watch))
+            yield ValueAnomaly("repeated or reordered change", f"{who} received {show(value)} twice", (write, watch))
         seen.add(value)
         while due < len(acknowledged) and (earlier := acknowledged[due]).precedes(write):
             due += 1
             if earlier.input not in ever:
                 sentence = f"{who} was never told of the write of {show(earlier.input)}"
-                yield Finding("missed change", sentence, (earlier, watch))
+                yield ValueAnomaly("missed change", sentence, (earlier, watch))
             elif earlier.input not in seen:
                 sentence = f"{who} received {show(value)} before the older {show(earlier.input)}"
-                yield Finding("repeated or reordered change", sentence, (earlier, write, watch))
+                yield ValueAnomaly("repeated or reordered change", sentence, (earlier, write, watch))
 
 
-def _against_log(log: Log, longest: Log) -> Iterator[Finding]:
+def _against_log(log: Log, longest: Log) -> Iterator[ValueAnomaly]:
     for (value, watch), (expected, other) in zip(log, longest, strict=False):
         if value != expected:
             sentence = f"{client(watch)} received {show(value)} where {client(other)} received {show(expected)}"
-            yield Finding("streams differ", sentence, (watch, other))
+            yield ValueAnomaly("streams differ", sentence, (watch, other))
             return

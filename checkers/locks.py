@@ -15,7 +15,7 @@ from math import inf
 from ..histories.history import History
 from ..histories.operation import Operation, Value
 from .checker import Budget, Checker
-from .findings import Finding, verdict
+from .findings import ValueAnomaly, verdict
 from .models.refusals import without_refusals
 from .verdict import Verdict
 
@@ -36,7 +36,7 @@ class _Lock:
         for operation in history.operations:
             if operation.f in ("acquire", "release"):
                 by_key.setdefault(operation.key, []).append(operation)
-        wrong: list[Finding] = []
+        wrong: list[ValueAnomaly] = []
         for key, operations in by_key.items():
             wrong += unfenced(key, operations)
             wrong += [] if self.leases else held_by_two(key, operations)
@@ -47,7 +47,7 @@ class _Lock:
         )
 
 
-def held_by_two(key: Value, operations: Sequence[Operation]) -> list[Finding]:
+def held_by_two(key: Value, operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Pairs of acquires whose processes both certainly held the lock at some moment."""
     releases = {process: _Releases(own) for process, own in _by_process(operations).items()}
     holds = [
@@ -63,7 +63,7 @@ def held_by_two(key: Value, operations: Sequence[Operation]) -> list[Finding]:
             if until <= begin:
                 del longest[process]
             elif process != operation.process and begin < end:
-                wrong.append(Finding("held by two", key, (other, operation)))
+                wrong.append(ValueAnomaly("held by two", key, (other, operation)))
         if operation.process not in longest or end > longest[operation.process][0]:
             longest[operation.process] = end, operation
     return wrong
@@ -95,11 +95,11 @@ def _by_process(operations: Sequence[Operation]) -> dict[int, list[Operation]]:
     return found
 
 
-def unfenced(key: Value, operations: Sequence[Operation]) -> list[Finding]:
+def unfenced(key: Value, operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Acquires whose token is not greater than that of one which had returned before they were called."""
     granted = [each for each in operations if each.f == "acquire" and each.outcome == "ok" and _token(each) is not None]
     by_return = sorted(granted, key=lambda each: each.return_ or 0)
-    wrong: list[Finding] = []
+    wrong: list[ValueAnomaly] = []
     greatest: Operation | None = None
     place = 0
     for operation in sorted(granted, key=lambda each: each.call):
@@ -108,13 +108,13 @@ def unfenced(key: Value, operations: Sequence[Operation]) -> list[Finding]:
                 greatest = by_return[place]
             place += 1
         if greatest is not None and _order(operation) <= _order(greatest):
-            wrong.append(Finding("token not greater than before", key, (greatest, operation)))
+            wrong.append(ValueAnomaly("token not greater than before", key, (greatest, operation)))
     seen: dict[int, Operation] = {}
     told = {each.operations[1].index for each in wrong}
     for operation in by_return:
         token = _order(operation)
         if token in seen and operation.index not in told:
-            wrong.append(Finding("token given out twice", key, (seen[token], operation)))
+            wrong.append(ValueAnomaly("token given out twice", key, (seen[token], operation)))
         seen.setdefault(token, operation)
     return wrong
 

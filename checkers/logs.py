@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from ..histories.history import History
 from ..histories.operation import Operation, Value
 from .checker import Budget, Checker
-from .findings import Finding, verdict
+from .findings import ValueAnomaly, verdict
 from .models.values import canonical
 from .verdict import Verdict
 
@@ -27,7 +27,7 @@ class _Log:
         for operation in history.operations:
             if operation.f in FUNCTIONS:
                 by_key.setdefault(operation.key, []).append(operation)
-        wrong: list[Finding] = []
+        wrong: list[ValueAnomaly] = []
         for operations in by_key.values():
             wrong += offsets_given_twice(operations)
             wrong += lost(operations)
@@ -46,34 +46,34 @@ log: Checker = _Log()
 """The checker of logs."""
 
 
-def offsets_given_twice(operations: Sequence[Operation]) -> list[Finding]:
+def offsets_given_twice(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Offsets with two messages, messages at two offsets, and messages that nobody sent or that were refused."""
     sent = {canonical(each.input): each for each in operations if each.f == "send"}
     at: dict[int, tuple[object, Operation]] = {}
     offset_of: dict[object, tuple[int, Operation]] = {}
-    wrong: list[Finding] = []
+    wrong: list[ValueAnomaly] = []
     for operation, offset, value in placed(operations):
         message = canonical(value)
         send = sent.get(message)
         if send is None or operation.precedes(send):
-            wrong.append(Finding("never sent", value, (operation,)))
+            wrong.append(ValueAnomaly("never sent", value, (operation,)))
             continue
         if send.outcome == "fail":
-            wrong.append(Finding("refused, yet visible", value, (send, operation)))
+            wrong.append(ValueAnomaly("refused, yet visible", value, (send, operation)))
         other = at.setdefault(offset, (message, operation))
         if other[0] != message:
-            wrong.append(Finding(f"another message at offset {offset}", value, (other[1], operation)))
+            wrong.append(ValueAnomaly(f"another message at offset {offset}", value, (other[1], operation)))
         before = offset_of.setdefault(message, (offset, operation))
         if before[0] != offset:
-            wrong.append(Finding("at two offsets", value, (before[1], operation)))
+            wrong.append(ValueAnomaly("at two offsets", value, (before[1], operation)))
     return wrong
 
 
-def lost(operations: Sequence[Operation]) -> list[Finding]:
+def lost(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Messages whose offset was known before a poll from there or earlier was called, and which it does not have."""
     known_from = sorted(placed(operations), key=lambda place: place[0].return_ or 0)
     known: dict[int, tuple[Operation, Value]] = {}
-    wrong: dict[int, Finding] = {}
+    wrong: dict[int, ValueAnomaly] = {}
     done = 0
     for poll in sorted((each for each in operations if polled(each)), key=lambda each: each.call):
         while done < len(known_from) and known_from[done][0].precedes(poll):
@@ -84,11 +84,11 @@ def lost(operations: Sequence[Operation]) -> list[Finding]:
         start = poll.input if isinstance(poll.input, int) else 0
         for offset, (operation, value) in known.items():
             if offset >= start and offset not in found:
-                wrong.setdefault(offset, Finding("lost", value, (operation, poll)))
+                wrong.setdefault(offset, ValueAnomaly("lost", value, (operation, poll)))
     return list(wrong.values())
 
 
-def out_of_order(operations: Sequence[Operation]) -> list[Finding]:
+def out_of_order(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Messages that were sent after another one's offset was answered, and have a smaller one."""
     sends = [each for each in operations if each.f == "send" and each.outcome == "ok" and isinstance(each.output, int)]
     by_return = sorted(sends, key=lambda each: each.return_ or 0)
@@ -101,11 +101,11 @@ def out_of_order(operations: Sequence[Operation]) -> list[Finding]:
                 greatest = by_return[done]
             done += 1
         if greatest is not None and _offset(send) <= _offset(greatest):
-            wrong.append(Finding("offset not greater than before", send.input, (greatest, send)))
+            wrong.append(ValueAnomaly("offset not greater than before", send.input, (greatest, send)))
     return wrong
 
 
-def commits_that_go_back(operations: Sequence[Operation]) -> list[Finding]:
+def commits_that_go_back(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Answers to `committed` that are smaller than what was committed, or answered, before, or greater than all."""
     wrong = []
     commits = [
@@ -116,7 +116,7 @@ def commits_that_go_back(operations: Sequence[Operation]) -> list[Finding]:
         answer = ask.output if isinstance(ask.output, int) else 0
         possible = [each.input for each in commits if not ask.precedes(each) and isinstance(each.input, int)]
         if answer > max(possible, default=0):
-            wrong.append(Finding("never committed", answer, (ask,)))
+            wrong.append(ValueAnomaly("never committed", answer, (ask,)))
         certain = [
             (each, given)
             for each in (*commits, *asks)
@@ -127,7 +127,7 @@ def commits_that_go_back(operations: Sequence[Operation]) -> list[Finding]:
         ]
         if certain:
             first, _ = max(certain, key=lambda pair: pair[1])
-            wrong.append(Finding("committed offset went back", answer, (first, ask)))
+            wrong.append(ValueAnomaly("committed offset went back", answer, (first, ask)))
     return wrong
 
 

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from ..histories.history import History
 from ..histories.operation import Operation, Value
 from .checker import Budget, Checker
-from .findings import Finding, verdict
+from .findings import ValueAnomaly, verdict
 from .logs import FUNCTIONS, entries, offsets_given_twice, placed, polled
 from .verdict import Verdict
 
@@ -31,7 +31,7 @@ class _LogInParts:
         for operation in history.operations:
             for each in of_each_log(operation) if operation.f in FUNCTIONS else ():
                 by_key.setdefault(each.key, []).append(each)
-        wrong: list[Finding] = []
+        wrong: list[ValueAnomaly] = []
         for operations in by_key.values():
             wrong += offsets_given_twice(operations)
             wrong += skipped(operations)
@@ -63,23 +63,23 @@ def _pairs(logs: Value) -> Iterator[tuple[Value, Value]]:
         yield (each[0], each[1]) if isinstance(each, tuple) and len(each) == 2 else (each, None)
 
 
-def skipped(operations: Sequence[Operation]) -> list[Finding]:
+def skipped(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Messages that a poll leaves out, although it has later ones. Who goes on from there never sees them.
 
     So it is, too, if the message was given its offset only after that poll.
     """
     known = {offset: (operation, value) for operation, offset, value in reversed(placed(operations))}
-    wrong: dict[int, Finding] = {}
+    wrong: dict[int, ValueAnomaly] = {}
     for poll in filter(polled, operations):
         found = {offset for offset, _ in entries(poll)}
         start = poll.input if isinstance(poll.input, int) else 0
         for offset in known.keys() & set(range(start, max(found, default=start))) - found:
             operation, value = known[offset]
-            wrong.setdefault(offset, Finding("lost", value, (operation, poll)))
+            wrong.setdefault(offset, ValueAnomaly("lost", value, (operation, poll)))
     return [wrong[offset] for offset in sorted(wrong)]
 
 
-def never_shown(operations: Sequence[Operation]) -> list[Finding]:
+def never_shown(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Messages that were acknowledged, and that no poll has, although several that could have had them had nothing."""
     polls = [each for each in operations if polled(each)]
     shown = {offset for poll in polls for offset, _ in entries(poll)}
@@ -90,11 +90,11 @@ def never_shown(operations: Sequence[Operation]) -> list[Finding]:
             continue
         in_vain = [poll for start, poll in empty if start <= send.output and send.precedes(poll)]
         if len(in_vain) >= IN_VAIN:
-            wrong.append(Finding("never shown", send.input, (send, in_vain[-1])))
+            wrong.append(ValueAnomaly("never shown", send.input, (send, in_vain[-1])))
     return wrong
 
 
-def backwards(operations: Sequence[Operation]) -> list[Finding]:
+def backwards(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Offsets that do not grow: those within one poll, from the one that was asked for on, and those that are answered
     to one process for one message after the other."""
     wrong = []
@@ -104,21 +104,21 @@ def backwards(operations: Sequence[Operation]) -> list[Finding]:
             before = (operation.input if isinstance(operation.input, int) else 0) - 1
             for offset, value in entries(operation):
                 if offset <= before:
-                    wrong.append(Finding("out of order", value, (operation,)))
+                    wrong.append(ValueAnomaly("out of order", value, (operation,)))
                 before = offset
         elif operation.f == "send" and operation.outcome == "ok" and isinstance(operation.output, int):
             send = last.get(operation.process)
             if send is not None and isinstance(send.output, int) and operation.output < send.output:
-                wrong.append(Finding("offset smaller than before", operation.input, (send, operation)))
+                wrong.append(ValueAnomaly("offset smaller than before", operation.input, (send, operation)))
             last[operation.process] = operation
     return wrong
 
 
-def never_committed(operations: Sequence[Operation]) -> list[Finding]:
+def never_committed(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Committed offsets, as they were answered, from which on a consumer would miss messages: beyond the one after the
     greatest that anybody had committed. Smaller ones only have it read some of them again."""
     return [
-        Finding("never committed", ask.output, (ask,))
+        ValueAnomaly("never committed", ask.output, (ask,))
         for ask in operations
         if ask.f == "committed" and ask.outcome == "ok" and isinstance(ask.output, int)
         if ask.output > max(_commits_before(ask, operations), default=-1) + 1

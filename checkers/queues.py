@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from ..histories.history import History
 from ..histories.operation import Operation, Value
 from .checker import Budget, Checker
-from .findings import Finding, no_lists, verdict
+from .findings import ValueAnomaly, no_lists, verdict
 from .models.values import canonical
 from .verdict import Verdict
 
@@ -32,7 +32,7 @@ class _TotalQueue:
         for operation in history.operations:
             if operation.f in ("enqueue", "dequeue", "drain"):
                 by_key.setdefault(operation.key, []).append(operation)
-        wrong: list[Finding] = []
+        wrong: list[ValueAnomaly] = []
         counts: Counter[str] = Counter()
         undrained = 0
         for operations in by_key.values():
@@ -49,20 +49,20 @@ class _TotalQueue:
         unknown = "" if counts["dequeued"] or not counts["acknowledged"] else "no element was dequeued"
         return verdict(self.name, wrong, fine, unknown=unknown, details=dict(counts))
 
-    def _wrong(self, operations: Sequence[Operation], counts: Counter[str]) -> list[Finding]:
+    def _wrong(self, operations: Sequence[Operation], counts: Counter[str]) -> list[ValueAnomaly]:
         enqueued: dict[object, list[Operation]] = {}
         for operation in operations:
             if operation.f == "enqueue":
                 enqueued.setdefault(canonical(operation.input), []).append(operation)
         taken = [(canonical(value), value, operation) for operation in operations for value in _taken(operation)]
         out = Counter(element for element, _, _ in taken)
-        wrong: list[Finding] = []
+        wrong: list[ValueAnomaly] = []
         for element, value, operation in taken:
             tried = [each for each in enqueued.get(element, ()) if not operation.precedes(each)]
             if not tried:
-                wrong.append(Finding("never enqueued", value, (operation,)))
+                wrong.append(ValueAnomaly("never enqueued", value, (operation,)))
             elif all(each.outcome == "fail" for each in tried):
-                wrong.append(Finding("refused, yet dequeued", value, (tried[0], operation)))
+                wrong.append(ValueAnomaly("refused, yet dequeued", value, (tried[0], operation)))
         for element, tried in enqueued.items():
             possible = sum(each.outcome != "fail" for each in tried)
             acknowledged = sum(each.outcome == "ok" for each in tried)
@@ -73,13 +73,13 @@ class _TotalQueue:
                 counts["duplicated"] += out[element] - possible
                 if self.at_most_once:
                     takers = tuple(operation for other, _, operation in taken if other == element)
-                    wrong.append(Finding("dequeued too often", tried[0].input, takers))
+                    wrong.append(ValueAnomaly("dequeued too often", tried[0].input, takers))
         return wrong + lost(operations, enqueued, out)
 
 
 def lost(
     operations: Sequence[Operation], enqueued: dict[object, list[Operation]], out: Counter[object]
-) -> list[Finding]:
+) -> list[ValueAnomaly]:
     """Acknowledged elements that never came out of a queue that was emptied at the end.
 
     A dequeue of unknown outcome may have taken one of them: only if there are more of them than such dequeues (a drain
@@ -96,7 +96,7 @@ def lost(
     if any(each.f == "drain" for each in crashed) or len(missing) <= len(crashed):
         return []
     name = f"lost (all of them, or all but {len(crashed)} at most)" if crashed else "lost"
-    return [Finding(name, operation.input, (operation,)) for operation in missing]
+    return [ValueAnomaly(name, operation.input, (operation,)) for operation in missing]
 
 
 def drained(operations: Sequence[Operation]) -> bool:

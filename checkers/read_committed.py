@@ -16,12 +16,12 @@ from msgspec.structs import replace
 from ..histories.history import History
 from ..histories.operation import Operation, Value
 from .checker import Budget, Checker
-from .findings import Finding, verdict
+from .findings import ValueAnomaly, verdict
 from .models.values import canonical, show
+from .transactions.analysis import IsolationAnalysis
 from .transactions.checker import isolation
 from .transactions.columns import Transactions
 from .transactions.dependencies import Edges
-from .transactions.judgement import Judgement
 from .transactions.kernel import short_cycle
 from .transactions.steps import transactions_of
 from .transactions.verdict import judge
@@ -96,27 +96,27 @@ def settled(transactions: Iterable[Operation], finals: Finals) -> Finals:
     return {place: found for place, found in finals.items() if canonical(place[1]) not in written_late}
 
 
-def disagreements(finals: Finals) -> list[Finding]:
+def disagreements(finals: Finals) -> list[ValueAnomaly]:
     """Keys of which two servers have different values at last."""
     first: dict[object, tuple[Value, Operation, Value]] = {}
     wrong = []
     for (server, key), (operation, value) in finals.items():
         other, read, found = first.setdefault(canonical(key), (server, operation, value))
         if canonical(found) != canonical(value):
-            wrong.append(Finding(f"{show(other)} and {show(server)} differ", key, (read, operation)))
+            wrong.append(ValueAnomaly(f"{show(other)} and {show(server)} differ", key, (read, operation)))
     return wrong
 
 
-def cycles(transactions: Sequence[Operation], given: Transactions, finals: Finals) -> list[Finding]:
+def cycles(transactions: Sequence[Operation], given: Transactions, finals: Finals) -> list[ValueAnomaly]:
     """Transactions that come before each other, given which values were the last."""
-    judged = Judgement(given)
+    judged = IsolationAnalysis(given)
     last = {canonical(key): canonical(value) for (_, key), (_, value) in finals.items() if value is not None}
     edges = Edges.of(list(_replaced(given, last, judged.found.happened)))
     graph = judged.graph(LEVEL)
     for name, before in (("G0 (dirty write)", (edges,)), ("G1c (circular information flow)", (*graph.before, edges))):
         cycle = short_cycle(replace(graph, before=before))
         if cycle:
-            return [Finding(name, None, tuple(transactions[t] for t in cycle))]
+            return [ValueAnomaly(name, None, tuple(transactions[t] for t in cycle))]
     return []
 
 

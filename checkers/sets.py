@@ -17,7 +17,7 @@ from typing import Final
 from ..histories.history import History
 from ..histories.operation import Operation, Value
 from .checker import Budget, Checker
-from .findings import Finding, no_lists, verdict
+from .findings import ValueAnomaly, no_lists, verdict
 from .models.values import canonical
 from .verdict import Verdict
 
@@ -60,9 +60,9 @@ class _SetFull:
                 by_key.setdefault(operation.key, []).append(operation)
         elements = [each for operations in by_key.values() for each in follow(operations)]
         wrong = [finding for operations in by_key.values() for finding in impossible(operations)]
-        wrong += [Finding("lost", each.value, each.shown_by) for each in elements if each.state == "lost"]
+        wrong += [ValueAnomaly("lost", each.value, each.shown_by) for each in elements if each.state == "lost"]
         if self.linearizable:
-            wrong += [Finding("stale", each.value, each.stale[:1]) for each in elements if each.stale]
+            wrong += [ValueAnomaly("stale", each.value, each.stale[:1]) for each in elements if each.stale]
         wrong = no_lists(history.operations, "read") or wrong
         reads = sum(each.f == "read" and each.outcome == "ok" for each in history.operations)
         counts = {
@@ -90,25 +90,25 @@ def _quantile(ordered: Sequence[int], share: float) -> int:
     return ordered[min(len(ordered) - 1, int(share * len(ordered)))]
 
 
-def impossible(operations: Sequence[Operation]) -> list[Finding]:
+def impossible(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """What no set can do: find what nobody added or what was refused, or find an element twice."""
     adds: dict[object, list[Operation]] = {}
     for operation in operations:
         if operation.f == "add":
             adds.setdefault(canonical(operation.input), []).append(operation)
-    wrong: dict[tuple[str, object], Finding] = {}
+    wrong: dict[tuple[str, object], ValueAnomaly] = {}
     for read in _reads(operations):
         seen = set()
         for value in _elements(read):
             element = canonical(value)
             if element in seen:
-                wrong.setdefault(("duplicated", element), Finding("duplicated", value, (read,)))
+                wrong.setdefault(("duplicated", element), ValueAnomaly("duplicated", value, (read,)))
             seen.add(element)
             added = [each for each in adds.get(element, ()) if not read.precedes(each)]
             if not added:
-                wrong.setdefault(("never added", element), Finding("never added", value, (read,)))
+                wrong.setdefault(("never added", element), ValueAnomaly("never added", value, (read,)))
             elif all(each.outcome == "fail" for each in added):
-                finding = Finding("refused, yet visible", value, (added[0], read))
+                finding = ValueAnomaly("refused, yet visible", value, (added[0], read))
                 wrong.setdefault(("refused", element), finding)
     return list(wrong.values())
 

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from ..histories.history import History
 from ..histories.operation import Operation
 from .checker import Budget, Checker
-from .findings import Finding, verdict
+from .findings import ValueAnomaly, verdict
 from .models.values import canonical
 from .verdict import Verdict
 
@@ -20,7 +20,7 @@ class _UniqueIds:
             if operation.f == "generate" and operation.outcome == "ok":
                 answered.setdefault(canonical(operation.output), []).append(operation)
         twice = [each for each in answered.values() if len(each) > 1]
-        wrong = [Finding("given out twice", each[0].output, tuple(each)) for each in twice]
+        wrong = [ValueAnomaly("given out twice", each[0].output, tuple(each)) for each in twice]
         total = sum(map(len, answered.values()))
         unknown = "" if total else "no id was generated"
         details = {"generated": total, "distinct": len(answered)}

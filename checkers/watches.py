@@ -20,7 +20,7 @@ from ..histories.history import History
 from ..histories.operation import Operation, Value
 from . import jepsen_watches
 from .checker import Budget, Checker
-from .findings import Finding, verdict
+from .findings import ValueAnomaly, verdict
 from .models.values import show
 from .verdict import Verdict
 
@@ -60,7 +60,7 @@ class _Watches:
         return replace(found, reason=f"{wrong[0].anomaly}: {wrong[0].value} (operation{several} {places}){more}")
 
 
-def _judge(operations: Sequence[Operation]) -> tuple[list[Finding], int, str]:
+def _judge(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly], int, str]:
     """The findings, the number of changes that were delivered, and why the history may prove too little."""
     if odd := next((each for each in operations if not _well_formed(each)), None):
         return [], 0, f"operation {odd.index} ({odd.f}) has another form than docs/watches.md describes"
@@ -88,7 +88,7 @@ class _Log:
         self._known: dict[int, tuple[Change, Operation]] = {}
         self._seen: set[Change] = set()
         self._first: dict[int, Change] = {}
-        self.conflicts: list[Finding] = []
+        self.conflicts: list[ValueAnomaly] = []
         for each in possible:
             if each.f in ("put", "delete") and isinstance(each.output, int):
                 self._add(Change(each.output, each.key, each.input if each.f == "put" else None), each, each)
@@ -98,22 +98,22 @@ class _Log:
                     self._add(change, read, self._writer(change))
         self._revisions = sorted(self._known)
 
-    def judge(self, read: Operation) -> Iterator[Finding]:
+    def judge(self, read: Operation) -> Iterator[ValueAnomaly]:
         """What is wrong with the answer to one read."""
         start, changes, who = read.input, _changes(read), jepsen_watches.client(read)
         assert isinstance(start, int)
         if isinstance(read.output, int):
             allowed = (each.input for each in self._compactions if not read.precedes(each))
             if not any(isinstance(revision, int) and start < revision for revision in allowed):
-                yield Finding("false compaction", f"{who} was told that revision {start} was compacted", (read,))
+                yield ValueAnomaly("false compaction", f"{who} was told that revision {start} was compacted", (read,))
             return
         for before, change in pairwise((Change(start - 1, None, None), *changes)):
             writer = self._writers.get(change)
             if writer is None or read.precedes(writer):
-                yield Finding("invented change", f"{who} was told that {change}, which nobody had done", (read,))
+                yield ValueAnomaly("invented change", f"{who} was told that {change}, which nobody had done", (read,))
             elif change.revision <= before.revision:
                 sentence = f"{who} was told that {change} when it waited for revision {before.revision + 1} or later"
-                yield Finding("repeated or reordered change", sentence, (writer, read))
+                yield ValueAnomaly("repeated or reordered change", sentence, (writer, read))
         delivered = {change.revision for change in changes}
         ended = read.f == "drain" and not changes
         stop = None if ended else bisect_right(self._revisions, max(delivered, default=start - 1))
@@ -121,14 +121,14 @@ class _Log:
             change, witness = self._known[revision]
             due = not ended or (witness.f not in READS and witness.precedes(read))
             if due and revision not in delivered and read.key in (None, change.key):
-                yield Finding("missed change", f"{who} was never told that {change}", (witness, read))
+                yield ValueAnomaly("missed change", f"{who} was never told that {change}", (witness, read))
 
-    def out_of_time(self) -> Iterator[Finding]:
+    def out_of_time(self) -> Iterator[ValueAnomaly]:
         """Changes with a higher revision than one that was requested only after they were acknowledged."""
         latest: tuple[Change, Operation] | None = None
         for change, writer in sorted(self._writers.items(), key=lambda item: item[0].revision):
             if latest is not None and writer.precedes(latest[1]):
-                yield Finding("revision went back", f"{change}, and later {latest[0]}", (writer, latest[1]))
+                yield ValueAnomaly("revision went back", f"{change}, and later {latest[0]}", (writer, latest[1]))
             certain = change.value is not None or writer.outcome == "ok"  # which delete it was is a guess otherwise
             if certain and (latest is None or writer.call > latest[1].call):
                 latest = change, writer
@@ -147,10 +147,10 @@ class _Log:
         self._writers[change] = writer
         other, earlier = self._known.setdefault(change.revision, (change, witness))
         if other != change or earlier is not witness:
-            self.conflicts.append(Finding("revision used twice", f"{other}, and {change}", (earlier, witness)))
+            self.conflicts.append(ValueAnomaly("revision used twice", f"{other}, and {change}", (earlier, witness)))
         if (first := self._first.setdefault(writer.index, change)) != change:
             sentence = f"{first}, and again at revision {change.revision}"
-            self.conflicts.append(Finding("change applied twice", sentence, (writer, witness)))
+            self.conflicts.append(ValueAnomaly("change applied twice", sentence, (writer, witness)))
 
 
 def _changes(read: Operation) -> list[Change]:

@@ -7,10 +7,11 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Final
 
 from ..errors import HistoryError, RunDirectoryError, UsageError
-from . import files, output_file
+from ..support import output_file
+from ..support.garbage_collection import without_collector
+from . import files
 from .argument_errors import as_history, mistaken
 from .formats.detect import detect, has_operations, records_in, require_format
-from .garbage_collection import without_collector
 from .history import History
 from .jepsen_store import HISTORIES
 from .reading import NO_OPTIONS, Options, Spelled, parse

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 from functools import lru_cache
 
 from ..histories.operation import Value
-from ..histories.units import MILLISECOND, SECOND
+from ..support.units import MILLISECOND, SECOND
 from .family import PROCESSES, Family
 from .fault import NO_TARGET, Effect, Fault, Unit
 from .topology import Grudge, sides

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from random import Random
 
-from ..histories.units import MILLISECOND
+from ..support.units import MILLISECOND
 from ..systems.system import FaultModel
 from .draws import log_uniform
 from .family import Family

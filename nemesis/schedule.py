@@ -17,7 +17,7 @@ from random import Random
 from msgspec.structs import replace
 
 from ..errors import UsageError
-from ..histories.units import MILLISECOND
+from ..support.units import MILLISECOND
 from ..systems.system import FaultModel
 from .draws import log_uniform, weighted
 from .family import CLASSIC, CLOCKS, FAMILIES, KILLS, PACKETS, STOPS, Family

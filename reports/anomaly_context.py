@@ -6,7 +6,7 @@ from typing import Final
 
 from ..histories.operation import Operation, Value
 from .implied_values import installs, refused, shown
-from .words import Clock
+from .words import TimeFormat
 
 MOST_OBSERVERS: Final = 30
 """How many operations of the evidence are compared in what they observed: all, unless it is unusually large."""
@@ -26,7 +26,7 @@ class Case:
     culprit: Operation | None
     constraints: int
     scope: Sequence[Operation]
-    clock: Clock
+    clock: TimeFormat
     answers: tuple[str, ...] = ()
 
     def observers(self) -> tuple[Operation, ...]:

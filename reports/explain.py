@@ -15,12 +15,12 @@ from ..histories.operation import Operation
 from ..histories.selection import concerning
 from .anomalies import about
 from .anomaly_context import Case
+from .anomaly_sentences import headline
 from .clients import client_names, renamed
 from .cycles import cycle_svg
 from .faults import Span, active, in_words, spans
-from .headlines import headline
 from .implied_values import READS, WRITERS
-from .words import Clock, answer, name, plain, request, show
+from .words import TimeFormat, answer, name, plain, request, show
 
 MOST_ROWS: Final = 40
 """How many operations of one piece of evidence are shown."""
@@ -137,7 +137,7 @@ def _told(evidence: Evidence, faults: Sequence[Span] | None, origin: int) -> Exp
     headline, *steps = evidence.sentences
     operations = evidence.operations
     times = {time for each in operations for time in (each.invoked, each.completed) if time is not None}
-    clock, parts = Clock(origin, _digits(times)), {each.index: each for each in evidence.relaxed}
+    clock, parts = TimeFormat(origin, _digits(times)), {each.index: each for each in evidence.relaxed}
 
     def row(number: int, operation: Operation) -> OperationRow:
         found = _row(parts.get(operation.index, operation), replace(evidence, relaxed=()), clock, WIDE)
@@ -151,7 +151,7 @@ def _told(evidence: Evidence, faults: Sequence[Span] | None, origin: int) -> Exp
         headline=headline,
         rows=tuple(row(number, each) for number, each in enumerate(operations, 1)),
         omitted=0,
-        faults=_faults_in_words(operations, faults, Clock(origin)),
+        faults=_faults_in_words(operations, faults, TimeFormat(origin)),
         about=about(evidence.anomaly),
         steps=tuple(steps),
         cycle=cycle_svg(evidence),
@@ -168,8 +168,8 @@ def _explanation(
     # A sentence names completions only; the rows show invocations too, which may need more digits to tell apart.
     answered = {operation.completed for operation in operations if operation.completed is not None}
     sentence, rows = (
-        Clock(origin, _digits(answered)),
-        Clock(origin, _digits(answered | {o.invoked for o in operations})),
+        TimeFormat(origin, _digits(answered)),
+        TimeFormat(origin, _digits(answered | {o.invoked for o in operations})),
     )
     constraints = len(evidence.constraints)
     case = Case(
@@ -181,12 +181,12 @@ def _explanation(
         headline=headline(case),
         rows=tuple(_row(operation, evidence, rows) for operation in operations[-MOST_ROWS:]),
         omitted=max(0, len(operations) - MOST_ROWS),
-        faults=_faults_in_words(operations, faults, Clock(origin)),
+        faults=_faults_in_words(operations, faults, TimeFormat(origin)),
         about=about(evidence.anomaly),
     )
 
 
-def _row(operation: Operation, evidence: Evidence, clock: Clock, width: int = 40) -> OperationRow:
+def _row(operation: Operation, evidence: Evidence, clock: TimeFormat, width: int = 40) -> OperationRow:
     remarks = []
     if operation.index in evidence.context:
         remarks.append("shown as context")
@@ -210,13 +210,13 @@ def _row(operation: Operation, evidence: Evidence, clock: Clock, width: int = 40
     )
 
 
-def _time(operation: Operation, clock: Clock) -> str:
+def _time(operation: Operation, clock: TimeFormat) -> str:
     if operation.completed is None:
         return f"from {clock.at(operation.invoked)} on"
     return clock.between(operation.invoked, operation.completed)
 
 
-def _faults_in_words(operations: Sequence[Operation], faults: Sequence[Span] | None, clock: Clock) -> str:
+def _faults_in_words(operations: Sequence[Operation], faults: Sequence[Span] | None, clock: TimeFormat) -> str:
     if not operations or faults is None:
         return ""
     first = min(operation.invoked for operation in operations)

@@ -7,7 +7,7 @@ from typing import Final
 
 from ..histories.event import NemesisEvent
 from ..nemesis.fault import NO_TARGET
-from .words import Clock, plain
+from .words import TimeFormat, plain
 
 _DONE: Final = {
     "kill": "killed",
@@ -72,7 +72,7 @@ def active(faults: Iterable[Span], first: int, last: int) -> tuple[Span, ...]:
     return tuple(fault for fault in hits if fault.start <= last and (fault.stop is None or fault.stop >= first))
 
 
-def in_words(fault: Span, clock: Clock) -> str:
+def in_words(fault: Span, clock: TimeFormat) -> str:
     """A fault with its targets and times, as in `partition s1 | s2, s3 (0.500–2.000 s)`."""
     what = plain(fault.detail or ", ".join(fault.targets))
     return f"{' '.join(filter(None, (plain(fault.family), what)))} ({clock.between(fault.start, fault.stop)})"

@@ -15,7 +15,7 @@ from ..histories.operation import Operation
 from .explain import explain
 from .faults import Span, spans
 from .record import RunRecord
-from .words import Clock, label
+from .words import TimeFormat, label
 
 MOST: Final = 60
 """How many operations a picture shows."""
@@ -71,7 +71,7 @@ def picture(operations: Sequence[Operation], faults: Sequence[Span], culprits: f
     last = max(max(operation.invoked, operation.completed or 0) for operation in operations)
     scale = (WIDTH - LEFT) / max(1, last - first)
     rows = {process: row for row, process in enumerate(dict.fromkeys(operation.process for operation in operations))}
-    clock = Clock(first)
+    clock = TimeFormat(first)
 
     def across(time: int) -> float:
         return round(LEFT + (min(max(time, first), last) - first) * scale, 1)

@@ -27,7 +27,7 @@ from .story.outline import outline
 from .templating import render_template
 from .timeline import Axis, timeline
 from .violation import HANDOUT, Violation
-from .words import Clock
+from .words import TimeFormat
 
 MOST_OPERATIONS, MOST_EVIDENCE, MOST_LOG_LINES = 500, 50, 400
 """Maximum number of rows in a table of operations, of pieces of evidence for each checker, and of log lines."""
@@ -60,7 +60,7 @@ class Stretch:
     proof: Mapping[int, str]
     names: Mapping[int, str]
     servers: Mapping[int, str]
-    clock: Clock
+    clock: TimeFormat
 
 
 def render(
@@ -100,7 +100,7 @@ def render(
         more_faults=more_faults,
         under_faults=under_faults(record, history),
         warnings=(*record.warnings, *history.warnings),
-        clock=Clock(record.started_at),
+        clock=TimeFormat(record.started_at),
     )
 
 
@@ -156,7 +156,7 @@ def _top(run: JudgedRun) -> dict[str, object]:
     values = {"violation": violation, "story": story, "picture": picture, "shown": shown, "around": around}
     return {
         **values,
-        "story_clock": Clock(origin),
+        "story_clock": TimeFormat(origin),
         "remark": "" if violation is None else _remark(run, violation, shown),
     }
 
@@ -214,7 +214,7 @@ def _end(evidence: Evidence) -> int:
 
 def _fault_rows(record: RunRecord, history: History) -> tuple[list[FaultRow], int]:
     """The rows of the table, and how many faults it leaves out."""
-    clock = Clock(record.started_at)
+    clock = TimeFormat(record.started_at)
     if record.effects:
         rows = [_effect_row(effect, clock) for effect in record.effects[:MOST_FAULTS]]
         return rows, len(record.effects) - len(rows)
@@ -232,7 +232,7 @@ def _fault_rows(record: RunRecord, history: History) -> tuple[list[FaultRow], in
     return rows, len(faults) - len(rows)
 
 
-def _effect_row(effect: Effect, clock: Clock) -> FaultRow:
+def _effect_row(effect: Effect, clock: TimeFormat) -> FaultRow:
     return FaultRow(
         name=f"{effect.unit} {effect.family}",
         targets=effect.detail or ", ".join(effect.targets),

@@ -7,7 +7,7 @@ from msgspec import Struct
 
 from ..checkers.verdict import Validity, Verdict
 from ..histories.history import History
-from .words import Clock, counted, duration, plain
+from .words import TimeFormat, counted, duration, plain
 
 if TYPE_CHECKING:
     from rich.text import Text
@@ -90,7 +90,7 @@ def violation_lines(violation: "Violation") -> Iterator[Line]:
 
 def finding_lines(record: "RunRecord") -> Iterator[Line]:
     """The invariants that were broken."""
-    clock = Clock(record.started_at)
+    clock = TimeFormat(record.started_at)
     for finding in record.findings:
         where = f"{finding.node}, {clock.at(finding.time)}"
         yield Line(f"invariant {finding.monitor} broken ({where}): {plain(finding.sentence, 1_000)}", "bad")
@@ -106,7 +106,7 @@ def story_lines(record: "RunRecord") -> Iterator[Line]:
 
 def event_lines(record: "RunRecord") -> Iterator[Line]:
     """The events of the story with their state changes, and the handlers to look at first."""
-    story, clock = record.story, Clock(record.started_at, 4)
+    story, clock = record.story, TimeFormat(record.started_at, 4)
     if story is None or not story.events:
         return
     yield Line("")
@@ -187,7 +187,7 @@ def _faults(record: "RunRecord", history: History) -> Iterator[Line]:
         return
     from .fault_phase import under_faults
 
-    clock = Clock(record.started_at)
+    clock = TimeFormat(record.started_at)
     rows = [("faults", "on", "active", "effect")]
     for effect in record.effects[:MOST_FAULTS]:
         what = effect.done + (f" ({effect.downgraded})" if effect.downgraded else "")

@@ -17,7 +17,7 @@ from ..histories.operation import Operation
 from ..nemesis.cluster import PRIMARY_ROLES
 from .faults import Span, active
 from .server_record import ServerRecord
-from .words import Clock, answer, clipped, keyed_request
+from .words import TimeFormat, answer, clipped, keyed_request
 
 WIDTH, LEFT, RIGHT, ROW = 1200, 150, 50, 24
 """Pixels: of the picture, of its margins, and of a row."""
@@ -35,10 +35,10 @@ class Axis:
     origin: int
 
     @property
-    def clock(self) -> Clock:
+    def clock(self) -> TimeFormat:
         """A clock with enough digits for this length of time."""
         length = self.last - self.first
-        return Clock(self.origin, 3 if length >= 10_000_000 else 6 if length >= 10_000 else 9)
+        return TimeFormat(self.origin, 3 if length >= 10_000_000 else 6 if length >= 10_000 else 9)
 
     def x(self, time: int | None) -> int:
         """The place of a time; None stands for the end."""

@@ -12,7 +12,7 @@ SHOWN: Final = 4
 """How many elements of a list are shown of those that a transaction has read."""
 
 
-class Clock(Struct, frozen=True):
+class TimeFormat(Struct, frozen=True):
     """Shows times (nanoseconds of the world's clock) in seconds since `origin`, with so many `digits`."""
 
     origin: int = 0

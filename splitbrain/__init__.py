@@ -17,19 +17,20 @@ from typing import TYPE_CHECKING
 __version__ = "0.1.0"
 
 if TYPE_CHECKING:
-    from .bench.generators import Generator as Generator
-    from .bench.generators import Mix as Mix
-    from .bench.generators import PerKey as PerKey
-    from .bench.generators import Repeat as Repeat
-    from .bench.generators import Request as Request
+    from .bench.definition.generators import Generator as Generator
+    from .bench.definition.generators import Mix as Mix
+    from .bench.definition.generators import PerKey as PerKey
+    from .bench.definition.generators import Repeat as Repeat
+    from .bench.definition.generators import Request as Request
+    from .bench.definition.test import Test as Test
+    from .bench.definition.workload import Calls as Calls
+    from .bench.definition.workload import Workload as Workload
     from .bench.judging.check import check as check
     from .bench.run import RunResult as RunResult
     from .bench.run import run as run
     from .bench.suites.seeds import seeds as seeds
     from .bench.suites.verify import verify as verify
-    from .bench.test import Test as Test
-    from .bench.workloads.workload import Calls as Calls
-    from .bench.workloads.workload import Workload as Workload
+    from .bench.worlds.services.declare import service as service
     from .checkers.checker import Budget as Budget
     from .checkers.checker import Checker as Checker
     from .checkers.linearizability import linearizable as linearizable
@@ -76,7 +77,6 @@ if TYPE_CHECKING:
     from .systems.node import Message as Message
     from .systems.node import Node as Node
     from .systems.node import Storage as Storage
-    from .systems.services.declare import service as service
     from .systems.system import Broken as Broken
     from .systems.system import Bug as Bug
     from .systems.system import Deployment as Deployment
@@ -86,12 +86,12 @@ if TYPE_CHECKING:
     from .systems.system import Tolerance as Tolerance
 
 _MODULES = {
-    "bench.generators": ("Generator", "Mix", "PerKey", "Repeat", "Request"),
+    "bench.definition.generators": ("Generator", "Mix", "PerKey", "Repeat", "Request"),
     "bench.suites.seeds": ("seeds",),
     "bench.run": ("RunResult", "run"),
-    "bench.test": ("Test",),
+    "bench.definition.test": ("Test",),
     "bench.suites.verify": ("verify",),
-    "bench.workloads.workload": ("Calls", "Workload"),
+    "bench.definition.workload": ("Calls", "Workload"),
     "bench.judging.check": ("check",),
     "checkers.checker": ("Budget", "Checker"),
     "checkers.linearizability": ("linearizable",),
@@ -109,7 +109,7 @@ _MODULES = {
     "systems.database": ("Connection", "Database", "Program", "Refused", "Site", "Unknown"),
     "systems.external.declare": ("external",),
     "systems.node": ("ClientNode", "Context", "Message", "Node", "Storage"),
-    "systems.services.declare": ("service",),
+    "bench.worlds.services.declare": ("service",),
     "systems.system": ("Broken", "Bug", "Deployment", "FaultModel", "Monitor", "System", "Tolerance"),
 }
 _HOME = {name: module for module, names in _MODULES.items() for name in names}

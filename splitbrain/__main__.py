@@ -7,7 +7,7 @@ import sys
 def main() -> None:
     """Run the command line and exit with its code."""
     try:
-        from .histories.garbage_collection import loading_modules
+        from .support.garbage_collection import loading_modules
 
         with loading_modules():
             from .bench.cli.hashes import SIMULATING, fix_hashes
@@ -15,7 +15,7 @@ def main() -> None:
             fix_hashes(sys.argv[1:])
             from .bench.cli.main import run
             from .bench.cli.output import unless_lost
-            from .histories.standard_output import keep_output
+            from .support.standard_output import keep_output
 
         keep_output()
         if sys.argv[1:2] and sys.argv[1] in SIMULATING:

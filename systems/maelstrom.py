@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Final
 
 from ..checkers.transactions.levels import EVERY
-from ..histories.units import SECOND
+from ..support.units import SECOND
 from .node import ClientNode, Node
 from .system import TRANSACTIONAL, Deployment, FaultModel, System, Tolerance, everyone
 

@@ -12,9 +12,9 @@ from msgspec.structs import replace
 
 import splitbrain
 from splitbrain import Budget, ContractError, History, HistoryError, Model, Operation, UsageError, Validity
-from splitbrain.bench import registry
+from splitbrain.bench.definition import catalogue
 
-OWN = dataclasses.replace(registry.system("exactly_once"))
+OWN = dataclasses.replace(catalogue.system("exactly_once"))
 
 sb: Any = splitbrain
 """The package without its types, as in a notebook."""

@@ -19,9 +19,9 @@ from splitbrain import (
     linearizable,
     run,
 )
-from splitbrain.bench import registry
-from splitbrain.bench.preparation import deploy
-from splitbrain.bench.result import unpromised
+from splitbrain.bench.definition import catalogue
+from splitbrain.bench.driving.preparation import deploy
+from splitbrain.bench.driving.result import unpromised
 
 numpy = pytest.importorskip("numpy")
 
@@ -106,7 +106,7 @@ def test_a_name_is_no_checker() -> None:
         Verdict("own", True, "")  # type: ignore[arg-type]
 
 
-PING = registry.system("ping_pong")
+PING = catalogue.system("ping_pong")
 
 
 @pytest.mark.parametrize(

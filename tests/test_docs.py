@@ -11,7 +11,7 @@ from handmade import build
 from splitbrain import check
 from splitbrain.bench.cli.campaign_file import read
 from splitbrain.bench.cli.main import run
-from splitbrain.bench.registry import PROGRAMS, SYSTEMS
+from splitbrain.bench.definition.catalogue import PROGRAMS, SYSTEMS
 from splitbrain.checkers.models import NAMES
 from splitbrain.nemesis.family import FAMILIES
 from splitbrain.nemesis.fault import Moment

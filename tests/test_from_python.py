@@ -14,7 +14,7 @@ import pytest
 
 import splitbrain
 from splitbrain import Budget, History, HistoryError, Operation, Test, UsageError, Validity
-from splitbrain.bench import registry
+from splitbrain.bench.definition import catalogue
 from splitbrain.checkers.models import MODELS
 
 CALLS = [("write", "x", 1, None), ("write", "x", 2, None), ("read", "x", None, 1), ("read", "y", None, None)]
@@ -233,7 +233,7 @@ def test_real_processes_run_in_a_notebook_too() -> None:
 
 
 def test_a_system_of_a_notebook_has_no_processes(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("__main__.mine", registry.system("ping_pong"), raising=False)
+    monkeypatch.setattr("__main__.mine", catalogue.system("ping_pong"), raising=False)
     assert splitbrain.run(Test(system="__main__:mine", seed=1, operations=5)).record.grade == "valid"
     with pytest.raises(
         UsageError, match="__main__:mine: servers that are processes import the system: put it in a mod"

@@ -4,46 +4,110 @@ import ast
 import importlib
 import re
 from collections.abc import Iterator
+from functools import cache
 from pathlib import Path
 
+import networkx
 import pytest
+
+from splitbrain.support.loading import resolve
 
 ROOT = Path(__file__).resolve().parents[1]
 LAYERS = ("histories", "checkers", "systems", "nemesis", "reports", "bench")
-"""Each layer may import those before it."""
+ORDERS = {
+    "": ("errors", "support", *LAYERS),
+    "bench": (
+        *(
+            "exits",
+            "definition",
+            "workloads",
+            "worlds",
+            "world_support",
+            "directories",
+            "judging",
+            "driving",
+            "inquiry",
+            "keeper",
+            "run",
+        ),
+        *("shrinking", "exploring", "campaign", "labs", "suites", "serving", "cli"),
+    ),
+    "bench.worlds": (
+        *("crash", "loops", "actions", "world", "base", "nodes", "services", "machine", "shims", "ssh"),
+        *("simulated", "local", "databases", "maelstrom", "running", "choice"),
+    ),
+}
+"""The entries of these packages. Each may import only from entries before it."""
+WORLDS = {"simulated", "local", "databases", "maelstrom", "running"}
 TEMPLATES = ROOT / "bench" / "templates"
 """What `splitbrain new` writes: code of its users."""
-MODULES = sorted(
-    path for layer in LAYERS for path in (ROOT / layer).rglob("*.py") if not path.is_relative_to(TEMPLATES)
-)
+FOLDERS = [*(ROOT / layer for layer in LAYERS), ROOT / "splitbrain" / "support"]
+MODULES = sorted(path for folder in FOLDERS for path in folder.rglob("*.py") if not path.is_relative_to(TEMPLATES))
 
 
-def imported_modules(path: Path) -> Iterator[tuple[int, str]]:
-    """Line and dotted name, from the repository's root, of everything that the module imports."""
-    package = path.relative_to(ROOT).parent.parts
-    for node in ast.walk(ast.parse(path.read_text())):
-        if isinstance(node, ast.Import):
-            yield from ((node.lineno, alias.name) for alias in node.names)
-        elif isinstance(node, ast.ImportFrom):
-            above = package[: len(package) - node.level + 1] if node.level else ()
-            yield node.lineno, ".".join((*above, node.module or "")).strip(".")
+def name_of(path: Path) -> tuple[str, ...]:
+    """The parts of a module's name after `splitbrain`."""
+    parts = path.relative_to(ROOT).with_suffix("").parts
+    return parts[1:] if parts[0] == "splitbrain" else parts
 
 
-@pytest.mark.parametrize("path", MODULES, ids=lambda path: str(path.relative_to(ROOT)))
-def test_layers_import_downwards_only(path: Path) -> None:
-    layer = path.relative_to(ROOT).parts[0]
-    for line, name in imported_modules(path):
-        top = name.split(".")[0]
-        if top in LAYERS:
-            assert LAYERS.index(top) <= LAYERS.index(layer), f"{path}:{line}: {layer} imports {top}"
-        assert top != "splitbrain" or name in ("splitbrain.errors",), f"{path}:{line}: import relatively, not {name}"
+@cache
+def imports() -> list[tuple[str, tuple[str, ...], tuple[str, ...]]]:
+    """Each import within the project, also in functions and for types: its place, the importer, and the imported."""
+    found = []
+    for path in MODULES:
+        for node in ast.walk(ast.parse(path.read_text())):
+            if isinstance(node, ast.ImportFrom) and node.level:
+                module = (*name_of(path)[: -node.level], *filter(None, (node.module or "").split(".")))
+                place = f"{path.relative_to(ROOT)}:{node.lineno}"
+                found += [(place, name_of(path), (*module, alias.name)) for alias in node.names]
+    return found
+
+
+def entries(package: str) -> Iterator[tuple[str, str, str]]:
+    """Each import from one entry of the package to another: its place, and the two entries."""
+    prefix = tuple(filter(None, package.split(".")))
+    depth = len(prefix)
+    for place, importer, imported in imports():
+        if importer[:depth] == imported[:depth] == prefix and imported[depth:] and importer[depth] != imported[depth]:
+            yield place, importer[depth], imported[depth]
+
+
+@pytest.mark.parametrize("package", ORDERS)
+def test_imports_go_down(package: str) -> None:
+    order = ("__version__", *ORDERS[package])
+    upward = {f"{place} imports {to}" for place, at, to in entries(package) if order.index(to) > order.index(at)}
+    assert not upward
+
+
+def test_no_world_imports_another() -> None:
+    assert not {f"{place} imports {to}" for place, at, to in entries("bench.worlds") if {at, to} <= WORLDS}
+
+
+def test_no_two_folders_import_each_other() -> None:
+    packages = {name_of(path)[:-1] for path in MODULES}
+    for package in packages - {("histories", "formats")}:
+        folders = networkx.DiGraph(
+            (at, to) for _, at, to in entries(".".join(package)) if {(*package, at), (*package, to)} <= packages
+        )
+        assert not list(networkx.simple_cycles(folders)), package
+
+
+def test_imports_within_the_project_are_relative() -> None:
+    for path in MODULES:
+        assert not re.search(r"^(from|import) splitbrain\b", path.read_text(), re.MULTILINE), path
+
+
+def test_every_name_for_late_loading_resolves() -> None:
+    homes = {home for path in MODULES for home in re.findall(r'"(splitbrain[\w.]*:\w+)"', path.read_text())}
+    assert "splitbrain.systems.raft:system" in homes
+    for home in homes:
+        assert resolve(home) is not None
 
 
 def test_porcupine_stands_alone() -> None:
-    for path in (ROOT / "checkers" / "porcupine").rglob("*.py"):
-        for line, name in imported_modules(path):
-            inside = name.startswith("checkers.porcupine")
-            assert inside or name.split(".")[0] not in (*LAYERS, "splitbrain"), f"{path}:{line}: imports {name}"
+    inside = ("checkers", "porcupine")
+    assert not [place for place, importer, imported in imports() if importer[:2] == inside != imported[:2]]
 
 
 def test_every_layer_is_shipped() -> None:

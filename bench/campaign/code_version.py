@@ -2,16 +2,16 @@
 
 from collections.abc import Iterable, Iterator, Mapping
 
-from .. import registry
+from ..definition import catalogue
 from ..directories.provenance import Provenance, differences
-from ..preparation import recorded_now
+from ..driving.preparation import recorded_now
 from .job import Job
 
 
 def code_of(tests: Iterable[Job]) -> dict[str, Provenance]:
     """What the tests of each system depend on, here and now."""
     of_system = {job.test.system: job for job in tests}
-    return {name: recorded_now(job.test, registry.system(name)).provenance for name, job in sorted(of_system.items())}
+    return {name: recorded_now(job.test, catalogue.system(name)).provenance for name, job in sorted(of_system.items())}
 
 
 def changes(before: Mapping[str, Provenance], now: Mapping[str, Provenance]) -> Iterator[str]:

@@ -21,9 +21,9 @@ import msgspec
 from msgspec.structs import replace
 
 from ...errors import RunDirectoryError, UsageError
+from ...reports.event_files import as_json
 from ...systems.temporary import root
 from ..directories.provenance import Provenance
-from ..event_files import as_json
 from .code_version import changes, code_of
 from .job import Job, without_result
 from .loop import work_off

@@ -7,11 +7,11 @@ import msgspec
 
 from ...checkers.checker import Budget
 from ...errors import ContractError
-from ..crash import line_of
-from ..replay_command import command
+from ...reports.cause import alike, cause
+from ...support.tracebacks import line_of
+from ..definition.test import Test
+from ..driving.replay_command import command
 from ..run import Progress, RunResult, run
-from ..test import Test
-from .cause import alike, cause
 from .row import ERROR, NOT_STARTED, Row
 
 

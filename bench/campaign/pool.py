@@ -16,11 +16,11 @@ from typing import IO, Final, TypeAlias
 
 import msgspec
 
-from ...histories.units import SECOND
-from ..crash import cause_of, ending
-from ..interrupts import PRESSES, blocked
-from ..worlds.processes.launch import search_path
-from ..worlds.processes.workspace import clean, cpu_of
+from ...support.interrupts import PRESSES, blocked
+from ...support.units import SECOND
+from ..worlds.crash import cause_of, ending
+from ..worlds.machine.launch import search_path
+from ..worlds.machine.workspace import clean, cpu_of
 from .forked import Forked
 from .job import Job, without_result
 from .row import DIED, OUT_OF_MEMORY, TIMED_OUT, Row

@@ -20,10 +20,10 @@ from typing import IO, Final
 import msgspec
 
 from ...errors import RunDirectoryError
-from ...histories import output_file
+from ...reports.event_files import as_json
+from ...support import output_file
 from ..directories.names import CAMPAIGN
 from ..directories.provenance import Provenance
-from ..event_files import as_json
 from .plan import Plan
 from .row import VERSION, Row
 

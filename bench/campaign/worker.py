@@ -13,10 +13,10 @@ from collections.abc import Mapping
 import msgspec
 
 from ...errors import SplitbrainError
-from ...histories.garbage_collection import OBJECTS
-from ..event_files import as_json
-from ..interrupts import unblocked
-from ..worlds.processes.workspace import die_with
+from ...reports.event_files import as_json
+from ...support.garbage_collection import OBJECTS
+from ...support.interrupts import unblocked
+from ..worlds.machine.workspace import die_with
 from .job import Job, broken, carry_out, without_result
 from .row import INTERRUPTED, NOT_STARTED, Row
 

@@ -15,13 +15,13 @@ import click
 from msgspec.structs import replace
 
 from ...errors import RunDirectoryError, UsageError
-from ...histories import output_file
-from ...histories.units import SECOND
 from ...reports.overview import render_overview
 from ...reports.summary import Line
 from ...reports.words import printable
+from ...support import output_file
+from ...support.interrupts import PRESSES
+from ...support.units import SECOND
 from ...systems.running.names import public
-from .. import registry
 from ..campaign import words
 from ..campaign.code_version import changes, code_of
 from ..campaign.examples import missing, place_of, put_in_place, remove_others
@@ -35,9 +35,9 @@ from ..campaign.pool import Limits, Pool, cores
 from ..campaign.row import Row
 from ..campaign.store import ROWS, About, Store, campaigns, create, read_about, read_rows
 from ..campaign.tally import Tally
+from ..definition import catalogue
 from ..directories.directory import explained, place
 from ..exits import BAD_INPUT, NOT_A_PASS, worst
-from ..interrupts import PRESSES
 from .campaign_file import Contents, of_tests, read
 from .common_options import runs_dir
 from .json_output import Document, Output, json_option, path_of, tally_document
@@ -304,7 +304,7 @@ def _wanted(what: tuple[str, ...], requested: Requested, seed: int | None) -> Co
 def _usual_name(what: tuple[str, ...]) -> str:
     if what[0].endswith(".toml"):
         return Path(what[0]).stem
-    name = "+".join(dict.fromkeys(map(registry.canonical, what)))
+    name = "+".join(dict.fromkeys(map(catalogue.canonical, what)))
     return name if len(name) <= LONGEST_NAME else f"{what[0]}+{len(what) - 1}"
 
 

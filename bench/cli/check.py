@@ -8,7 +8,7 @@ from ...checkers.checker import BYTES, CONFIGURATIONS, SECONDS, Budget
 from ...checkers.linearizability.engines.choose import ENGINES
 from ...checkers.models import NAMES
 from ...histories.formats.detect import FORMATS
-from ...histories.units import SECOND
+from ...support.units import SECOND
 from .checking import check_paths
 from .option_types import length, number, size
 

@@ -8,16 +8,16 @@ import msgspec
 
 from ...checkers.verdict import Validity, Verdict
 from ...errors import RunDirectoryError
-from ...histories import output_file
 from ...histories.reading import Reading, command_line
 from ...reports.summary import TONES, Line
 from ...reports.words import printable
+from ...support import output_file
 from ..judging.checker_choice import assumed
 from ..judging.grades import beyond
-from ..judging.judge import Checked
+from ..judging.judge import CheckResult
 
 
-def headline(checked: Checked) -> Line:
+def headline(checked: CheckResult) -> Line:
     """The line of a history."""
     judged = [verdict for verdict in checked.verdicts if verdict.details.get("model", "") is not None]
     by = "; ".join((*dict.fromkeys(map(judge_of, judged)), *assumed(checked.judges.checkers))) if judged else ""
@@ -25,7 +25,7 @@ def headline(checked: Checked) -> Line:
     return Line(text, TONES.get(checked.grade, "unsure"))
 
 
-def details(checked: Checked, first: Checked) -> Sequence[Line]:
+def details(checked: CheckResult, first: CheckResult) -> Sequence[Line]:
     """What follows the line that was shown `first`: evidence, what it still is, warnings."""
     found = []
     for verdict in checked.verdicts:
@@ -46,7 +46,7 @@ def details(checked: Checked, first: Checked) -> Sequence[Line]:
     return [*told, *read_as(checked), *(Line(f"  warning: {text}", "unsure") for text in checked.warnings)]
 
 
-def choices(checked: Checked, command: Sequence[str]) -> Sequence[Line]:
+def choices(checked: CheckResult, command: Sequence[str]) -> Sequence[Line]:
     """A line for each answer to the question on which the verdict depends, with its verdict and its command."""
     if not checked.alternatives:
         return []
@@ -59,7 +59,7 @@ def choices(checked: Checked, command: Sequence[str]) -> Sequence[Line]:
     ]
 
 
-def read_as(checked: Checked, *, briefly: bool = False) -> Sequence[Line]:
+def read_as(checked: CheckResult, *, briefly: bool = False) -> Sequence[Line]:
     """How the file of another recorder was read. With `briefly`, nothing is said if nothing had to be inferred."""
     reading = checked.reading
     if reading is None or (briefly and reading.format != "records" and not reading.answers and not reading.questions):
@@ -80,7 +80,7 @@ def _as_data(reading: Reading) -> Mapping[str, object]:
     return msgspec.structs.asdict(reading) | {"options": str(reading), "questions": questions}
 
 
-def _beyond(checked: Checked) -> Sequence[str]:
+def _beyond(checked: CheckResult) -> Sequence[str]:
     """The weaker guarantees that the history meets, with clients named as in the evidence."""
     lines = beyond(checked.judged.graded)
     if not any("process " in line for line in lines):
@@ -96,7 +96,7 @@ def hint(model: str) -> str:
     return f"it is valid with --model {model}; nothing in a history says which is right"
 
 
-def to_json(checked: Checked) -> str:
+def to_json(checked: CheckResult) -> str:
     """All that was found out about a history, as one JSON object in one line."""
     from ...checkers.grading import as_data
     from ...reports.explain import explain
@@ -128,7 +128,7 @@ def to_json(checked: Checked) -> str:
     ).decode()
 
 
-def write_report(checked: Checked, report: str) -> None:
+def write_report(checked: CheckResult, report: str) -> None:
     """Write the page: the evidence, a timeline, latencies. Raises RunDirectoryError if that cannot be."""
     from ...reports.page import render_check
 

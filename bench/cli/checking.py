@@ -11,18 +11,18 @@ from ...checkers.models import NAMES, Model
 from ...checkers.models.catalogue import named
 from ...checkers.models.operation_names import parse_names
 from ...errors import HistoryError, RunDirectoryError, SplitbrainError, UsageError
-from ...histories.garbage_collection import rare_collections
 from ...reports.words import printable, printable_json
+from ...support.garbage_collection import rare_collections
+from ...support.interrupts import PRESSES
 from ..exits import BAD_INPUT, NOT_A_PASS, of_grade, worst
-from ..interrupts import PRESSES
-from ..judging.judge import Asked, Checked, judge
+from ..judging.judge import Asked, CheckResult, judge
 from .check_output import choices, details, headline, read_as, to_json, write_report
 from .histories import histories, parts, passed_over
 from .output import echo
 from .terminal import show
 
 if TYPE_CHECKING:
-    from ..workloads.workload import Workload
+    from ..definition.workload import Workload
 
 
 @rare_collections()
@@ -99,7 +99,7 @@ def _again(name: str, asked: Asked, models: Sequence[str], level: str | None, wo
     return ["splitbrain", "check", name, *words]
 
 
-def _told(stages: Iterator[Checked], as_json: bool, again: Sequence[str], *, alone: bool) -> Iterator[Checked]:
+def _told(stages: Iterator[CheckResult], as_json: bool, again: Sequence[str], *, alone: bool) -> Iterator[CheckResult]:
     """Show a history while it is judged, the verdict first. Each that is given has been shown."""
     first = next(stages)
     if as_json:
@@ -148,9 +148,9 @@ def _model(text: str) -> tuple[str, Model | Checker]:
 
 
 def _workload(name: str) -> "Workload":
-    from .. import registry
+    from ..definition import catalogue
 
-    return registry.workload(name)
+    return catalogue.workload(name)
 
 
 def _model_for(path: str, by_pattern: Sequence[tuple[str, Model | Checker]]) -> Model | Checker | None:

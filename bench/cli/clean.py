@@ -43,7 +43,7 @@ def _restore_clusters(forget: bool) -> list[bool]:
 
 
 def _remove_workspaces() -> bool:
-    from ..worlds.processes.workspace import clean
+    from ..worlds.machine.workspace import clean
 
     removed = clean()
     if removed.workspaces:

@@ -8,7 +8,7 @@ from typing import Final
 import click
 
 from ... import __version__
-from ...histories.garbage_collection import loading_modules
+from ...support.garbage_collection import loading_modules
 from ..exits import BAD_INPUT
 
 COMMANDS: Final = {

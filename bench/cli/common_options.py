@@ -8,8 +8,8 @@ from typing import Any, TypeVar, cast
 import click
 
 from ...checkers.checker import BYTES, CONFIGURATIONS, SECONDS, Budget
-from ...histories.units import SECOND
-from ..hosts import PYTHON, Remote, parse_host, read_hosts
+from ...support.units import SECOND
+from ..definition.hosts import PYTHON, Remote, parse_host, read_hosts
 from .option_types import length, number, size
 
 F = TypeVar("F", bound=Callable[..., Any])

@@ -10,11 +10,11 @@ import msgspec
 from ...nemesis.effects import sentence
 from ...reports.explain import explain
 from ...reports.summary import TONES, Line, story_lines
-from .. import registry
+from ..definition import catalogue
+from ..definition.test import Test
 from ..directories.directory import REPORT, link_latest, place
 from ..exits import OWN_ERROR, VALID
 from ..run import RunResult, run
-from ..test import Test
 from .common_options import runs_dir
 from .terminal import reporter, show, shown_path
 
@@ -42,7 +42,7 @@ def command(runs_dir: Path) -> int:
     A small replicated store with a planted bug runs in the simulator while links are cut and servers are killed. Then
     the same test runs without the bug.
     """
-    bug = registry.bug(registry.system(DEMO.system), str(DEMO.bug))
+    bug = catalogue.bug(catalogue.system(DEMO.system), str(DEMO.bug))
     introduce(
         "A key-value store with a primary, a backup and a view service, and a planted bug.",
         bug.breaks,

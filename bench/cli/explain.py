@@ -11,15 +11,15 @@ from ...errors import RunDirectoryError, SplitbrainError
 from ...histories.store import load
 from ...reports.summary import Line, event_lines, finding_lines, headline, shrunk_lines, story_lines, violation_lines
 from ...reports.words import printable
-from .. import registry
+from ..definition import catalogue
+from ..definition.test import Test
 from ..directories.directory import Results, find_run, read_plan, read_recorded, read_results
 from ..directories.names import HISTORY, REPORT, RESULTS, SMALLEST
-from ..directories.writer import results_of
+from ..driving.preparation import resolve
 from ..exits import INVALID, of_grade
 from ..judging.stages import judging
-from ..preparation import resolve
+from ..keeper import results_of
 from ..run import Recording, run
-from ..test import Test
 from .common_options import runs_dir, shrinking
 from .json_output import Output, json_option, run_document
 from .terminal import explain_hint, reporter, show, shown_path, shrunk
@@ -64,7 +64,7 @@ def _results(path: Path, test: Test) -> Results:
         return results
     history = load(path / HISTORY)
     try:
-        checkers = registry.workload(test.workload).checkers if ":" in test.system else resolve(test)[1].checkers
+        checkers = catalogue.workload(test.workload).checkers if ":" in test.system else resolve(test)[1].checkers
     except SplitbrainError as error:
         click.echo(printable(f"warning: the evidence is shown only in the report: {error}"), err=True)
         return replace(results_of(results.record, history, []), cause="")

@@ -9,19 +9,19 @@ from msgspec.structs import replace
 
 from ...checkers.checker import Budget
 from ...errors import UsageError
-from ...histories import output_file
-from ...histories.units import SECOND
 from ...reports.summary import Line
-from .. import registry
+from ...support import output_file
+from ...support.units import SECOND
+from ..definition import catalogue
+from ..definition.test import Test
 from ..directories.directory import link_latest, place
-from ..driver import Progress
+from ..driving.driver import Progress
 from ..exits import INVALID, NOT_A_PASS, VALID
 from ..exploring.exploration import Plan, explore
 from ..exploring.problem import Bounds, Problem
 from ..exploring.traces import as_test, described
 from ..run import Recording
 from ..shrinking.emit import emitted
-from ..test import Test
 from .common_options import runs_dir
 from .option_types import length, number, size
 from .terminal import reporter, run_and_show, show, shown_path
@@ -105,7 +105,7 @@ def explore_and_show(usual: Test, options: dict[str, Any]) -> int:
     if file is not None and (file.exists() or not file.parent.is_dir()):
         raise UsageError(f"--emit-test {file}: choose a new file in a folder that exists")
     problem, plan = _planned(usual, options)
-    with reporter(f"exploring {registry.system(usual.system).name}") as progress:
+    with reporter(f"exploring {catalogue.system(usual.system).name}") as progress:
         progress(Progress("searching", 0, 0))
         explored = explore(problem, plan, lambda words: progress(Progress("searching", 0, 0, words)))
     show(list(described(problem, explored)))

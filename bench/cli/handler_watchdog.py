@@ -18,8 +18,8 @@ SAY, END = 5, 60
 """Seconds after which a handler that has not returned is named, and after which the run is interrupted."""
 
 SIMULATOR: Final = "bench.worlds.simulated.loop"
-SERVICES: Final = ".systems.services."
-THREADS: Final = "splitbrain.systems.services.threads"
+SERVICES: Final = ".bench.worlds.services."
+THREADS: Final = "splitbrain.bench.worlds.services.threads"
 
 
 def watch_handlers() -> None:

@@ -13,17 +13,17 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 import msgspec
 
-from ...histories.units import SECOND
+from ...reports.event_files import as_json
 from ...reports.story.story import Event, Story
 from ...reports.words import printable_json
+from ...support.units import SECOND
 from ..campaign.row import Row
 from ..campaign.tally import Tally
+from ..definition.test import Test
 from ..directories.directory import Results, read_results
 from ..directories.names import REPORT, SMALLEST
-from ..directories.writer import results_of
-from ..event_files import as_json
 from ..exits import of_grade
-from ..test import Test
+from ..keeper import results_of
 from .terminal import shown_path
 
 if TYPE_CHECKING:

@@ -12,16 +12,16 @@ from typing import Any, Final
 import click
 
 from ...errors import UsageError
-from ...histories import output_file
 from ...reports.summary import Line
+from ...support import output_file
 from ..campaign.pool import cores
+from ..definition.test import Test
 from ..directories.directory import link_latest
 from ..exits import INVALID, VALID
 from ..labs import grading, handouts
 from ..labs.grading import Exam, Mark
 from ..labs.lab import LABS, cases_of
 from ..labs.sources import read_sources
-from ..test import Test
 from .common_options import runs_dir
 from .explore import explore_and_show, search_options
 from .option_types import number

@@ -14,7 +14,7 @@ from ...nemesis.family import FAMILIES
 from ...nemesis.selection import PATTERNS
 from ...reports.words import printable
 from ...systems.system import System
-from .. import registry
+from ..definition import catalogue
 from ..directories.kept_runs import KeptRun, kept_runs
 from ..exits import SEVERITY, VALID
 from .common_options import runs_dir
@@ -69,8 +69,8 @@ def options(name: str) -> list[Document]:
 
     kind = ALIASES.get(name, name)
     client = client_named(kind) if kind in CLIENTS else None
-    system = client.system if client and not registry.bundled(name) else registry.system(name)
-    click.echo(f"Workloads (--workload NAME): {', '.join(registry.served(system))}\n")
+    system = client.system if client and not catalogue.bundled(name) else catalogue.system(name)
+    click.echo(f"Workloads (--workload NAME): {', '.join(catalogue.served(system))}\n")
     click.echo("Options (-o NAME=VALUE; the first value is the default)" if system.options else "No options")
     for option, values in system.options.items():
         running = options_of(client).get(option, ()) if client else values
@@ -88,7 +88,7 @@ def options(name: str) -> list[Document]:
 
 
 def workloads() -> Iterable[Sequence[str]]:
-    return ((name, registry.workload(name).summary) for name in registry.WORKLOADS)
+    return ((name, catalogue.workload(name).summary) for name in catalogue.WORKLOADS)
 
 
 def faults() -> Iterable[Sequence[str]]:
@@ -167,9 +167,9 @@ def bugs() -> list[Document]:
 
 def loaded() -> Iterator[tuple[str, System]]:
     """The systems with their names. One that cannot be loaded is reported; the others are still to be listed."""
-    for name in registry.system_names():
+    for name in catalogue.system_names():
         try:
-            yield name, registry.system(name)
+            yield name, catalogue.system(name)
         except UsageError as error:
             click.echo(printable(f"warning: {error}"), err=True)
 

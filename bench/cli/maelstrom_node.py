@@ -4,8 +4,8 @@ from pathlib import Path
 
 import click
 
-from .. import registry
-from ..worlds.maelstrom.bundled_node import serve
+from ..definition import catalogue
+from .bundled_node import serve
 
 
 @click.command()
@@ -18,8 +18,8 @@ from ..worlds.maelstrom.bundled_node import serve
 )
 def command(system: str, bug: str | None, directory: Path | None) -> int:
     """Serve as a node of Maelstrom on standard input and output: a server of SYSTEM, and clients of it."""
-    tested = registry.system(system)
+    tested = catalogue.system(system)
     if bug is not None:
-        registry.bug(tested, bug)
+        catalogue.bug(tested, bug)
     serve(tested, bug, directory)
     return 0

@@ -11,8 +11,8 @@ from types import FrameType
 from typing import Final
 
 from ...errors import ContractError, SplitbrainError
+from ...support.interrupts import PRESSES
 from ..exits import BAD_INPUT, NOT_A_PASS, OWN_ERROR
-from ..interrupts import PRESSES
 from .commands import dispatch
 from .output import echo
 
@@ -33,7 +33,7 @@ def run(arguments: Sequence[str]) -> int:
     except KeyboardInterrupt:
         return _fail("interrupted", NOT_A_PASS)
     except OSError as error:
-        from ..crash import OUT_OF_FILES, out_of_files
+        from ..worlds.crash import OUT_OF_FILES, out_of_files
 
         if out_of_files(error):
             return _fail(OUT_OF_FILES, BAD_INPUT)

@@ -5,7 +5,7 @@ from typing import Any, TypeVar
 
 import click
 
-from ...histories.units import UNITS, nanoseconds
+from ...support.units import UNITS, nanoseconds
 
 F = TypeVar("F", bound=Callable[..., Any])
 

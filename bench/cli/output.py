@@ -3,7 +3,7 @@
 import sys
 from contextlib import suppress
 
-from ...histories.standard_output import lost
+from ...support.standard_output import lost
 from ..exits import BAD_INPUT, worst
 
 

@@ -7,10 +7,10 @@ from typing import Final
 import click
 
 from ...errors import UsageError
-from ...histories.units import SECOND
+from ...support.units import SECOND
 from ...systems.running.description import cluster_of
 from ...systems.running.names import is_cluster
-from ..probe import Probe
+from ..definition.probe import Probe
 from .common_options import draw_seed, runs_dir
 from .option_types import length, number
 from .run import run_one

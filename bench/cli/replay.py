@@ -9,13 +9,13 @@ import click
 
 from ...checkers.checker import Budget
 from ...errors import UsageError
+from ...reports.event_files import opened
 from ...reports.record import RunRecord
 from ...reports.words import printable
 from ..directories.directory import find_run, place, read_plan, read_record, read_recorded, unknown_fields
 from ..directories.names import EVENTS, TEST
 from ..directories.provenance import differences
-from ..event_files import opened
-from ..preparation import recorded_now, resolve
+from ..driving.preparation import recorded_now, resolve
 from ..run import Recording
 from .common_options import budget, runs_dir
 from .json_output import Output, json_option, result_document

@@ -14,6 +14,7 @@ from ...checkers.checker import Budget
 from ...errors import ContractError
 from ...reports.summary import TONES, Line
 from ...reports.words import printable
+from ...support.interrupts import PRESSES
 from ..campaign.in_process import Here
 from ..campaign.job import Job
 from ..campaign.loop import work_off
@@ -21,12 +22,11 @@ from ..campaign.plan import Plan
 from ..campaign.pool import Pool, cores
 from ..campaign.row import NOT_STARTED, Row
 from ..campaign.tally import Tally
+from ..definition.catalogue import SYSTEMS
+from ..definition.test import Test
 from ..directories.directory import link_latest, place
 from ..exits import INVALID, NOT_A_PASS, worst
-from ..interrupts import PRESSES
-from ..registry import SYSTEMS
 from ..run import Progress, RunResult
-from ..test import Test
 from .common_options import draw_seed, runs_dir, shrinking
 from .explain import explain_run
 from .json_output import Document, Output, json_option, result_document, tally_document

@@ -11,11 +11,11 @@ from msgspec.structs import replace
 from ...checkers.checker import Budget
 from ...errors import UsageError
 from ...systems.database import programs_of
-from .. import arguments, registry
-from ..arguments import Option
 from ..campaign.job import Job
-from ..preparation import deploy, families, resolve, scheduled
-from ..test import OPTIONS, Test
+from ..definition import arguments, catalogue
+from ..definition.arguments import Option
+from ..definition.test import OPTIONS, Test
+from ..driving.preparation import deploy, families, resolve, scheduled
 from .common_options import budget, hosts
 from .option_types import length, number
 
@@ -34,13 +34,13 @@ class Requested:
 
     def test(self, system: str, seed: int) -> Test:
         """The test of that system and seed. Raises UsageError, ContractError if there can be none."""
-        tested = registry.system(system)
+        tested = catalogue.system(system)
         fields = {name: value for name, value in self.fields.items() if value not in (None, ())}
         options = fields.pop("options", ())
         options += () if self.availability is None else (f"availability={self.availability}",)
         programs = (tested.program,) if tested.database is None else tuple(programs_of(tested.database))
         test = Test(
-            system=registry.canonical(system),
+            system=catalogue.canonical(system),
             seed=seed,
             options=tuple(sorted(_pair(text) for text in options)),
             binaries=tuple(sorted(_pair(text, next(iter(programs), "")) for text in fields.pop("binaries", ()))),

@@ -6,22 +6,22 @@ import click
 
 from ...checkers.checker import Budget
 from ...errors import UsageError
-from ...histories import output_file
 from ...histories.store import load, save
+from ...reports.cause import cause
 from ...reports.explain import explain
 from ...reports.judged_run import reduction
 from ...reports.summary import Line
-from ..campaign.cause import cause
+from ...support import output_file
+from ..definition.test import Test
 from ..directories.directory import HISTORY, find_run, link_latest, place, read_plan, read_recorded
-from ..driver import Progress
+from ..driving.driver import Progress
+from ..driving.preparation import plan_of, resolve
 from ..exits import INVALID
 from ..judging.stages import judging
-from ..preparation import plan_of, resolve
 from ..run import Recording, RunResult, run
 from ..shrinking.emit import emitted
 from ..shrinking.history import smallest
 from ..shrinking.search import shrink
-from ..test import Test
 from .common_options import budget, runs_dir
 from .json_output import Output, json_option, path_of, result_document
 from .terminal import reporter, run_and_show, show, shown_path

@@ -6,8 +6,8 @@ from typing import Final
 import click
 
 from ...errors import UsageError
-from ...histories import output_file
 from ...reports.words import printable
+from ...support import output_file
 from ..directories.directory import explained
 
 GUIDE: Final = Path(__file__).parents[1] / "templates" / "SKILL.md"

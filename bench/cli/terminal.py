@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING
 
 from ...checkers.checker import Budget
 from ...errors import SplitbrainError
-from ...histories.units import SECOND
 from ...reports.summary import STYLES, Line, details, headline, paint
 from ...reports.words import counted, printable
+from ...support.units import SECOND
 from .output import echo
 
 if TYPE_CHECKING:
@@ -23,8 +23,8 @@ if TYPE_CHECKING:
 
     from ...reports.judged_run import JudgedRun
     from ...reports.record import RunRecord
+    from ..definition.test import Test
     from ..run import Progress, Recording, RunResult
-    from ..test import Test
 
 PLAIN_EVERY, LIVE_EVERY = 1.0, 0.1
 """Seconds between two lines of progress where stderr is a file, and between two updates where it is a terminal."""

@@ -14,14 +14,14 @@ from ...errors import ContractError, UsageError
 from ...reports.summary import Line
 from ...reports.words import printable
 from ...systems.database import programs_of
+from ..campaign.versions import Tally, comparisons
+from ..definition.test import Test
 from ..directories.directory import find_run, place, read_checkers, read_plan, read_record, read_recorded
+from ..driving.preparation import resolve
+from ..driving.replay_command import command as command_of
 from ..exits import INVALID, NOT_A_PASS, VALID
-from ..preparation import resolve
-from ..replay_command import command as command_of
 from ..run import Recording, run
-from ..test import Test
-from ..versions import Tally, comparisons
-from ..worlds.external.programs import find, versions
+from ..worlds.databases.programs import find, versions
 from .common_options import budget, runs_dir
 from .option_types import number
 from .terminal import show, shown_path

@@ -27,16 +27,16 @@ from urllib.parse import quote
 import msgspec
 
 from ...errors import RunDirectoryError
-from ...histories import output_file
 from ...histories.formats.jsonl import to_header
 from ...histories.journal import FileJournal
 from ...nemesis.fault import Fault
+from ...reports.event_files import as_json, as_line
 from ...reports.record import RunRecord
 from ...reports.server_record import ServerRecord
 from ...reports.violation import Violation
 from ...reports.words import printable
-from ..event_files import as_json, as_line
-from ..test import Test, as_data, run_id
+from ...support import output_file
+from ..definition.test import Test, as_data, run_id
 from .kept_runs import decoded
 from .names import FAULTS, SERVERS, TEST
 from .names import HISTORY as HISTORY

@@ -10,7 +10,7 @@ from ...checkers.models.model import ANY, Model
 from ...checkers.models.values import canonical
 from ...histories.event import Invocation
 from ...histories.operation import Operation
-from ..actions import Completed
+from ..worlds.actions import Completed
 
 
 class Configuration(NamedTuple):

@@ -8,12 +8,12 @@ from msgspec.structs import replace
 from ...errors import ContractError
 from ...histories.event import Invocation
 from ...systems.system import Monitor
-from ..actions import Completed, InvariantBroken
-from ..generators import Request
+from ..definition.generators import Request
+from ..definition.moves import Move
+from ..worlds.actions import Completed, InvariantBroken
 from ..worlds.nodes.host import Host
 from ..worlds.nodes.links import Link, NetworkProfile
 from ..worlds.simulated.log import EventLog
-from ..worlds.simulated.moves import Move
 from ..worlds.simulated.steering import Envelope, Steering
 from .configurations import Configurations
 from .problem import LINEARIZABLE, Problem

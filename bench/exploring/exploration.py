@@ -9,8 +9,8 @@ from typing import Final, Literal
 from msgspec import structs
 
 from ...errors import UsageError
-from ...histories.garbage_collection import rare_collections
-from ...histories.units import MILLISECOND
+from ...support.garbage_collection import rare_collections
+from ...support.units import MILLISECOND
 from ...systems.random_streams import stream
 from ..worlds.nodes.guard import Guard
 from ..worlds.simulated.shared_state import Shared

@@ -4,7 +4,7 @@ import re
 from types import FunctionType
 
 from ...errors import UsageError
-from .. import registry
+from ..definition import catalogue
 from .space import Milestone
 
 
@@ -14,7 +14,7 @@ def milestone(text: str) -> Milestone:
         return lambda _, answered: answered >= int(count[1] or 1)
     if ":" not in text:
         return lambda nodes, _: any(node.role() == text for node in nodes.values())
-    function = registry.load(text, {}, "staged goal", FunctionType)
+    function = catalogue.load(text, {}, "staged goal", FunctionType)
 
     def holds(nodes: object, _: int) -> bool:
         try:

@@ -12,9 +12,9 @@ from ...errors import ContractError
 from ...histories.event import Invocation
 from ...systems.node import Node
 from ...systems.storage import Disk
-from ..actions import Completed
+from ..definition.moves import Move
+from ..worlds.actions import Completed
 from ..worlds.nodes.host import Host, Part, nested
-from ..worlds.simulated.moves import Move
 from ..worlds.simulated.steering import FRACTIONS, Envelope
 from .execution import perform, started
 from .fingerprints import fingerprint, pickled

@@ -10,10 +10,10 @@ from ...errors import UsageError
 from ...histories.value import to_key, to_value
 from ...systems.node import Node
 from ...systems.random_streams import stream
-from ..generators import Context, Request
-from ..preparation import deploy, resolve
-from ..test import Test
-from ..workloads.workload import Calls
+from ..definition.generators import Context, Request
+from ..definition.test import Test
+from ..definition.workload import Calls
+from ..driving.preparation import deploy, resolve
 
 LINEARIZABLE: Final = "linearizable"
 INVARIANTS: Final = "invariants"

@@ -10,8 +10,8 @@ from typing import Final, NamedTuple
 
 from ...histories.event import Invocation
 from ...systems.node import Node
-from ..generators import Request
-from ..worlds.simulated.moves import Move
+from ..definition.generators import Request
+from ..definition.moves import Move
 from ..worlds.simulated.steering import Envelope
 from .execution import Step, invocation
 from .judges import BROKEN, InvariantJudge, LinearizabilityJudge

@@ -5,12 +5,12 @@ from dataclasses import replace
 
 from msgspec import structs
 
-from ...histories.units import MILLISECOND, SECOND
 from ...nemesis.fault import Fault
 from ...reports.summary import Line
 from ...reports.words import counted, show
-from ..test import Test
-from ..worlds.simulated.moves import times
+from ...support.units import MILLISECOND, SECOND
+from ..definition.moves import times
+from ..definition.test import Test
 from .breadth_first import EXHAUSTED, STOPPED
 from .execution import CRASH, Execution, Step
 from .exploration import Explored

@@ -10,7 +10,7 @@ from random import Random
 from typing import Final
 
 from ...nemesis.cluster import PRIMARY_ROLES
-from ..worlds.simulated.moves import Move
+from ..definition.moves import Move
 from ..worlds.simulated.steering import Envelope
 from .execution import Execution, Step
 from .problem import Bounds

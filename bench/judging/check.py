@@ -10,7 +10,7 @@ from ...checkers.models.catalogue import model_of, named
 from ...checkers.verdict import Validity, Verdict
 from ...histories.argument_errors import as_history, mistaken
 from ...histories.history import History
-from .judge import Asked, Checked, judge
+from .judge import Asked, CheckResult, judge
 from .stages import EVIDENCE
 
 
@@ -54,7 +54,7 @@ def _given(history: object) -> str | History:
     return history
 
 
-def _verdict(checked: Checked) -> Verdict:
+def _verdict(checked: CheckResult) -> Verdict:
     """The verdicts of all checkers, and what else is known, as one verdict.
 
     A history that proves nothing is valid, for it allows what may have happened, unless nothing may have.

@@ -21,10 +21,10 @@ from ..directories.names import HISTORY, TEST
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from ..workloads.workload import Workload
+    from ..definition.workload import Workload
 
 
-class Judges(Struct, frozen=True):
+class CheckerChoice(Struct, frozen=True):
     """The checkers of a history, which is in the words of the `model` if there is one.
 
     `notes` say what was taken for granted. `guessed`: nobody said what the history is. `from_run`: its run did, and an
@@ -41,7 +41,7 @@ class Judges(Struct, frozen=True):
 
 def judges(
     history: History, chosen: Model | Checker | None, engine: str | None = None, reading: Reading | None = None
-) -> Judges:
+) -> CheckerChoice:
     """The checkers that the user chose, else one that fits the operations. Raises NoModelError if none does."""
     guessed = chosen is None
     if chosen is None and engine is None and transactions.are_transactions(history):
@@ -53,14 +53,14 @@ def judges(
 
         chosen = named("unique-ids") if functions(history) == {"generate"} else recorded(history, reading)
     if not isinstance(chosen, Model):
-        return Judges(history, (chosen,), guessed=guessed)
+        return CheckerChoice(history, (chosen,), guessed=guessed)
     adapted = chosen.adapt(chosen, history)
-    return Judges(adapted.history, (linearizable(adapted.model, engine),), chosen, adapted.notes, guessed)
+    return CheckerChoice(adapted.history, (linearizable(adapted.model, engine),), chosen, adapted.notes, guessed)
 
 
-def judges_of_workload(history: History, workload: "Workload", engine: str | None = None) -> Judges:
+def judges_of_workload(history: History, workload: "Workload", engine: str | None = None) -> CheckerChoice:
     """The checkers of a workload."""
-    return Judges(history, tuple(_with_engine(each, engine) for each in workload.checkers), from_run=True)
+    return CheckerChoice(history, tuple(_with_engine(each, engine) for each in workload.checkers), from_run=True)
 
 
 def _with_engine(checker: Checker, engine: str | None) -> Checker:
@@ -78,10 +78,10 @@ def run_of(file: str) -> "Path | None":
     return Path(folder)
 
 
-def judges_of_run(history: History, run: "Path", engine: str | None = None) -> Judges:
+def judges_of_run(history: History, run: "Path", engine: str | None = None) -> CheckerChoice:
     """The checkers of the workload of a run. What is not bundled is not imported: then it is as if nobody knew."""
+    from ..definition.catalogue import WORKLOADS, bundled, system, workload
     from ..directories.directory import read_checkers, read_recorded
-    from ..registry import WORKLOADS, bundled, system, workload
 
     try:
         test = read_recorded(run).test
@@ -99,7 +99,7 @@ def judges_of_run(history: History, run: "Path", engine: str | None = None) -> J
     )
 
 
-def _guessed(history: History, engine: str | None, why: str) -> Judges:
+def _guessed(history: History, engine: str | None, why: str) -> CheckerChoice:
     found = judges(history, None, engine)
     return replace(found, notes=(why, *found.notes))
 

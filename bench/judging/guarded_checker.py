@@ -7,7 +7,7 @@ from ...checkers.checker import Budget, Checker, stages
 from ...checkers.verdict import Validity, Verdict
 from ...errors import SplitbrainError
 from ...histories.history import History
-from ..crash import line_of
+from ...support.tracebacks import line_of
 
 
 @dataclass(frozen=True)

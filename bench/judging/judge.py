@@ -19,15 +19,15 @@ from ...errors import ContractError, HistoryError
 from ...histories.history import History
 from ...histories.reading import Options, Reading, parse, word
 from ..directories.names import HISTORY
-from .checker_choice import Judges, judges, judges_of_run, judges_of_workload, run_of
+from .checker_choice import CheckerChoice, judges, judges_of_run, judges_of_workload, run_of
 from .grades import grade_broken, grade_history
-from .stages import Judged, judging
+from .stages import Verdicts, judging
 
 if TYPE_CHECKING:
     from pathlib import Path
 
     from ...reports.record import Grade, RunRecord
-    from ..workloads.workload import Workload
+    from ..definition.workload import Workload
     from .readings import Alternative
 
 
@@ -49,13 +49,13 @@ class Asked(Struct, frozen=True):
         return {**parse(self.fields, self.answers), **{("f", f): ours for f, ours in self.names.items()}}
 
 
-class Checked(Struct, frozen=True, dict=True):
+class CheckResult(Struct, frozen=True, dict=True):
     """One history, judged as far as `judged` says. `record` is what was kept of its run, if it is from one."""
 
     path: str
     history: History
-    judges: Judges
-    judged: Judged
+    judges: CheckerChoice
+    judged: Verdicts
     budget: Budget
     record: "RunRecord | None" = None
     reading: Reading | None = None
@@ -129,7 +129,7 @@ class Checked(Struct, frozen=True, dict=True):
         return lints(self.history)
 
 
-def judge(given: str | History, asked: Asked, budget: Budget, name: str = "") -> Iterator[Checked]:
+def judge(given: str | History, asked: Asked, budget: Budget, name: str = "") -> Iterator[CheckResult]:
     """Judge a history, or the one at a path. The first comes when it is decided, and more when more is known.
 
     It is called by its name, else by its path. Raises HistoryError for what cannot be read or what the model named does
@@ -145,12 +145,19 @@ def judge(given: str | History, asked: Asked, budget: Budget, name: str = "") ->
     if given.reading is None or not given.reading.questions:
         yield from _stages(given, asked, budget, name, run)
         return
-    from .readings import compare
+    from .readings import ReadingGrade, compare
 
-    found = compare(given, lambda each, left: next(_stages(each, asked, left, name, run)), budget)
+    def graded(read: History, left: Budget) -> ReadingGrade:
+        checked = next(_stages(read, asked, left, name, run))
+        has_model = checked.verdicts[0].details.get("model", "") is not None
+        return ReadingGrade(checked.grade, has_model, checked.judged.interrupted)
+
+    found = compare(given, graded, budget)
     if found.alternatives:
-        undecided = Judged((_undecided(found.sentence),))
-        yield Checked(name, given, Judges(given, ()), undecided, budget, None, given.reading, found.alternatives)
+        undecided = Verdicts((_undecided(found.sentence),))
+        yield CheckResult(
+            name, given, CheckerChoice(given, ()), undecided, budget, None, given.reading, found.alternatives
+        )
         return
     for checked in _stages(given, asked, budget, name, run):
         yield replace(checked, agreement=found.sentence)
@@ -173,7 +180,7 @@ def _read_for(model: Model, history: History) -> History:
     return history.reread(options) if options else history
 
 
-def _stages(given: History, asked: Asked, budget: Budget, name: str, run: "Path | None") -> Iterator[Checked]:
+def _stages(given: History, asked: Asked, budget: Budget, name: str, run: "Path | None") -> Iterator[CheckResult]:
     """Judge one reading of a history."""
     reading = given.reading
     if run is None and asked.workload is None:
@@ -196,21 +203,21 @@ def _stages(given: History, asked: Asked, budget: Budget, name: str, run: "Path 
             assert run is not None, "there is a workload otherwise"
             by = judges_of_run(history, run, asked.engine)
     except NoModelError as why:
-        by = Judges(history, ())
-        yield Checked(name, history, by, Judged((_undecided(str(why)),)), budget, record, reading)
+        by = CheckerChoice(history, ())
+        yield CheckResult(name, history, by, Verdicts((_undecided(str(why)),)), budget, record, reading)
         return
     for judged in _judged(by, budget):
-        yield Checked(name, history, by, judged, budget, record, reading)
+        yield CheckResult(name, history, by, judged, budget, record, reading)
 
 
-def _judged(by: Judges, budget: Budget) -> Iterator[Judged]:
+def _judged(by: CheckerChoice, budget: Budget) -> Iterator[Verdicts]:
     try:
         yield from judging(by.history, by.checkers, budget, answers_are_judged=by.from_run)
     except HistoryError as error:
         if not by.guessed:
             raise
         # Nobody said that this is what the history is.
-        yield Judged(
+        yield Verdicts(
             (_undecided(f"it is no {by.model.name if by.model else 'known history'}, {error.reason}: {ADVICE}"),)
         )
     except (AttributeError, TypeError, ValueError) as error:

@@ -6,7 +6,7 @@ from ...checkers.checker import Checker, StreamedChecker
 from ...errors import UsageError
 from ...histories.event import Event
 from ...reports.words import show
-from ..actions import InvariantBroken, Report
+from ..worlds.actions import InvariantBroken, Report
 
 
 class Watch:

@@ -4,7 +4,7 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from time import monotonic
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from msgspec import Struct
 
@@ -12,9 +12,6 @@ from ...checkers.checker import Budget
 from ...errors import HistoryError
 from ...histories.history import History
 from ...histories.reading import Options, Question, command_line
-
-if TYPE_CHECKING:
-    from .judge import Checked
 
 MOST: Final = 100
 """How many readings of one file are judged."""
@@ -35,7 +32,15 @@ class Comparison(Struct, frozen=True):
     alternatives: tuple[Alternative, ...] = ()
 
 
-class _Judged(Struct, frozen=True):
+class ReadingGrade(Struct, frozen=True):
+    """The result of judging one reading."""
+
+    grade: str
+    has_model: bool
+    interrupted: bool
+
+
+class _GradedReading(Struct, frozen=True):
     """One reading. Its `questions` are those that its `options` leave open; `grade` is empty if no model fits it."""
 
     options: Options
@@ -52,9 +57,9 @@ class _Fork(Struct, frozen=True):
     """A question of the first reading, with a reading for each answer. Further questions may follow from an answer."""
 
     subject: str
-    branches: dict[str, _Judged]
+    branches: dict[str, _GradedReading]
 
-    def shown(self, beginning: str, instead: dict[str, _Judged]) -> Comparison:
+    def shown(self, beginning: str, instead: dict[str, _GradedReading]) -> Comparison:
         branches = (self.branches | instead).items()
         found = (
             Alternative(label, each.grade or "unknown", command_line(each.answering())) for label, each in branches
@@ -62,24 +67,23 @@ class _Fork(Struct, frozen=True):
         return Comparison(f"{beginning} {self.subject}:", tuple(found))
 
 
-def compare(history: History, judge: "Callable[[History, Budget], Checked]", budget: Budget) -> Comparison:
+def compare(history: History, judge: Callable[[History, Budget], ReadingGrade], budget: Budget) -> Comparison:
     """Judge the readings, those with the fewest other choices first, until two disagree. They share the time limit."""
     end = None if budget.seconds is None else monotonic() + budget.seconds
 
-    def judged(options: Options) -> _Judged:
+    def judged(options: Options) -> _GradedReading:
         try:
             read = history.reread(options) if options and history.reread else history
             checked = judge(read, budget if end is None else replace(budget, seconds=max(end - monotonic(), 0.001)))
         except HistoryError:  # the file does not allow this reading
-            return _Judged(options, () if options or not history.reading else history.reading.questions, "")
-        if checked.judged.interrupted:
+            return _GradedReading(options, () if options or not history.reading else history.reading.questions, "")
+        if checked.interrupted:
             raise KeyboardInterrupt
-        has_model = checked.verdicts[0].details.get("model", "") is not None
         questions = read.reading.questions if read.reading else ()
-        return _Judged(options, questions, checked.grade if has_model else "")
+        return _GradedReading(options, questions, checked.grade if checked.has_model else "")
 
     first = judged({})
-    waiting, count = deque[tuple[_Judged, _Fork | None, str]]([(first, None, "")]), 1
+    waiting, count = deque[tuple[_GradedReading, _Fork | None, str]]([(first, None, "")]), 1
     while waiting:
         parent, origin, branch = waiting.popleft()
         for place, question in enumerate(parent.questions):

@@ -14,7 +14,7 @@ from ...checkers.checker import Budget, Checker, stages
 from ...checkers.verdict import Validity, Verdict
 from ...errors import AnswerError
 from ...histories.history import History
-from ..interrupts import PRESSES
+from ...support.interrupts import PRESSES
 from .grades import grade_verdicts
 
 if TYPE_CHECKING:
@@ -24,7 +24,7 @@ EVIDENCE: Final = "looking for evidence"
 BEYOND: Final = "looking for weaker guarantees"
 
 
-class Judged(Struct, frozen=True):
+class Verdicts(Struct, frozen=True):
     """What is known of a history so far: a verdict of each checker, and the weaker guarantees that it still meets.
 
     `next` says what is being looked for until the next one comes, in words; "" in the last one. `interrupted` says that
@@ -39,7 +39,7 @@ class Judged(Struct, frozen=True):
 
 def judging(
     history: History, checkers: Sequence[Checker], budget: Budget, *, answers_are_judged: bool = False
-) -> Iterator[Judged]:
+) -> Iterator[Verdicts]:
     """Judge the history. Each that is given says more than the one before, and replaces it.
 
     The first comes when every checker has decided. No validity changes after it, and Ctrl-C only ends the search for
@@ -53,22 +53,22 @@ def judging(
     staged = [(_answers_judged if answers_are_judged else stages)(checker, history, budget) for checker in checkers]
     verdicts = [next(each) for each in staged]
     if all(verdict.validity is not Validity.INVALID for verdict in verdicts):
-        yield Judged(tuple(verdicts))
+        yield Verdicts(tuple(verdicts))
         return
-    yield Judged(tuple(verdicts), next=EVIDENCE)
+    yield Verdicts(tuple(verdicts), next=EVIDENCE)
     try:
         PRESSES.hear()  # what came while the verdict was shown
         for place, each in enumerate(staged):
             for verdict in each:
                 verdicts[place] = verdict
-        yield Judged(tuple(verdicts), next=BEYOND)
+        yield Verdicts(tuple(verdicts), next=BEYOND)
         PRESSES.hear()
         left = None if budget.seconds is None else max(0.0, begun + budget.seconds - monotonic())
         graded = grade_verdicts(history, checkers, verdicts, replace(budget, seconds=left))
     except KeyboardInterrupt:
-        yield Judged(tuple(verdicts), interrupted=True)
+        yield Verdicts(tuple(verdicts), interrupted=True)
     else:
-        yield Judged(tuple(verdicts), graded)
+        yield Verdicts(tuple(verdicts), graded)
 
 
 def _answers_judged(checker: Checker, history: History, budget: Budget) -> Iterator[Verdict]:

@@ -14,10 +14,11 @@ import msgspec
 
 from ...errors import ContractError, RunDirectoryError, UsageError, WorldError
 from ...reports.violation import violation_of
-from ..crash import line_of, sentence_of
+from ...support.tracebacks import line_of
+from ..definition.test import Test
 from ..directories.directory import REPORT, place
 from ..run import Recording, RunResult, run
-from ..test import Test
+from ..worlds.crash import sentence_of
 from .lab import PUBLIC_SEEDS, Case, cases_in, cases_of
 
 FORMAT: Final = 1

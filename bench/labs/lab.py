@@ -11,10 +11,10 @@ from ...checkers.checker import Budget, Checker
 from ...checkers.verdict import Validity, Verdict
 from ...errors import UsageError
 from ...histories.history import History
-from .. import registry
-from ..generators import Each
-from ..test import Test
-from ..workloads.workload import Calls, Workload
+from ..definition import catalogue
+from ..definition.generators import Each
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload
 from .scenario import Scenario, play
 
 LABS: Final = ("ping_pong", "exactly_once", "primary_backup", "paxos", "raft", "sharded", "transactions")
@@ -66,7 +66,7 @@ class Case(Workload):
 
 def case(part: Part, points: int, *, servers: int | None = None, clients: int = 2) -> Callable[[Script], Case]:
     """Make a case of a function that takes a `Scenario`. Its docstring must state all that it demands."""
-    checkers: tuple[Checker, ...] = registry.workload(part.workload).checkers if part.workload else (_ByScript(),)
+    checkers: tuple[Checker, ...] = catalogue.workload(part.workload).checkers if part.workload else (_ByScript(),)
     return lambda script: Case(
         name=script.__name__,
         summary=" ".join((script.__doc__ or "").split()),

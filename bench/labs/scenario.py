@@ -9,17 +9,17 @@ from ...checkers.models.values import same, show
 from ...errors import UsageError
 from ...histories.event import Invocation
 from ...histories.operation import Value
-from ...histories.units import MILLISECOND
 from ...nemesis.family import Family
 from ...nemesis.fault import Fault, Trigger, Unit
 from ...nemesis.topology import split
 from ...reports.violation import HANDOUT
 from ...reports.words import counted
+from ...support.units import MILLISECOND
 from ...systems.random_streams import stream
-from ..actions import Action, Arm, Completed, Inject, InvariantBroken, Invoke, Undo
-from ..generators import Request
-from ..runner import Runner
-from ..test import Test
+from ..definition.generators import Request
+from ..definition.test import Test
+from ..driving.runner import Runner
+from ..worlds.actions import Action, Arm, Completed, Inject, InvariantBroken, Invoke, Undo
 from ..worlds.simulated.world import Simulation
 from ..worlds.world import World
 

@@ -11,7 +11,7 @@ from typing import Final
 
 import msgspec
 
-from ..campaign.cause import alike
+from ...reports.cause import alike
 from ..campaign.page import PAGE
 from ..campaign.row import Row
 from ..campaign.store import ROWS

@@ -5,14 +5,14 @@ from collections.abc import Iterator
 from textwrap import wrap
 from typing import Any, Final
 
-from ...histories.units import MILLISECOND
 from ...nemesis.fault import Fault, Trigger
 from ...reports.explain import explain
 from ...reports.words import printable
-from ..generators import Request
-from ..registry import canonical, is_solution, system_names
+from ...support.units import MILLISECOND
+from ..definition.catalogue import canonical, is_solution, system_names
+from ..definition.generators import Request
+from ..definition.test import Test
 from ..run import RunResult
-from ..test import Test
 from .layout import Bracketed, Code, folded, joined
 
 LEFT_OUT: Final = ("system", "workload", "seed", "schedule", "requests")

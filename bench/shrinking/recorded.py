@@ -5,13 +5,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from msgspec.structs import replace
 
 from ...histories.operation import Operation
-from ...histories.units import MILLISECOND
 from ...nemesis.fault import Effect, Fault
+from ...support.units import MILLISECOND
 from ...systems.random_streams import stream
-from ..generators import Request
-from ..preparation import resolve
+from ..definition.generators import Request
+from ..definition.test import Test
+from ..driving.preparation import resolve
 from ..run import RunResult
-from ..test import Test
 
 
 def chosen(result: RunResult, plan: Sequence[Fault]) -> Iterator[Test]:

@@ -9,9 +9,9 @@ from msgspec.structs import replace
 from ...checkers.checker import Budget
 from ...errors import SplitbrainError
 from ...nemesis.fault import Fault
-from ..preparation import resolve
+from ..definition.test import Test
+from ..driving.preparation import resolve
 from ..run import RunResult, run
-from ..test import Test
 from .recorded import chosen
 from .steps import FINE, LARGE, SMALL, Proposals, Step, earlier_end, fewer_faults, later_begin, timed_faults
 

@@ -8,14 +8,14 @@ from pathlib import Path
 from time import process_time
 from typing import Final
 
-from ...histories import output_file
+from ...reports.cause import cause
 from ...reports.judged_run import JudgedRun
 from ...reports.page import render
-from ..campaign.cause import cause
+from ...support import output_file
 from ..directories.directory import explained, read_plan, read_servers
 from ..directories.names import REPORT, SMALLEST
-from ..driver import Progress
-from ..preparation import plan_of
+from ..driving.driver import Progress
+from ..driving.preparation import plan_of
 from ..run import Recording, RunResult, run
 from .search import shrink
 

@@ -18,11 +18,11 @@ from msgspec.structs import replace
 
 from ...errors import SplitbrainError
 from ...histories.operation import Value
-from ...histories.units import MILLISECOND
 from ...nemesis.fault import Effect, Fault, Trigger
-from ..generators import Request
-from ..preparation import deploy, resolve
-from ..test import Test
+from ...support.units import MILLISECOND
+from ..definition.generators import Request
+from ..definition.test import Test
+from ..driving.preparation import deploy, resolve
 
 T = TypeVar("T")
 Proposals: TypeAlias = Generator[Test, bool, None]

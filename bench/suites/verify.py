@@ -10,16 +10,16 @@ from unittest import SkipTest
 
 from ...errors import RunDirectoryError, SplitbrainError
 from ...nemesis.effects import sentence
+from ...reports.cause import cause
 from ...reports.explain import explain
 from ...reports.summary import headline
 from ...reports.words import printable
-from ..campaign.cause import cause
+from ..definition.test import Arguments, Test
 from ..directories.directory import place
-from ..preparation import plan_of
+from ..driving.preparation import plan_of
 from ..run import Recording, RunResult, run
 from ..shrinking.emit import subject
 from ..shrinking.search import shrink
-from ..test import Arguments, Test
 
 if TYPE_CHECKING:
     pass

@@ -4,9 +4,9 @@ import random
 
 from ...checkers.linearizability import linearizable
 from ...checkers.models.bank import bank
-from ..generators import Mix, Repeat, Request
-from ..test import Test
-from .workload import Calls, Workload
+from ..definition.generators import Mix, Repeat, Request
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload
 
 ACCOUNTS = 6
 BALANCE = 10

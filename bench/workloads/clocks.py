@@ -6,10 +6,10 @@ from itertools import count
 from ...checkers.causal_order import causal_order
 from ...checkers.clocks import clock_bounds, clocks_together
 from ...checkers.convergence import converged_set
-from ...histories.units import SECOND
-from ..generators import Mix, Repeat, Request
-from ..test import Test
-from .workload import Calls, Workload
+from ...support.units import SECOND
+from ..definition.generators import Mix, Repeat, Request
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload
 
 SETTLE = 3 * SECOND
 """How long processes have to tell each other everything once the faults are over."""

@@ -12,8 +12,8 @@ from typing import Any, Final, cast
 
 from ...histories.event import Completion
 from ...histories.operation import Value
-from ...histories.units import SECOND
-from ..generators import DONE, Context, Request, Step, Update, Wait
+from ...support.units import SECOND
+from ..definition.generators import DONE, Context, Request, Step, Update, Wait
 
 START, ASK = 0.1, 0.1
 """How often a client reads a log from its beginning, and from where it was committed."""

@@ -8,10 +8,10 @@ from ...checkers.causal import causal, causal_per_key
 from ...checkers.convergence import converged_register
 from ...checkers.read_committed import read_committed
 from ...histories.operation import Value
-from ...histories.units import SECOND
-from ..generators import Mix, PerKey, Repeat, Request
-from ..test import Test
-from .workload import Calls, Workload, key_names
+from ...support.units import SECOND
+from ..definition.generators import Mix, PerKey, Repeat, Request
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload, key_names
 
 SETTLE = 4 * SECOND
 """How long servers have to tell each other everything once the faults are over."""

@@ -8,11 +8,11 @@ from itertools import count, cycle
 from ...checkers.convergence import converged_counter, converged_set
 from ...checkers.logs import log
 from ...checkers.unique_ids import unique_ids
-from ...histories.units import MILLISECOND, SECOND
+from ...support.units import MILLISECOND, SECOND
 from ...systems.maelstrom import names_of, settle, speaks
-from ..generators import Anybody, Mix, PerKey, Repeat, Request
-from ..test import Test
-from .workload import Calls, Workload, key_names
+from ..definition.generators import Anybody, Mix, PerKey, Repeat, Request
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload, key_names
 
 SETTLE = 3 * SECOND
 """How long servers have to tell each other everything once the faults are over."""

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from ...checkers.linearizability import linearizable
 from ...checkers.models.model import Anomaly, Model, State, Step, unnamed
 from ...histories.operation import Operation
-from ..generators import Repeat, Request
-from ..test import Test
-from .workload import Calls, Workload
+from ..definition.generators import Repeat, Request
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload
 
 
 def step(state: State, operation: Operation) -> tuple[Step, ...]:

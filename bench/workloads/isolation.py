@@ -11,9 +11,9 @@ from random import Random
 from typing import Final, TypeAlias
 
 from ...checkers.transactions import EVERY, isolation
-from ..generators import Each, Repeat, Request
-from ..test import Test
-from .workload import Calls, Workload
+from ..definition.generators import Each, Repeat, Request
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload
 
 STEPS: Final = 4
 """The maximum number of steps in a random transaction."""

@@ -5,9 +5,9 @@ from itertools import count, cycle
 
 from ...checkers.linearizability import linearizable
 from ...checkers.models import kv
-from ..generators import Generator, Mix, PerKey, Repeat, Request
-from ..test import Test
-from .workload import Calls, Workload, key_names
+from ..definition.generators import Generator, Mix, PerKey, Repeat, Request
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload, key_names
 
 
 def calls(test: Test, random: random.Random) -> Calls:

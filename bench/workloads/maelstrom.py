@@ -7,14 +7,14 @@ from itertools import count, cycle
 from ...checkers.convergence import converged_counter
 from ...checkers.logs_in_parts import log_in_parts
 from ...systems.maelstrom import settle
-from ..generators import Generator, Mix, PerKey, Repeat, Request
-from ..test import Test
+from ..definition.generators import Generator, Mix, PerKey, Repeat, Request
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload, key_names
 from . import gossip, ping
 from .consumers import CaughtUp, Consumers
 from .isolation import APPEND, RW
 from .register import WORKLOAD as REGISTER
 from .register import CompareAndSet
-from .workload import Calls, Workload, key_names
 
 ABSENT = 0
 """What compare-and-sets expect of a register that was not seen with a value. It is written once at most."""

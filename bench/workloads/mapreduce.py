@@ -8,10 +8,10 @@ from ...checkers.findings import about
 from ...checkers.verdict import Validity, Verdict
 from ...histories.history import History
 from ...histories.operation import Operation, Value
-from ...histories.units import MILLISECOND
-from ..generators import Mix, Repeat, Request
-from ..test import Test
-from .workload import Calls, Workload
+from ...support.units import MILLISECOND
+from ..definition.generators import Mix, Repeat, Request
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload
 
 SENTENCES = (
     "the leader sends a message to every follower and waits until most of them have answered",

@@ -8,9 +8,9 @@ from ...checkers.findings import about
 from ...checkers.models.model import Model
 from ...checkers.verdict import Validity, Verdict
 from ...histories.history import History
-from ..generators import Repeat, Request
-from ..test import Test
-from .workload import Calls, Workload
+from ..definition.generators import Repeat, Request
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload
 
 
 class Echo:

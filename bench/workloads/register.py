@@ -8,9 +8,9 @@ from itertools import count, cycle
 from ...checkers.linearizability import linearizable
 from ...checkers.models import cas_register, register
 from ...histories.operation import Value
-from ..generators import Context, Generator, Mix, PerKey, Repeat, Request, Reserve, Step, Update
-from ..test import Test
-from .workload import Calls, Workload, key_names
+from ..definition.generators import Context, Generator, Mix, PerKey, Repeat, Request, Reserve, Step, Update
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload, key_names
 
 
 class CompareAndSet:

@@ -4,10 +4,10 @@ import random
 from itertools import count
 
 from ...checkers.sets import set_full
-from ...histories.units import SECOND
-from ..generators import Mix, Repeat, Request
-from ..test import Test
-from .workload import Calls, Workload
+from ...support.units import SECOND
+from ..definition.generators import Mix, Repeat, Request
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload
 
 SETTLE = 2 * SECOND
 

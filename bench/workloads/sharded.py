@@ -18,9 +18,9 @@ from ...histories.history import History
 from ...systems.sharded.configuration import SHARDS
 from ...systems.sharded.messages import NEWEST
 from ...systems.sharded.system import GROUPS
-from ..generators import Generator, Mix, PerKey, Repeat, Request
-from ..test import Test
-from .workload import Calls, Workload, key_names
+from ..definition.generators import Generator, Mix, PerKey, Repeat, Request
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload, key_names
 
 CONFIGURATION = "configuration"
 """The key of the orders to the shard master."""

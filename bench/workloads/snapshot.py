@@ -8,9 +8,9 @@ from ...checkers.verdict import Validity, Verdict
 from ...histories.history import History
 from ...histories.operation import Operation, Value
 from ...systems.snapshot.token_node import FIRST_TOKENS
-from ..generators import Repeat, Request
-from ..test import Test
-from .workload import Calls, Workload
+from ..definition.generators import Repeat, Request
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload
 
 
 class ConsistentCut:

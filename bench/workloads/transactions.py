@@ -6,10 +6,10 @@ from itertools import count
 from ...checkers.checker import Checker
 from ...checkers.linearizability import linearizable
 from ...checkers.models.transactions import transactions
-from ..generators import Mix, Repeat, Request
-from ..test import Test
+from ..definition.generators import Mix, Repeat, Request
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload, key_names
 from .sharded import OfModel, orders
-from .workload import Calls, Workload, key_names
 
 STRICTLY_SERIALIZABLE: Checker = OfModel(transactions(), linearizable(transactions()))
 """What judges the transactions. Nothing else depends on which checker that is."""

@@ -6,9 +6,9 @@ from itertools import count, cycle
 
 from ...checkers.linearizability import linearizable
 from ...checkers.models.versioned import versioned
-from ..generators import Context, Generator, Mix, PerKey, Repeat, Request, Step, Update
-from ..test import Test
-from .workload import Calls, Workload, key_names
+from ..definition.generators import Context, Generator, Mix, PerKey, Repeat, Request, Step, Update
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload, key_names
 
 
 class PutNext:

@@ -7,10 +7,10 @@ from typing import Final
 
 from ...checkers.watches import watches
 from ...errors import UsageError
-from ...histories.units import MILLISECOND, SECOND
-from ..generators import DONE, Context, Request, Reserve, Step, Update, Wait
-from ..test import Test
-from .workload import Calls, Workload, key_names
+from ...support.units import MILLISECOND, SECOND
+from ..definition.generators import DONE, Context, Request, Reserve, Step, Update, Wait
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload, key_names
 
 RECENT: Final = 30
 """Compactions aim at one of this many latest revisions. Watchers go back twice as far, so they meet compactions."""

@@ -1,15 +1,21 @@
-"""The base of all worlds: carries out the runner's actions (bench/actions.py) on nodes and faults."""
+"""The base of all worlds: carries out the runner's actions (bench/worlds/actions.py) on nodes and faults."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, Protocol, TypeVar
 
 from ...nemesis.fault import Effect
+from ...nemesis.injector import Controls, Faults
 from ...reports.record import Finding, Grade
 from ...reports.server_record import ServerRecord
-from ..actions import Action, Arm, Discard, Heal, Inject, Injected, Invoke, Report, Undo, Undone
-from .faults import Controls, Faults
+from .actions import Action, Arm, Discard, Heal, Inject, Injected, Invoke, Report, Reports, Undo, Undone
 
-C = TypeVar("C", bound=Controls[Any])
+
+class _Reporting(Controls[Any], Protocol):
+    @property
+    def reports(self) -> Reports: ...
+
+
+C = TypeVar("C", bound=_Reporting)
 
 
 class BaseWorld(Generic[C]):

@@ -11,9 +11,9 @@ from msgspec import Struct, structs
 
 from ...errors import HistoryError, UsageError
 from ...histories.column_functions import distinct, rows_with
-from ...histories.garbage_collection import without_collector
 from ...histories.history import History
 from ...histories.operation import Operation, Value
+from ...support.garbage_collection import without_collector
 from ..checker import Budget, Checker, Stream
 from ..models.catalogue import model_of
 from ..models.model import UNNAMED, Model
@@ -22,8 +22,8 @@ from ..verdict import Evidence, Validity, Verdict
 from .engines import choose, kernel
 from .engines.engine import EngineResult, InapplicableError
 from .in_columns import FIRST_LOOK, MORE, Known, from_columns
-from .judgement import Judgement
-from .remaining_budget import Clock
+from .key_verdict import KeyVerdict
+from .remaining_budget import Deadline
 
 REPORTED = 3
 """How many of the objects that are not linearizable get evidence."""
@@ -61,7 +61,7 @@ def linearizable(model: Model | str, engine: str | None = None) -> Checker:
     return _Linearizable(model_of(model), engine)
 
 
-def judge(model: Model, history: History, budget: Budget, engine: str | None = None) -> tuple[Judgement, ...]:
+def judge(model: Model, history: History, budget: Budget, engine: str | None = None) -> tuple[KeyVerdict, ...]:
     """Judge each object by itself, in the order of first use.
 
     Raises HistoryError for an operation that the model does not know, UsageError if the engine does not apply.
@@ -70,12 +70,12 @@ def judge(model: Model, history: History, budget: Budget, engine: str | None = N
     return judgements
 
 
-def _judged(model: Model, history: History, budget: Budget, engine: str | None) -> Iterator[tuple[Judgement, ...]]:
+def _judged(model: Model, history: History, budget: Budget, engine: str | None) -> Iterator[tuple[KeyVerdict, ...]]:
     """The judgements as soon as the verdict is certain; then, if an object is invalid, once more with evidence.
 
     The verdict comes first, since finding evidence may take longer, and people wait.
     """
-    clock = Clock(budget)
+    clock = Deadline(budget)
     known = from_columns(model, history, clock) if engine is None else Known()
     if known.is_all():
         with clock.stopped():
@@ -97,9 +97,9 @@ def _judged(model: Model, history: History, budget: Budget, engine: str | None) 
         _search_further(model, present, results, clock, engine)
     begin = history.span[0] if any(each.validity is Validity.UNKNOWN for each in results.values()) else 0
 
-    def judgements() -> tuple[Judgement, ...]:
+    def judgements() -> tuple[KeyVerdict, ...]:
         judged = {
-            key: Judgement(key, len(those), results[key], evidence.get(key), _reason(those, results[key], begin))
+            key: KeyVerdict(key, len(those), results[key], evidence.get(key), _reason(those, results[key], begin))
             for key, those in objects.items()
         }
         return tuple([known.valid.get(key) or judged[key] for key in known.keys or judged])
@@ -119,7 +119,7 @@ _UNTRIED = EngineResult(Validity.UNKNOWN, reason="the time was used up", engine=
 
 
 def _first_look(
-    model: Model, present: Mapping[Value, Sequence[Operation]], known: Known, clock: Clock, engine: str | None
+    model: Model, present: Mapping[Value, Sequence[Operation]], known: Known, clock: Deadline, engine: str | None
 ) -> dict[Value, EngineResult]:
     """A first look at each object, so that a hard one does not hide that another is invalid."""
     results: dict[Value, EngineResult] = {}
@@ -141,7 +141,7 @@ def _first_look(
 
 
 def _from_conflicts(
-    model: Model, objects: Mapping[Value, Sequence[Operation]], results: dict[Value, EngineResult], clock: Clock
+    model: Model, objects: Mapping[Value, Sequence[Operation]], results: dict[Value, EngineResult], clock: Deadline
 ) -> dict[Value, Evidence]:
     """Evidence for undecided objects that a few operations give away: they are decided then."""
     evidence: dict[Value, Evidence] = {}
@@ -167,7 +167,7 @@ def _search_further(
     model: Model,
     present: Mapping[Value, Sequence[Operation]],
     results: dict[Value, EngineResult],
-    clock: Clock,
+    clock: Deadline,
     engine: str | None,
 ) -> None:
     """Search those undecided with all of the budget, several at a time where native code lets them."""
@@ -236,7 +236,7 @@ def decide(
     return result
 
 
-def _evidence_near(model: Model, history: History, known: Known, clock: Clock) -> dict[Value, Evidence]:
+def _evidence_near(model: Model, history: History, known: Known, clock: Deadline) -> dict[Value, Evidence]:
     """Evidence for registers in columns, from few operations of a long history; nothing if these do not suffice."""
     from .evidence.local_search import culprit_in, evidence_near, is_read_and_written
 
@@ -245,7 +245,7 @@ def _evidence_near(model: Model, history: History, known: Known, clock: Clock) -
     clock = clock.share(_patience(clock.budget, sum(of.operations for _, of in known.invalid.values())))
     culprits = {key: culprit_in(history, register, clock) for key, (_, register) in [*known.invalid.items()][:LOCATED]}
 
-    def near(key: Value, share: Clock) -> Evidence | None:
+    def near(key: Value, share: Deadline) -> Evidence | None:
         result, register = known.invalid[key]
         return evidence_near(model, history, register, result, culprits[key], share)
 
@@ -259,7 +259,7 @@ def _add_evidence(
     present: Mapping[Value, Sequence[Operation]],
     results: Mapping[Value, EngineResult],
     evidence: dict[Value, Evidence],
-    clock: Clock,
+    clock: Deadline,
 ) -> None:
     """Evidence for those objects that went wrong first, of those that are looked at."""
     from .evidence.find import evidence_for
@@ -268,7 +268,7 @@ def _add_evidence(
     invalid = [key for key, result in results.items() if result.validity is Validity.INVALID and key not in evidence]
     culprits = {key: _culprit(model, present[key], results[key], clock) for key in invalid[:LOCATED]}
 
-    def whole(key: Value, share: Clock) -> Evidence | None:
+    def whole(key: Value, share: Deadline) -> Evidence | None:
         return evidence_for(model, objects[key], results[key], culprits[key], share)
 
     evidence |= _first_evidence(culprits, whole, REPORTED - len(evidence), clock)
@@ -276,9 +276,9 @@ def _add_evidence(
 
 def _first_evidence(
     culprits: Mapping[Value, Operation | None],
-    find: Callable[[Value, Clock], Evidence | None],
+    find: Callable[[Value, Deadline], Evidence | None],
     most: int,
-    clock: Clock,
+    clock: Deadline,
 ) -> dict[Value, Evidence]:
     """Evidence for those objects that went wrong first."""
     evidence: dict[Value, Evidence] = {}
@@ -301,7 +301,7 @@ def _culprit(
     model: Model,
     present: Sequence[Operation],
     result: EngineResult,
-    clock: Clock,
+    clock: Deadline,
 ) -> Operation | None:
     from .evidence.first_failure import CONFIGURATIONS, PER_OPERATION, culprit_of
 
@@ -387,7 +387,7 @@ class _Linearizable(Struct, frozen=True):
             yield replace(verdict, reason=_summary(judgements, found)[1], evidence=tuple(found))
 
 
-def _is_certain(judgement: Judgement, unsettled: Sequence[Value]) -> bool:
+def _is_certain(judgement: KeyVerdict, unsettled: Sequence[Value]) -> bool:
     """Whether the object is not linearizable, in whatever order things of one time happened."""
     return judgement.validity is Validity.INVALID and judgement.key not in unsettled
 
@@ -397,7 +397,7 @@ def _on(key: Value) -> str:
     return "" if key is None else f" on key {show(key)}"
 
 
-def _summary(judgements: Sequence[Judgement], evidence: Sequence[Evidence] | None) -> tuple[Validity, str]:
+def _summary(judgements: Sequence[KeyVerdict], evidence: Sequence[Evidence] | None) -> tuple[Validity, str]:
     """The validity and why, in a sentence; `evidence` is None as long as nobody has looked for it."""
     invalid = [each for each in judgements if each.validity is Validity.INVALID]
     unknown = [each for each in judgements if each.validity is Validity.UNKNOWN]
@@ -425,7 +425,7 @@ def _count(number: int, what: str) -> str:
     return f"{number} {what}{'' if number == 1 else 's'}"
 
 
-def _details(model: Model, judgements: Sequence[Judgement]) -> dict[str, object]:
+def _details(model: Model, judgements: Sequence[KeyVerdict]) -> dict[str, object]:
     orders = [array("i", each.result.order) for each in judgements]
     witness = blake2b(b"".join(orders), digest_size=8).hexdigest()
     engines: dict[str, dict[str, object]] = {}

@@ -7,9 +7,9 @@ from msgspec import Struct
 
 from ...errors import HistoryError
 from ...histories.columns import Columns
-from ...histories.garbage_collection import without_collector
 from ...histories.history import History
 from ...histories.operation import Value
+from ...support.garbage_collection import without_collector
 from ..models.model import Model, one_object
 from ..models.programs import Programmed
 from ..models.values import same
@@ -19,8 +19,8 @@ from .engines.columns import TooManyStatesError
 from .engines.engine import EngineResult
 from .engines.meter import SpentError
 from .engines.registers import Register, Registers, is_register, registers
-from .judgement import Judgement
-from .remaining_budget import Clock
+from .key_verdict import KeyVerdict
+from .remaining_budget import Deadline
 
 FIRST_LOOK = 20_000
 MORE = 4
@@ -43,7 +43,7 @@ class Known(Struct):
     """
 
     keys: list[Value] = []
-    valid: dict[Value, Judgement] = {}
+    valid: dict[Value, KeyVerdict] = {}
     invalid: dict[Value, tuple[EngineResult, Register]] = {}
     refuted: dict[Value, EngineResult] = {}
 
@@ -51,15 +51,15 @@ class Known(Struct):
         """Whether nothing is left to be decided."""
         return bool(self.keys) and len(self.valid) + len(self.invalid) == len(self.keys)
 
-    def judgements(self, evidence: Mapping[Value, Evidence]) -> tuple[Judgement, ...]:
+    def judgements(self, evidence: Mapping[Value, Evidence]) -> tuple[KeyVerdict, ...]:
         """What is known of each key, if that is all."""
         invalid = {
-            key: Judgement(key, of.operations, result, evidence.get(key)) for key, (result, of) in self.invalid.items()
+            key: KeyVerdict(key, of.operations, result, evidence.get(key)) for key, (result, of) in self.invalid.items()
         }
         return tuple([self.valid.get(key) or invalid[key] for key in self.keys])
 
 
-def from_columns(model: Model, history: History, clock: Clock) -> Known:
+def from_columns(model: Model, history: History, clock: Deadline) -> Known:
     """Judge as many objects as a short look at the columns decides."""
     known = Known()
     with without_collector(), suppress(SpentError):  # The objects that are not reached stay undecided.
@@ -72,7 +72,7 @@ def from_columns(model: Model, history: History, clock: Clock) -> Known:
     return known
 
 
-def _judge_registers(model: Model, history: Columns, clock: Clock, known: Known) -> None:
+def _judge_registers(model: Model, history: Columns, clock: Deadline, known: Known) -> None:
     found = registers(model, history, clock.limits(FIRST_LOOK))
     results: Iterable[EngineResult]
     if isinstance(found, Registers):
@@ -86,7 +86,7 @@ def _judge_registers(model: Model, history: Columns, clock: Clock, known: Known)
     known.keys.extend(keys)
     for place, (key, size, result) in enumerate(zip(keys, sizes, results, strict=False)):
         if result.validity is Validity.VALID:
-            known.valid[key] = Judgement(key, size, result)
+            known.valid[key] = KeyVerdict(key, size, result)
         elif result.validity is Validity.INVALID:
             known.invalid[key] = result, found[place]
 
@@ -104,7 +104,7 @@ def _suits(model: Model, history: History) -> bool:
     )
 
 
-def _judge_objects(model: Model, history: Columns, clock: Clock, known: Known) -> None:
+def _judge_objects(model: Model, history: Columns, clock: Deadline, known: Known) -> None:
     found = objects.objects(model, history)
     known.keys.extend(found.keys)
     specialist = choose.specialist_of(model)
@@ -119,20 +119,20 @@ def _judge_objects(model: Model, history: Columns, clock: Clock, known: Known) -
             return
         result = choose.result_of(objects.decide(columns, rows, limits))
         if result.validity is Validity.VALID:
-            known.valid[key] = Judgement(key, size, result)
+            known.valid[key] = KeyVerdict(key, size, result)
         elif result.validity is Validity.INVALID:
             known.refuted[key] = result
         else:
             return  # The other objects are likely to be as hard.
 
 
-def _judge_strings(history: Columns, found: objects.Objects, clock: Clock, known: Known) -> list[int]:
+def _judge_strings(history: Columns, found: objects.Objects, clock: Deadline, known: Known) -> list[int]:
     """Judge the strings whose texts are written once, and return the places of the others."""
     others = []
     for place, decision in enumerate(kernel.decide_strings(history, found.rows, found.ends, clock.limits(0))):
         if decision.valid:
             key = found.keys[place]
-            known.valid[key] = Judgement(key, found.operations[place], choose.result_of(decision, "strings"))
+            known.valid[key] = KeyVerdict(key, found.operations[place], choose.result_of(decision, "strings"))
         elif decision.needs_search:
             others.append(place)
     return others

@@ -13,7 +13,7 @@ BETWEEN_LOOKS: Final = 32
 """Number of steps of a search in Python between two readings of the clock, each of which takes as long as a step."""
 
 
-class Clock:
+class Deadline:
     """Counts down the time of a budget, from when it is made.
 
     With `work`, so many seconds of processor time of this thread are the limit too: on a busy machine people get the
@@ -25,10 +25,10 @@ class Clock:
         self._deadline = None if budget.seconds is None else monotonic() + budget.seconds
         self._worked = None if work is None else thread_time() + work
 
-    def share(self, work: float) -> "Clock":
+    def share(self, work: float) -> "Deadline":
         """A clock for so many seconds of processor time at most, if there is a limit at all."""
         left = self.left()
-        return self if left.seconds is None else Clock(left, work)
+        return self if left.seconds is None else Deadline(left, work)
 
     def limits(self, configurations: int) -> Limits:
         """What a search may still use: the time that is left, and at most this many configurations."""
@@ -65,5 +65,5 @@ class Clock:
         return max(0.0, min(left)) if left else None
 
 
-UNLIMITED: Final = Clock(Budget(None, None, None))
+UNLIMITED: Final = Deadline(Budget(None, None, None))
 """A clock that never runs out."""

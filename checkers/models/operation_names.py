@@ -10,9 +10,9 @@ from msgspec.structs import replace
 from ...errors import UsageError
 from ...histories.column_functions import distinct, kinds, picked, rows_with
 from ...histories.columns import OUTCOMES, Columns
-from ...histories.garbage_collection import without_collector
 from ...histories.history import History
 from ...histories.operation import Operation, Value
+from ...support.garbage_collection import without_collector
 
 OK: Final = OUTCOMES.index("ok")
 

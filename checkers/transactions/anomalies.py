@@ -13,8 +13,8 @@ from msgspec import Struct
 
 from ...histories.operation import Value
 from ..models.values import same
+from .analysis import Violation
 from .columns import FAIL, LIST, OK, READ, READS, UNORDERED, UNWRITTEN, WRITE, Transactions
-from .judgement import Violation
 from .problems import COMMON_NAMES, NAMES, Problem
 from .versions import rank
 

@@ -5,10 +5,10 @@ from dataclasses import dataclass, replace
 
 from msgspec import structs
 
-from ...histories.garbage_collection import without_collector
 from ...histories.history import History
+from ...support.garbage_collection import without_collector
 from ..checker import Budget, Checker
-from ..linearizability.remaining_budget import Clock
+from ..linearizability.remaining_budget import Deadline
 from ..verdict import Validity, Verdict
 from .columns import OK, Transactions
 from .levels import LEVELS, STRICT, in_words, level_named
@@ -34,7 +34,7 @@ class Isolation:
 
     def stages(self, history: History, budget: Budget) -> Iterator[Verdict]:
         """The verdict, and then the verdict with evidence."""
-        clock = Clock(budget)
+        clock = Deadline(budget)
         with without_collector():
             given = transactions_of(history)
             found = judge(given, (*LEVELS, self.level), self.level, clock.spent)

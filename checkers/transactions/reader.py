@@ -17,9 +17,9 @@ from msgspec.structs import replace
 
 from ...histories.columns import NO_TIME
 from ...histories.formats.detect import is_edn
-from ...histories.garbage_collection import without_collector
 from ...histories.operation import Value
 from ...histories.value import to_value
+from ...support.garbage_collection import without_collector
 from . import kernel
 from .assembly import Assembly
 from .columns import FAIL, INFO, OK, Step, Transactions

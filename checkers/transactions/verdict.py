@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 
 from ..verdict import Validity
+from .analysis import IsolationAnalysis, Violation
 from .columns import Transactions
-from .judgement import Judgement, Violation
 from .levels import EVERY, LEVELS, UNCOMMITTED, in_words, keeps_sessions, level_named, strongest, weakest
 from .problems import Problem
 from .steps import orders_only
@@ -107,7 +107,7 @@ def judge(
 
 
 def _judge(given: Transactions, levels: Sequence[str], needed: str, spent: Callable[[], bool]) -> IsolationVerdict:
-    judgement = Judgement(given, spent)
+    judgement = IsolationAnalysis(given, spent)
     judgement.judge(levels, needed)
 
     @cache
@@ -128,7 +128,7 @@ def _judge(given: Transactions, levels: Sequence[str], needed: str, spent: Calla
     return IsolationVerdict(given, {level: verdict(level) for level in levels}, tuple(filter(None, further)))
 
 
-def _confirmed(judgement: Judgement, level: str, violation: Violation) -> "Anomaly | None":
+def _confirmed(judgement: IsolationAnalysis, level: str, violation: Violation) -> "Anomaly | None":
     from .anomalies import anomaly_in, anomaly_of  # a valid history does not need these modules
     from .inference import inferred_cycle
     from .verification import is_confirmed

@@ -8,7 +8,7 @@ import msgspec
 from ...checkers.verdict import Evidence
 from ...histories.event import Invocation
 from ...histories.operation import Operation, Value
-from ...histories.units import MILLISECOND
+from ...support.units import MILLISECOND
 from ..implied_values import READS, WRITERS, refused
 from ..words import answer, clipped, duration, keyed_request, name, plain, request, show
 from .steps import ABSENT, Sent, Step

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from ...histories.operation import Operation, Value
 from ...nemesis.family import KILLS
 from ...nemesis.fault import Effect, Unit
-from ..words import Clock
+from ..words import TimeFormat
 from .event_sentences import LATE, begins, kind, value
 from .steps import Step
 from .story import Sentence, told_at
@@ -17,7 +17,7 @@ from .trace import Trace
 class Fates:
     """What became of messages. `units` are the faults as they were carried out, `effects` when each was in force."""
 
-    def __init__(self, trace: Trace, units: Sequence[Unit], effects: Sequence[Effect], clock: Clock) -> None:
+    def __init__(self, trace: Trace, units: Sequence[Unit], effects: Sequence[Effect], clock: TimeFormat) -> None:
         self._trace = trace
         numbered = {unit.fault.unit: unit for unit in units}
         self._faults = [(numbered[effect.unit], effect) for effect in effects if effect.unit in numbered]

@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 
 from ...errors import UsageError
-from ...histories.units import MILLISECOND, SECOND
+from ...support.units import MILLISECOND, SECOND
 from ..node import Node
 from ..own_server import Client
 from ..system import Deployment, FaultModel, System, Tolerance, everyone

@@ -5,7 +5,7 @@ from dataclasses import replace
 from functools import partial
 
 from ...errors import UsageError
-from ...histories.units import SECOND
+from ...support.units import SECOND
 from ..system import Bug, Deployment, FaultModel, Monitor, System, Tolerance, everyone
 from . import bugs, invariants
 from .bugs import Nodes

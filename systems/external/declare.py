@@ -5,7 +5,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from types import MappingProxyType
 
-from ...histories.units import SECOND
+from ...support.units import SECOND
 from ..database import Database, Site
 from ..node import ClientNode, Node
 from ..system import Deployment, FaultModel, System, Tolerance, everyone, one_or_minority

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 
 from ...histories.event import Invocation
 from ...histories.operation import Value
-from ...histories.units import SECOND
 from ...histories.value import to_value
+from ...support.units import SECOND
 from ..database import Connection, Database, Program, Refused, Site, Unknown
 from ..system import TRANSACTIONAL, Tolerance, one_or_minority
 from .commands import run, unprivileged

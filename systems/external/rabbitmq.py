@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from ...errors import UsageError
 from ...histories.event import Invocation
 from ...histories.operation import Value
-from ...histories.units import SECOND
+from ...support.units import SECOND
 from ..database import Connection, Database, Program, Refused, Site, Unknown
 from .amqp import BEAT, Channel, Closed
 from .declare import external

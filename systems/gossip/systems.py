@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 
 from ...errors import UsageError
-from ...histories.units import SECOND
+from ...support.units import SECOND
 from ..node import Node
 from ..own_server import Client
 from ..system import Bug, Deployment, FaultModel, System, Tolerance, everyone

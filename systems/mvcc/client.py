@@ -4,7 +4,7 @@ from functools import reduce
 from typing import Final, cast
 
 from ...histories.event import Invocation
-from ...histories.units import MILLISECOND
+from ...support.units import MILLISECOND
 from ..node import ClientNode, Context
 from .messages import Commit, Content, Decided, Found, Read, Write, applied
 

@@ -3,7 +3,7 @@
 from typing import Final
 
 from ...errors import UsageError
-from ...histories.units import SECOND
+from ...support.units import SECOND
 from ..system import TRANSACTIONAL, Deployment, FaultModel, System, Tolerance
 from .bugs import PLANTED
 from .client import SERVER, Client

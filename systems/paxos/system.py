@@ -6,7 +6,7 @@ from functools import partial
 import msgspec
 
 from ...errors import UsageError
-from ...histories.units import SECOND
+from ...support.units import SECOND
 from ..key_value import KeyValueClient
 from ..node import Node
 from ..system import Deployment, FaultModel, System, Tolerance, everyone, minority, one_of_many

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 
 from ...errors import UsageError
-from ...histories.units import SECOND
+from ...support.units import SECOND
 from ..node import Message, Node
 from ..system import Deployment, FaultModel, System, Tolerance, one_or_minority
 from .bugs import PLANTED, Nodes

@@ -1,6 +1,6 @@
 """The messages and stored records of replicas, and the intervals. Every message carries its sender's term."""
 
-from ...histories.units import MILLISECOND
+from ...support.units import MILLISECOND
 from ..node import Message
 from ..replicated import Data
 

@@ -9,7 +9,7 @@ from urllib.parse import quote, urlsplit
 import msgspec
 
 from ...errors import UsageError
-from ...histories.units import SECOND
+from ...support.units import SECOND
 from ..database import Site, dial
 from .clients import client_named
 from .clients.client import ClusterClient

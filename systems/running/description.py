@@ -11,7 +11,7 @@ from urllib.parse import unquote
 import msgspec
 
 from ...errors import UsageError
-from ...histories.units import SECOND, nanoseconds
+from ...support.units import SECOND, nanoseconds
 from ..node import ClientNode, Node
 from ..system import TRANSACTIONAL, Deployment, FaultModel, System, Tolerance, one_or_minority
 from .clients import ALIASES, CLIENTS, client_named

@@ -1,6 +1,6 @@
 """The messages that clients, groups and the shard master send, and the intervals."""
 
-from ...histories.units import MILLISECOND
+from ...support.units import MILLISECOND
 from ..key_value import Output, Snapshot
 from ..node import Message
 from ..replicated import Scalar

@@ -6,7 +6,7 @@ from functools import partial
 from typing import Any
 
 from ...errors import UsageError
-from ...histories.units import SECOND
+from ...support.units import SECOND
 from ..node import Node
 from ..paxos.replica import PaxosReplica
 from ..paxos.system import Disk, spare, spare_disk

@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 
 from ...errors import UsageError
-from ...histories.units import SECOND
+from ...support.units import SECOND
 from ..node import Node
 from ..system import Deployment, FaultModel, System, Tolerance, everyone
 from .bugs import PLANTED

@@ -2,7 +2,7 @@
 
 from typing import TypeAlias
 
-from ...histories.units import MILLISECOND
+from ...support.units import MILLISECOND
 from ..node import Message
 from .operations import Argument, Pairs, keys_of
 

@@ -3,7 +3,7 @@
 from functools import partial
 
 from ...errors import UsageError
-from ...histories.units import SECOND
+from ...support.units import SECOND
 from ..system import Deployment, FaultModel, System, Tolerance, everyone
 from .bugs import PLANTED, Nodes
 from .client import Client

@@ -4,9 +4,9 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import ClassVar
 
-from splitbrain.bench.generators import Request
+from splitbrain.bench.definition.generators import Request
+from splitbrain.bench.definition.workload import Calls
 from splitbrain.bench.workloads.ping import WORKLOAD as PING
-from splitbrain.bench.workloads.workload import Calls
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.models.model import Model
 from splitbrain.histories.event import Invocation

@@ -7,9 +7,9 @@ import pytest
 
 from splitbrain import Fault, Request, Test, UsageError, run
 from splitbrain.bench.cli import main
+from splitbrain.bench.definition.test import run_id
 from splitbrain.bench.directories.directory import read_recorded
-from splitbrain.bench.test import run_id
-from splitbrain.histories.units import MILLISECOND, SECOND
+from splitbrain.support.units import MILLISECOND, SECOND
 
 CUT = Fault(unit=0, family="partition", shape="isolate", on="s1", at=100 * MILLISECOND, lasts=400 * MILLISECOND)
 REQUESTS = (

@@ -18,8 +18,8 @@ from little_room import little_room
 from splitbrain.bench.campaign.job import Job, carry_out
 from splitbrain.bench.campaign.row import Row
 from splitbrain.bench.cli import main
+from splitbrain.bench.definition.catalogue import system
 from splitbrain.bench.directories.directory import read_recorded
-from splitbrain.bench.registry import system
 from splitbrain.checkers.linearizability.engines import kernel
 
 HERE = Path(__file__).parent
@@ -442,7 +442,7 @@ def test_255_for_our_own_error_with_the_way_to_its_traceback(
     def fail(name: str) -> None:
         raise RuntimeError("two\nlines")
 
-    monkeypatch.setattr("splitbrain.bench.registry.system", fail)
+    monkeypatch.setattr("splitbrain.bench.definition.catalogue.system", fail)
     assert splitbrain("run", "ping_pong") == 255
     assert capsys.readouterr().err == (
         "splitbrain: internal error: RuntimeError: two lines (set SPLITBRAIN_TRACEBACK=1 for the traceback)\n"
@@ -656,7 +656,7 @@ def test_lists(kind: str, capsys: pytest.CaptureFixture[str]) -> None:
 
 def test_one_broken_plug_in_hides_no_other(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
     known = {"gone": "nowhere:system", "echo": "faulty_systems:echo"}
-    monkeypatch.setattr("splitbrain.bench.registry.system_names", lambda: known)
+    monkeypatch.setattr("splitbrain.bench.definition.catalogue.system_names", lambda: known)
     assert splitbrain("list", "systems") == 0
     out, err = capsys.readouterr()
     assert out.startswith("echo  ")

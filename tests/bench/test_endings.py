@@ -17,16 +17,16 @@ import pytest
 from little_room import little_room
 
 from splitbrain.bench.cli import main
+from splitbrain.bench.definition.test import Test
 from splitbrain.bench.directories.directory import read_record
-from splitbrain.bench.interrupts import PRESSES
 from splitbrain.bench.run import run
-from splitbrain.bench.test import Test
 from splitbrain.errors import RunDirectoryError
 from splitbrain.histories.event import Event
 from splitbrain.histories.history import History
 from splitbrain.histories.journal import FileJournal
 from splitbrain.histories.operation import Operation
 from splitbrain.histories.store import load, save
+from splitbrain.support.interrupts import PRESSES
 
 LONG = ["run", "primary_backup", "--seed", "1", "--operations", "200000", "--time", "2h", "--keys", "1000"]
 FAILING = [

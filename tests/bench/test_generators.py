@@ -8,7 +8,7 @@ from random import Random
 
 import pytest
 
-from splitbrain.bench.generators import (
+from splitbrain.bench.definition.generators import (
     DONE,
     Context,
     Done,
@@ -25,9 +25,9 @@ from splitbrain.bench.generators import (
     Update,
     Wait,
 )
-from splitbrain.bench.test import Test
+from splitbrain.bench.definition.test import Test
+from splitbrain.bench.definition.workload import Workload
 from splitbrain.bench.workloads import kv, register
-from splitbrain.bench.workloads.workload import Workload
 from splitbrain.histories.event import Completion, Invocation
 from splitbrain.histories.operation import Outcome, Value
 

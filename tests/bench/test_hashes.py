@@ -11,7 +11,7 @@ import pytest
 
 from splitbrain import Test
 from splitbrain.bench.cli.handler_watchdog import code_of, handler_of
-from splitbrain.bench.replay_command import again
+from splitbrain.bench.driving.replay_command import again
 
 SHOWS = """
 import os
@@ -59,7 +59,7 @@ def test_only_what_is_exact_is_called_so(monkeypatch: pytest.MonkeyPatch) -> Non
 
 
 def test_the_handler_that_a_simulation_waits_for_is_found() -> None:
-    simulator, service = _caller("bench.worlds.simulated.loop"), _caller("systems.services.nodes")
+    simulator, service = _caller("bench.worlds.simulated.loop"), _caller("bench.worlds.services.nodes")
     seen: list[types.FrameType] = []
 
     def handler() -> None:

@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.bench.hosts import Host, Remote, parse_host, read_hosts
-from splitbrain.bench.replay_command import command
+from splitbrain.bench.definition.hosts import Host, Remote, parse_host, read_hosts
+from splitbrain.bench.definition.test import Test, run_id
+from splitbrain.bench.driving.replay_command import command
 from splitbrain.bench.run import run
-from splitbrain.bench.test import Test, run_id
 from splitbrain.errors import UsageError
 
 
@@ -76,7 +76,7 @@ def test_hosts_and_the_remote_world_need_each_other(given: dict[str, object], re
 
 
 def test_without_paramiko_one_line_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
-    for name in [name for name in sys.modules if name.startswith("splitbrain.bench.worlds.remote")]:
+    for name in [name for name in sys.modules if name.startswith("splitbrain.bench.worlds.ssh")]:
         monkeypatch.delitem(sys.modules, name)
     monkeypatch.setitem(sys.modules, "paramiko", None)
     with pytest.raises(UsageError, match=r"needs paramiko: pip install 'splitbrain\[remote\]'"):

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from splitbrain.bench.cli import main
+from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
-from splitbrain.bench.test import Test
 from splitbrain.reports.explain import explain
 
 BUG = Test(system="exactly_once", workload="kv", bug="answers-unlogged", seed=4)

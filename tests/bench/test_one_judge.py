@@ -9,7 +9,7 @@ from record import table
 
 import splitbrain
 from splitbrain.bench.cli import main
-from splitbrain.bench.registry import SYSTEMS, system
+from splitbrain.bench.definition.catalogue import SYSTEMS, system
 from splitbrain.checkers.models import NAMES
 
 HERE = Path(__file__).resolve()
@@ -26,7 +26,7 @@ def said(*arguments: str) -> int:
 @pytest.mark.parametrize("name", SYSTEMS)
 def test_runs_are_judged_as_they_were(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Broken invariants and liveness included, which no history shows."""
-    monkeypatch.setattr("splitbrain.bench.story.story.Inquiry.story", lambda *_, **__: None)  # It takes long.
+    monkeypatch.setattr("splitbrain.bench.inquiry.inquiry.Inquiry.story", lambda *_, **__: None)  # It takes long.
     bugs = {bug: FOUND[f"{name}/{bug}"] for bug in system(name).bugs}
     for bug, (workload, seed, *_) in [*bugs.items()][:1]:
         for planted, expected in ((bug, "invalid"), (None, "valid")):

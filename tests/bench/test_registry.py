@@ -3,7 +3,7 @@
 import pytest
 
 from splitbrain import Test, UsageError, run
-from splitbrain.bench.registry import SYSTEMS, served, system
+from splitbrain.bench.definition.catalogue import SYSTEMS, served, system
 
 REGISTERS = [name for name in SYSTEMS if "register" in system(name).workloads]
 

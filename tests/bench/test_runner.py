@@ -7,7 +7,11 @@ from itertools import count
 
 import pytest
 
-from splitbrain.bench.actions import (
+from splitbrain.bench.definition.generators import Repeat, Request
+from splitbrain.bench.definition.test import Test
+from splitbrain.bench.definition.workload import Calls, Workload
+from splitbrain.bench.driving.runner import Runner
+from splitbrain.bench.worlds.actions import (
     Action,
     Arm,
     Completed,
@@ -22,16 +26,12 @@ from splitbrain.bench.actions import (
     Undo,
     Undone,
 )
-from splitbrain.bench.generators import Repeat, Request
-from splitbrain.bench.runner import Runner
-from splitbrain.bench.test import Test
-from splitbrain.bench.workloads.workload import Calls, Workload
 from splitbrain.errors import ContractError
 from splitbrain.histories.event import Completion, Event, Invocation, NemesisEvent
 from splitbrain.histories.history import History
 from splitbrain.histories.journal import MemoryJournal
-from splitbrain.histories.units import MILLISECOND, SECOND
 from splitbrain.nemesis.fault import Fault, Trigger, Unit
+from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.node import ClientNode, Node
 from splitbrain.systems.system import Deployment, FaultModel, System, Tolerance
 

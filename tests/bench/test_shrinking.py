@@ -11,9 +11,8 @@ import pytest
 from msgspec.structs import replace
 
 from splitbrain import Effect, Fault, Request, Test, Trigger, check, load, run
-from splitbrain.bench.campaign.cause import cause
 from splitbrain.bench.cli import main
-from splitbrain.bench.preparation import plan_of
+from splitbrain.bench.driving.preparation import plan_of
 from splitbrain.bench.run import RunResult
 from splitbrain.bench.shrinking.emit import emitted
 from splitbrain.bench.shrinking.layout import Bracketed, folded
@@ -28,7 +27,8 @@ from splitbrain.bench.shrinking.steps import (
     simpler_values,
     timed_faults,
 )
-from splitbrain.histories.units import MILLISECOND
+from splitbrain.reports.cause import cause
+from splitbrain.support.units import MILLISECOND
 
 BUGS = {"primary_backup": "no-backup-ack", "broadcast": "no-resend", "kafka": "reuses-offsets"}
 """One that an invariant finds, one that shows when all servers are asked in the end, and one of whose few operations

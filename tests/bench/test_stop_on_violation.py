@@ -3,12 +3,12 @@
 import msgspec
 import pytest
 
-from splitbrain.bench.replay_command import command
+from splitbrain.bench.definition.test import Test, run_id
+from splitbrain.bench.driving.replay_command import command
 from splitbrain.bench.run import run
-from splitbrain.bench.test import Test, run_id
 from splitbrain.errors import UsageError
 from splitbrain.histories.event import Completion
-from splitbrain.histories.units import SECOND
+from splitbrain.support.units import SECOND
 
 BROKEN = Test(system="primary_backup", workload="register", seed=3, bug="backup-reads")
 KEY = "z"

@@ -7,9 +7,9 @@ import pytest
 from late_replicas import system as late_replicas
 
 from splitbrain import Context, Test, run
+from splitbrain.bench.inquiry.inquiry import Inquiry
 from splitbrain.bench.run import RunResult
 from splitbrain.bench.shrinking.smallest import keep_smallest
-from splitbrain.bench.story.story import Inquiry
 from splitbrain.reports.story.story import Story
 from splitbrain.systems.exactly_once.bugs import VolatileTable
 from splitbrain.systems.key_value import Command
@@ -92,7 +92,7 @@ def test_nothing_is_looked_for_where_nothing_is_wrong(tmp_path: Path, monkeypatc
 
 
 def test_without_time_it_says_so(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("splitbrain.bench.story.story.SECONDS", -1)
+    monkeypatch.setattr("splitbrain.bench.inquiry.inquiry.SECONDS", -1)
     result = run(Test(system=late_replicas, seed=1), tmp_path / "run", budget=None)
     assert told(result).note == "There was no time left to find out how it came about."
 

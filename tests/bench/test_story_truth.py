@@ -8,13 +8,13 @@ import pytest
 from failing_runs import EVERY_SYSTEM, failing_run
 
 from splitbrain import Test, run
+from splitbrain.bench.driving.preparation import prepare
 from splitbrain.bench.exploring.exploration import Plan, explore
 from splitbrain.bench.exploring.problem import Problem
 from splitbrain.bench.exploring.traces import as_test
-from splitbrain.bench.preparation import prepare
+from splitbrain.bench.inquiry.rerun import observed
 from splitbrain.bench.run import RunResult
 from splitbrain.bench.shrinking.smallest import keep_smallest
-from splitbrain.bench.story.rerun import observed
 from splitbrain.reports.story.repeats import repeats
 from splitbrain.reports.story.trace import Trace
 

@@ -5,7 +5,7 @@ import numpy as np
 import pytest
 
 from splitbrain import Test, UsageError
-from splitbrain.bench.registry import OWN, system
+from splitbrain.bench.definition.catalogue import OWN, system
 
 
 @pytest.mark.parametrize("name", ["raft", "ping_pong", "transactions", "pysyncobj"])

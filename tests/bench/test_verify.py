@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from splitbrain import Fault, Request, UsageError, verify
-from splitbrain.histories.units import MILLISECOND
+from splitbrain.support.units import MILLISECOND
 
 
 def test_a_run_that_passes_is_returned() -> None:

@@ -5,7 +5,7 @@ from contextlib import contextmanager
 from typing import Any
 
 from splitbrain import Fault, Invocation, System
-from splitbrain.bench.actions import Completed, Inject, Invoke, Undo
+from splitbrain.bench.worlds.actions import Completed, Inject, Invoke, Undo
 from splitbrain.bench.worlds.simulated import Simulation
 from splitbrain.histories.operation import Value
 from splitbrain.nemesis.family import Family

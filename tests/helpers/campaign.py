@@ -18,9 +18,9 @@ from splitbrain.bench.campaign.job import Job
 from splitbrain.bench.campaign.loop import Executor, work_off
 from splitbrain.bench.campaign.pool import Pool, cores
 from splitbrain.bench.campaign.row import Row
-from splitbrain.bench.registry import SYSTEMS, system
+from splitbrain.bench.definition.catalogue import SYSTEMS, system
+from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import RunResult, run
-from splitbrain.bench.test import Test
 from splitbrain.checkers.verdict import Validity
 from splitbrain.errors import UsageError
 

@@ -5,7 +5,7 @@ from typing import Any
 
 import msgspec
 
-from splitbrain.bench.actions import Arm, Completed, Inject, InvariantBroken, Invoke, Undo
+from splitbrain.bench.worlds.actions import Arm, Completed, Inject, InvariantBroken, Invoke, Undo
 from splitbrain.bench.worlds.simulated import Simulation
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value

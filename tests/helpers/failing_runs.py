@@ -7,7 +7,7 @@ from campaign import made
 from record import table
 
 from splitbrain import run
-from splitbrain.bench.registry import SYSTEMS, system
+from splitbrain.bench.definition.catalogue import SYSTEMS, system
 from splitbrain.bench.run import RunResult
 from splitbrain.checkers.checker import Budget
 

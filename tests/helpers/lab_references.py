@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from splitbrain import Deployment, System
-from splitbrain.bench import registry
+from splitbrain.bench.definition import catalogue
 from splitbrain.bench.labs import handouts
 from splitbrain.bench.labs.lab import LABS, numbered
 from splitbrain.bench.labs.sources import TEMPLATES
@@ -31,7 +31,7 @@ _Peer = type("Peer", (Agreement, _PAXOS["BasePeer"]), {})
 
 
 def _view_service(servers: int, bug: str | None) -> Deployment:
-    return replace(registry.system("primary_backup").deploy(0, bug), client=_VIEWS["Pinger"])
+    return replace(catalogue.system("primary_backup").deploy(0, bug), client=_VIEWS["Pinger"])
 
 
 def _paxos_log(servers: int, bug: str | None) -> Deployment:
@@ -41,7 +41,7 @@ def _paxos_log(servers: int, bug: str | None) -> Deployment:
     )
 
 
-_BARE: dict[str, System] = {lab: replace(registry.system(lab), monitors=()) for lab in LABS}
+_BARE: dict[str, System] = {lab: replace(catalogue.system(lab), monitors=()) for lab in LABS}
 globals().update(_BARE)
 view_service = replace(_BARE["primary_backup"], deploy=_view_service)
 paxos_log = replace(_BARE["paxos"], deploy=_paxos_log, fault_model=_BARE["raft"].fault_model)

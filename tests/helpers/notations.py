@@ -39,7 +39,7 @@ class Written:
 
 
 @dataclass(frozen=True)
-class Judged:
+class Verdicts:
     """What the command said."""
 
     written: Written
@@ -65,7 +65,7 @@ def written(seed: str, held_back: bool = False) -> Written:
     return Written(seed, container(records), valid, tuple(drawing.elements))
 
 
-def judged(histories: Iterator[Written]) -> Iterator[Judged]:
+def judged(histories: Iterator[Written]) -> Iterator[Verdicts]:
     """What `splitbrain check` says of each of them."""
     with TemporaryDirectory() as folder:
         path = Path(folder, "history")
@@ -74,10 +74,10 @@ def judged(histories: Iterator[Written]) -> Iterator[Judged]:
             said = io.StringIO()
             with redirect_stdout(said), redirect_stderr(said):
                 code = run(["check", str(path)])
-            yield Judged(history, code, said.getvalue().replace(str(path), "history"))
+            yield Verdicts(history, code, said.getvalue().replace(str(path), "history"))
 
 
-def shared(wrong: Sequence[Judged], all_with: Counter[str]) -> Iterator[tuple[str, list[Judged]]]:
+def shared(wrong: Sequence[Verdicts], all_with: Counter[str]) -> Iterator[tuple[str, list[Verdicts]]]:
     """The wrong ones by the element that explains most of them, one element after the other."""
     left = list(wrong)
     rate = len(wrong) / max(all_with.values(), default=1)

@@ -3,12 +3,12 @@
 from collections.abc import Callable
 from itertools import count
 
-from splitbrain.bench.actions import Arm, Completed, Discard, Heal, Healed, Inject, Injected, Invoke, Report
-from splitbrain.bench.test import Test
+from splitbrain.bench.definition.test import Test
+from splitbrain.bench.worlds.actions import Arm, Completed, Discard, Heal, Healed, Inject, Injected, Invoke, Report
 from splitbrain.bench.worlds.world import World
 from splitbrain.histories.event import Invocation
-from splitbrain.histories.units import MILLISECOND, SECOND
 from splitbrain.nemesis.fault import Fault, Trigger, Unit
+from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.node import ClientNode, Context, Message, Node
 from splitbrain.systems.system import Deployment, FaultModel, System, Tolerance
 

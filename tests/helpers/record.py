@@ -17,7 +17,7 @@ from campaign import made
 from splitbrain.bench.campaign.job import Job
 from splitbrain.bench.campaign.loop import Executor, until
 from splitbrain.bench.campaign.pool import Pool, cores
-from splitbrain.bench.registry import SYSTEMS, system
+from splitbrain.bench.definition.catalogue import SYSTEMS, system
 
 TABLE = Path(__file__).parent.parent / "quality" / "found.json"
 SEEDS = 1000

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from typing import Any
 
-from splitbrain.bench.actions import Inject, Invoke, Report
+from splitbrain.bench.worlds.actions import Inject, Invoke, Report
 from splitbrain.bench.worlds.simulated import NetworkProfile, Simulation
 from splitbrain.histories.event import Invocation
 from splitbrain.nemesis.fault import Fault, Trigger

@@ -5,9 +5,9 @@ Run as a program, it prints the hashes of a few runs; equal output in two proces
 
 import sys
 
-from splitbrain.bench.preparation import resolve
-from splitbrain.bench.runner import Runner
-from splitbrain.bench.test import Test
+from splitbrain.bench.definition.test import Test
+from splitbrain.bench.driving.preparation import resolve
+from splitbrain.bench.driving.runner import Runner
 from splitbrain.bench.worlds.simulated import Simulation
 from splitbrain.histories.journal import MemoryJournal
 from splitbrain.nemesis.schedule import plan

@@ -14,7 +14,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from splitbrain.bench.hosts import Remote
+from splitbrain.bench.definition.hosts import Remote
 
 SSHD = "/usr/sbin/sshd"
 PORT = 22

@@ -6,7 +6,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from splitbrain.histories.garbage_collection import loading_modules, rare_collections, without_collector
+from splitbrain.support.garbage_collection import loading_modules, rare_collections, without_collector
 
 
 @pytest.mark.parametrize("order", list(itertools.permutations(range(3))))

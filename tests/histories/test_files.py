@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.bench.hosts import read_hosts
+from splitbrain.bench.definition.hosts import read_hosts
 from splitbrain.errors import HistoryError
 from splitbrain.histories.files import read
 from splitbrain.nemesis.handwritten import load_schedule

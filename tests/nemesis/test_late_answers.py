@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from splitbrain import Test, run
-from splitbrain.bench import registry
-from splitbrain.bench.preparation import plan_of, prepare
+from splitbrain.bench.definition import catalogue
+from splitbrain.bench.driving.preparation import plan_of, prepare
 from splitbrain.errors import UsageError
 from splitbrain.nemesis.cluster import Cluster
 from splitbrain.nemesis.fault import Fault
@@ -19,7 +19,7 @@ from splitbrain.nemesis.schedule import plan
 from splitbrain.systems.raft.bugs import PLANTED
 from splitbrain.systems.raft.forwarding import Forwarder
 
-MODEL = registry.system("raft").fault_model
+MODEL = catalogue.system("raft").fault_model
 GROUPS = dict.fromkeys("abcd", "server")
 
 

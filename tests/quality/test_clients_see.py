@@ -3,7 +3,7 @@
 import pytest
 from campaign import attempt, not_linearizable
 
-from splitbrain.bench.registry import system
+from splitbrain.bench.definition.catalogue import system
 
 SEEDS = 300
 """Within so many seeds each bug must show itself. The hunt ends at the first one that finds it."""

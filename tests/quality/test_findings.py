@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from splitbrain import Budget, load
-from splitbrain.bench.registry import workload
+from splitbrain.bench.definition.catalogue import workload
 from splitbrain.checkers.verdict import Validity
 
 ROOT = Path(__file__).resolve().parents[2]

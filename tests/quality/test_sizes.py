@@ -3,7 +3,7 @@
 import pytest
 from campaign import attempt, sizes
 
-from splitbrain.bench.registry import SYSTEMS, system
+from splitbrain.bench.definition.catalogue import SYSTEMS, system
 
 SEEDS = 3
 

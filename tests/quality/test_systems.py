@@ -8,7 +8,7 @@ import pytest
 from campaign import attempt
 from record import table
 
-from splitbrain.bench.registry import SYSTEMS, system
+from splitbrain.bench.definition.catalogue import SYSTEMS, system
 
 SEEDS = 12
 FOUND = table()

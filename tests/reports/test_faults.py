@@ -8,7 +8,7 @@ from handmade import MS
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.reports import faults
 from splitbrain.reports.faults import active, in_words, spans
-from splitbrain.reports.words import Clock
+from splitbrain.reports.words import TimeFormat
 
 
 def event(what: str, time: int, unit: int | None = None, fault: str | None = None) -> NemesisEvent:
@@ -33,7 +33,7 @@ def test_heal_ends_what_is_active_and_nothing_else() -> None:
         ]
     )
     assert [span.stop for span in found] == [2 * MS, 5 * MS, None]
-    assert in_words(found[2], Clock()) == "pause s1 (from 0.006 s on)"
+    assert in_words(found[2], TimeFormat()) == "pause s1 (from 0.006 s on)"
 
 
 def test_a_stop_is_compared_only_with_what_is_active(monkeypatch: pytest.MonkeyPatch) -> None:

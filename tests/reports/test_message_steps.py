@@ -14,7 +14,7 @@ from splitbrain.reports.story.message_steps import overheard
 from splitbrain.reports.story.missed_messages import Fates
 from splitbrain.reports.story.suspects import one_key_of
 from splitbrain.reports.story.trace import Trace
-from splitbrain.reports.words import Clock
+from splitbrain.reports.words import TimeFormat
 
 Message = dict[str, Any]
 
@@ -53,7 +53,7 @@ class Wire:
         steps = overheard(self.messages, self.events, keys).steps
         [evidence] = judge(History.from_events(self.events), "stale read", culprit).evidence
         trace = Trace(steps, servers)
-        return [each.text for each in Account(trace, Fates(trace, (), (), Clock())).of(evidence)]
+        return [each.text for each in Account(trace, Fates(trace, (), (), TimeFormat())).of(evidence)]
 
 
 def test_who_had_refused_what_was_acknowledged_is_named() -> None:

@@ -5,7 +5,18 @@ import json
 import pytest
 
 from splitbrain.histories.operation import Operation, Outcome, Value
-from splitbrain.reports.words import Clock, answer, duration, label, name, noun, plain, printable_json, request, show
+from splitbrain.reports.words import (
+    TimeFormat,
+    answer,
+    duration,
+    label,
+    name,
+    noun,
+    plain,
+    printable_json,
+    request,
+    show,
+)
 
 
 def test_a_transfer_says_from_where_to_where() -> None:
@@ -65,7 +76,7 @@ def test_durations(nanoseconds: int | None, text: str) -> None:
 
 
 def test_times_are_relative_to_the_origin() -> None:
-    clock = Clock(origin=1_000_000_000)
+    clock = TimeFormat(origin=1_000_000_000)
     assert clock.at(2_204_000_000) == "1.204 s"
     assert clock.between(1_500_000_000, 3_000_000_000) == "0.500–2.000 s"
     assert clock.between(1_500_000_000, None) == "from 0.500 s on"

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from splitbrain import run
-from splitbrain.bench import registry
+from splitbrain.bench.definition import catalogue
 from splitbrain.bench.labs.grading import failure
 from splitbrain.bench.labs.lab import LABS, Case, cases_of
 
@@ -30,7 +30,7 @@ def test_the_reference_passes_with_its_invariants(system: str, case: Case) -> No
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("lab", "bug"), [(lab, bug) for lab in LABS for bug in registry.system(lab).bugs])
+@pytest.mark.parametrize(("lab", "bug"), [(lab, bug) for lab in LABS for bug in catalogue.system(lab).bugs])
 def test_each_planted_bug_fails_a_case_without_invariants(lab: str, bug: str) -> None:
     name, _, seed = CAUGHT.get(f"{lab}:{bug}", ":1").partition(":")
     recorded_first = sorted(cases_of(lab), key=lambda case: case.name != name)

@@ -2,8 +2,8 @@
 
 import pytest
 
+from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
-from splitbrain.bench.test import Test
 from splitbrain.systems.ping_pong import system
 
 

@@ -2,9 +2,9 @@
 
 from collections.abc import Mapping, Sequence
 
-from ....histories.units import MILLISECOND
 from ....nemesis.fault import Trigger
-from ...generators import Request
+from ....support.units import MILLISECOND
+from ...definition.generators import Request
 from ..lab import Constructor, numbered
 from ..scenario import Scenario
 from .stores import appends, mixed, reads, recover

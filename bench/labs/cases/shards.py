@@ -5,7 +5,7 @@ from typing import Any, Final
 
 from ....histories.operation import Value
 from ....systems.sharded.configuration import SHARDS, shard_of
-from ...generators import Request
+from ...definition.generators import Request
 from ...workloads.sharded import CONFIGURATION
 from ..lab import Constructor, numbered
 from ..scenario import Scenario

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Sequence
 
-from ...generators import Request
+from ...definition.generators import Request
 from ..scenario import Scenario
 
 

@@ -3,8 +3,8 @@
 from collections.abc import Callable, Sequence
 
 from ....histories.event import Invocation
-from ....histories.units import MILLISECOND
-from ...generators import Request
+from ....support.units import MILLISECOND
+from ...definition.generators import Request
 from ..lab import Part, case
 from ..scenario import Scenario
 from . import replicated, shards

@@ -14,7 +14,7 @@ import msgspec
 
 from ....errors import ContractError, WorldError
 from ....histories.event import Invocation
-from ....histories.units import SECOND
+from ....support.units import SECOND
 from ....systems.node import ClientNode, Context, Message, Node
 from ....systems.system import Remarks
 from ...worlds.nodes.host import HandlerError, NodeContext, functions_of

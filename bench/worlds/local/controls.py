@@ -10,17 +10,17 @@ from typing import Any, TypeAlias
 from ....errors import ContractError
 from ....histories.event import Invocation
 from ....histories.operation import Outcome, Value
-from ....histories.units import SECOND
 from ....nemesis.family import Family
 from ....nemesis.fault import Effect, Fault, Moment
+from ....nemesis.injector import AGAIN, Armed, Faults, Wire
+from ....support.units import SECOND
 from ....systems.node import Node
-from ...actions import Completed, Crashed, Lost, Report
-from ..faults import AGAIN, Armed, Faults, Wire
-from ..networks.channel import LostError
-from ..networks.network import Network
-from ..networks.wires import Place
+from ..actions import Completed, Crashed, Lost, Reports
+from ..machine.networks.channel import LostError
+from ..machine.networks.network import Network
+from ..machine.networks.wires import Place
+from ..machine.resource_faults import ResourceFaults
 from ..nodes.clock import MonotonicClock
-from ..processes.resource_faults import Hampered
 from .boot import Boot
 from .frames import (
     Became,
@@ -142,7 +142,7 @@ class LocalControls:
         machines: Machines,
         memory: bool,
     ) -> None:
-        self.reports: list[Report] = []
+        self.reports = Reports()
         self.error: BaseException | None = None
         self.closed = False
         self._handles = handles
@@ -155,7 +155,7 @@ class LocalControls:
         self._memory = memory
         self._rules: dict[_Rule, Fault | None] = {}
         """What nodes do to messages at present, shared with all links: a server that starts again is told of it."""
-        self._hampered = Hampered()
+        self._hampered = ResourceFaults()
         self._still = False
         self._overheard: list[tuple[Server, Port | Reached | Became]] = []
         self.answerers: dict[int, str] = {}

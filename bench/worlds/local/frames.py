@@ -6,7 +6,7 @@ The first frame is a `Boot` (boot.py). Clients run in the bench's own process, a
 import msgspec
 
 from ....nemesis.fault import Fault, Moment
-from ..networks.wires import Place
+from ..machine.networks.wires import Place
 from .boot import Boot
 from .node import LocalNode, Watched
 

@@ -17,18 +17,18 @@ from pathlib import Path
 from typing import NoReturn
 
 from ....errors import ContractError, SplitbrainError
-from ....histories.standard_output import keep_output
+from ....nemesis.disk_after_kill import after_kill
 from ....nemesis.fault import Moment
 from ....reports.words import printable
-from ...crash import sentence_of
-from ...registry import system as system_called
-from ..networks.channel import Channel, ClosedError
-from ..networks.wires import new_socket
+from ....support.standard_output import keep_output
+from ...definition.catalogue import system as system_called
+from ..crash import sentence_of
+from ..machine.networks.channel import Channel, ClosedError
+from ..machine.networks.wires import new_socket
+from ..machine.workspace import die_with
 from ..nodes.clock import MonotonicClock
-from ..nodes.disk_after_kill import after_kill
 from ..nodes.host import Host
 from ..nodes.links import chance
-from ..processes.workspace import die_with
 from .boot import Boot, codec_of
 from .disk import FileDisk, read, save
 from .frames import Became, Command, Failed, Freeze, Port, Reached, Start, State, Thaw, carry_out

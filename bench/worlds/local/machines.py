@@ -10,11 +10,11 @@ from pathlib import Path
 from typing import Final, Protocol
 from urllib.parse import quote
 
-from ...test import Test
-from ..networks.channel import End
-from ..networks.network import Network, network_of
-from ..processes.launch import search_path
-from ..processes.workspace import Workspace, clean
+from ...definition.test import Test
+from ..machine.launch import search_path
+from ..machine.networks.channel import End
+from ..machine.networks.network import Network, network_of
+from ..machine.workspace import Workspace, clean
 
 PROGRAM: Final = f"{__package__}.host"
 """The module that a server's process runs."""

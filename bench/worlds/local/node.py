@@ -16,14 +16,14 @@ from typing import Any, NamedTuple, Protocol
 from ....errors import ContractError
 from ....histories.event import Invocation
 from ....histories.operation import Outcome, Value
-from ....histories.units import SECOND
 from ....nemesis.cluster import PRIMARY_ROLES
 from ....nemesis.fault import Effect, Fault, Moment
+from ....support.units import SECOND
 from ....systems.codec import Codec
 from ....systems.node import ClientNode, Message
 from ....systems.storage import Disk
-from ..networks.valve import PACED
-from ..networks.wires import LONGEST, Incoming, Outgoing, Place, new_socket
+from ..machine.networks.valve import PACED
+from ..machine.networks.wires import LONGEST, Incoming, Outgoing, Place, new_socket
 from ..nodes.clock import MonotonicClock
 from ..nodes.host import SEND, SET, Handler, Host, Outputs
 from ..nodes.links import Link, Parcel

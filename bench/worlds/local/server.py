@@ -9,12 +9,12 @@ import msgspec
 
 from ....errors import ContractError
 from ....nemesis.family import Family
-from ...crash import ending, tail_of
-from ..faults import Wire
-from ..networks.channel import Channel, ClosedError, GarbledError, LostError
-from ..processes.launch import PATIENCE
-from ..processes.throttling import tree
-from ..processes.workspace import Process as Known
+from ....nemesis.injector import Wire
+from ..crash import ending, tail_of
+from ..machine.launch import PATIENCE
+from ..machine.networks.channel import Channel, ClosedError, GarbledError, LostError
+from ..machine.throttling import tree
+from ..machine.workspace import Process as Known
 from .boot import Boot
 from .frames import Became, Command, Failed, Port, Reached, Said, State
 from .machines import Process

@@ -1,4 +1,4 @@
-"""The local world, as the runner drives it (bench/actions.py)."""
+"""The local world, as the runner drives it (bench/worlds/actions.py)."""
 
 import asyncio
 import os
@@ -14,20 +14,20 @@ from types import FrameType, TracebackType
 from typing import Any
 
 from ....errors import ContractError, UsageError
-from ....histories.units import SECOND
+from ....nemesis.injector import ADMIN, Faults
 from ....reports.server_record import ServerRecord, role_spans
+from ....support.interrupts import PRESSES
+from ....support.units import SECOND
 from ....systems.codec import Codec
 from ....systems.node import Node
 from ....systems.random_streams import derive
 from ....systems.system import Deployment, FaultModel
-from ...actions import Action, Arm, Healed, Report
-from ...interrupts import PRESSES
-from ...test import Test
+from ...definition.test import Test
+from ..actions import Action, Arm, Healed, Report
 from ..base import BaseWorld
-from ..faults import ADMIN, Faults
+from ..machine.workspace import start_of
 from ..nodes.clock import MonotonicClock
 from ..nodes.host import Host
-from ..processes.workspace import start_of
 from .boot import Boot, codec_of
 from .controls import Client, Handle, LocalControls
 from .machines import Machines, ThisMachine

@@ -6,7 +6,7 @@ from typing import Final
 
 from ....histories.event import Invocation
 from ....systems.node import Node as Contract
-from ...actions import InvariantBroken, Report
+from ..actions import InvariantBroken, Report
 from ..nodes.links import Link
 from .propagation import Everywhere
 from .requests import Body, answer, request

@@ -13,16 +13,16 @@ import msgspec
 
 from ....errors import ContractError
 from ....histories.event import Invocation
-from ....histories.units import SECOND
 from ....nemesis.family import Family
 from ....nemesis.fault import Effect, Fault
-from ...actions import Crashed, Report
-from ...crash import cause_of, ending
-from ..faults import AGAIN, Faults
+from ....nemesis.injector import AGAIN, Faults
+from ....support.units import SECOND
+from ..actions import Crashed, Reports
+from ..crash import cause_of, ending
+from ..machine.resource_faults import ResourceFaults
+from ..machine.workspace import Workspace
 from ..nodes.clock import MonotonicClock
 from ..nodes.links import Link, log_uniform, pick
-from ..processes.resource_faults import Hampered
-from ..processes.workspace import Workspace
 from .clients import Answers, Client
 from .links import Links
 from .node import Message, Node, parsed
@@ -60,8 +60,8 @@ class MaelstromControls:
         workspace: Workspace,
         trace: bool,
     ) -> None:
-        self.reports: list[Report] = []
-        self._hampered = Hampered()
+        self.reports = Reports()
+        self._hampered = ResourceFaults()
         self.sent = 0
         self.between = 0
         self.silence = Silence()

@@ -10,9 +10,9 @@ import msgspec
 
 from ....errors import ContractError
 from ....systems.node import Node as Contract
+from ..machine.server_processes import Processes
+from ..machine.workspace import Process
 from ..nodes.links import Link
-from ..processes.descendants import Processes
-from ..processes.workspace import Process
 from .requests import Body
 
 LARGEST: Final = 1 << 16

@@ -4,7 +4,7 @@ from collections.abc import Hashable
 
 from ....histories.event import Invocation
 from ....histories.operation import Value
-from ....histories.units import SECOND
+from ....support.units import SECOND
 
 
 class Everywhere:

@@ -11,9 +11,9 @@ from ....histories.event import Invocation
 from ....histories.operation import Value
 from ....histories.value import to_value
 from ....systems.system import TRANSACTIONAL
-from ...actions import Completed
-from ...test import Test
-from ...workloads.workload import key_names
+from ...definition.test import Test
+from ...definition.workload import key_names
+from ..actions import Completed
 
 Body = dict[str, Any]
 

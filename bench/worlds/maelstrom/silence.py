@@ -5,8 +5,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final
 
-from ....histories.units import SECOND
-from ...crash import error_in
+from ....support.units import SECOND
+from ..crash import error_in
 
 ENOUGH: Final = 2
 """After so many requests without an answer a node is silent."""

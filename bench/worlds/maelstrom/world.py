@@ -1,4 +1,4 @@
-"""The world of programs that speak Maelstrom's protocol, as the runner drives it (bench/actions.py)."""
+"""The world of programs that speak Maelstrom's protocol, as the runner drives it (bench/worlds/actions.py)."""
 
 import os
 import time
@@ -9,21 +9,21 @@ from types import TracebackType
 from typing import Any
 
 from ....errors import ContractError, UsageError
-from ....histories.units import SECOND
+from ....nemesis.injector import Faults
 from ....reports.record import Finding
 from ....reports.server_record import ServerRecord
+from ....support.interrupts import PRESSES
+from ....support.units import SECOND
 from ....systems.maelstrom import OPTIONS, nanoseconds
 from ....systems.random_streams import derive, stream
 from ....systems.system import Deployment, FaultModel
-from ...actions import Healed, Report
-from ...crash import cause_of
-from ...interrupts import PRESSES
-from ...test import Test
+from ...definition.test import Test
+from ..actions import Healed, Report
 from ..base import BaseWorld
-from ..faults import Faults
+from ..crash import cause_of
+from ..machine.launch import dying_with_us
+from ..machine.workspace import Workspace, clean, start_of
 from ..nodes.clock import MonotonicClock
-from ..processes.launch import dying_with_us
-from ..processes.workspace import Workspace, clean, start_of
 from .clients import Answers, clients_of
 from .command import command_of, folders_of
 from .controls import MaelstromControls

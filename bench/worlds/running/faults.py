@@ -10,18 +10,18 @@ from typing import Final
 
 import msgspec
 
-from ....histories.units import SECOND
 from ....nemesis.cluster import Cluster
 from ....nemesis.effects import begin
 from ....nemesis.fault import Effect, Fault, Moment, Trigger, Unit
 from ....nemesis.resolve import resolve
 from ....reports.record import Grade
+from ....support.units import SECOND
 from ....systems.random_streams import stream
 from ....systems.running.cluster import RunningCluster
 from ....systems.system import FaultModel
-from ...actions import FaultsOver, Injected, Lost, Report, Undone
-from ...probe import Probe
-from ...test import Test
+from ...definition.probe import Probe
+from ...definition.test import Test
+from ..actions import FaultsOver, Injected, Lost, Report, Undone
 from .guardian_connection import GuardianLine
 from .ledger import Step
 from .observers import CALM, SILENT, Observers, Symptom

@@ -12,7 +12,7 @@ from typing import Final
 
 from ....histories.event import Invocation
 from ....histories.operation import Outcome
-from ....histories.units import MILLISECOND, SECOND
+from ....support.units import MILLISECOND, SECOND
 from ....systems.database import Site
 from ....systems.running.clients.client import LEADER, ClusterClient, Status
 

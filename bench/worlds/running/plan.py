@@ -4,16 +4,16 @@ from collections.abc import Mapping
 from typing import Final
 
 from ....errors import UsageError
-from ....histories.units import SECOND
 from ....nemesis.draws import weighted
 from ....nemesis.family import Family
 from ....nemesis.fault import Fault, Trigger
 from ....nemesis.partitions import SHAPES
 from ....nemesis.selection import NONE, SWARM
+from ....support.units import SECOND
 from ....systems.random_streams import stream
 from ....systems.running.cluster import RunningCluster
 from ....systems.running.recipes import UNDO, names_link
-from ...test import Test
+from ...definition.test import Test
 
 VERBS: Final[Mapping[Family, str]] = {"kill": "kill", "pause": "pause", "partition": "cut"}
 """The command that begins each family of faults."""

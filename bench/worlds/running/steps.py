@@ -7,8 +7,8 @@ from datetime import UTC, datetime
 from ....nemesis.fault import Unit
 from ....systems.running.cluster import RunningCluster
 from ....systems.running.recipes import UNDO, filled, names_link
-from ...probe import Probe
-from ...test import Test
+from ...definition.probe import Probe
+from ...definition.test import Test
 from .ledger import Step
 from .plan import VERBS, families_of
 from .shell import SHELL, missing_program

@@ -1,4 +1,4 @@
-"""A cluster that already runs, as the runner drives it (bench/actions.py)."""
+"""A cluster that already runs, as the runner drives it (bench/worlds/actions.py)."""
 
 import secrets
 import socket
@@ -17,22 +17,22 @@ import msgspec
 from ....errors import UsageError, WorldError
 from ....histories.event import Invocation
 from ....histories.operation import Outcome
-from ....histories.units import SECOND
 from ....nemesis.fault import Effect
 from ....reports.record import Finding, Grade
 from ....reports.server_record import ServerRecord
 from ....reports.words import printable
+from ....support.interrupts import PRESSES
+from ....support.units import SECOND
 from ....systems.database import Connection, Site
 from ....systems.running.names import secrets_of
 from ....systems.system import System
-from ...actions import Action, Arm, Completed, Discard, Heal, Healed, Inject, Invoke, Lost, Report, Undo, Undone
-from ...interrupts import PRESSES
-from ...test import Test
+from ...definition.test import Test
+from ..actions import Action, Arm, Completed, Discard, Heal, Healed, Inject, Invoke, Lost, Report, Undo, Undone
 from ..base import BaseWorld
-from ..external.client import Client
-from ..external.facts import settings_and_limits
-from ..external.namespace_sockets import Inside
-from ..external.recorder import Recorder
+from ..machine.facts import settings_and_limits
+from ..machine.namespace_sockets import Inside
+from ..machine.recorder import Recorder
+from ..machine.thread_client import Client
 from ..nodes.clock import MonotonicClock
 from .faults import CommandFaults, Surroundings
 from .guardian import Guardian

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Final
 
-from ....histories.units import MILLISECOND
+from ....support.units import MILLISECOND
 from .records import Record
 
 STANDSTILL: Final = 100

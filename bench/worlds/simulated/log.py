@@ -8,10 +8,10 @@ from typing import Any, Final
 import msgspec
 
 from ....errors import ContractError
+from ....reports.event_files import compressed, rows_in
 from ....reports.story.steps import MOST
 from ....systems.codec import tag
 from ....systems.node import Message
-from ...event_files import compressed, rows_in
 from .records import Record, readable
 
 CHUNK: Final = 1024

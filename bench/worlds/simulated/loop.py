@@ -8,12 +8,12 @@ from typing import Any, Final
 from ....errors import ContractError
 from ....histories.event import Invocation
 from ....nemesis.fault import Moment
+from ....nemesis.injector import Faults
 from ....support import native
 from ....systems.codec import Codec
 from ....systems.node import Message
 from ....systems.system import Monitor, Platform
-from ...actions import Completed, Report
-from ..faults import Faults
+from ..actions import Completed, Reports
 from ..nodes.host import SEND, SET, Handler, HandlerError, Held, Host, NodeContext, Outputs
 from ..nodes.links import JITTER, STEPS, Link, NetworkProfile, log_uniform, pick
 from .livelock import Pace
@@ -75,7 +75,7 @@ class Loop:
     ) -> None:
         self.now = 0
         self._hosts = hosts
-        self.reports: list[Report] = []
+        self.reports = Reports()
         self.codec: Codec | None = None
         self._heap: list[tuple[Any, ...]] = _loop.Heap() if self._native else []
         self._heappush = _loop.heappush if self._native else heapq.heappush

@@ -5,7 +5,7 @@ from copy import deepcopy
 
 from ....errors import ContractError
 from ....systems.system import Broken, Monitor
-from ...actions import InvariantBroken, Report
+from ..actions import InvariantBroken, Report
 from ..nodes.host import Host
 
 

@@ -6,11 +6,11 @@ from functools import partial
 
 from ....errors import UsageError
 from ....histories.event import Invocation
+from ....nemesis.disk_after_kill import after_kill
 from ....nemesis.family import Family
 from ....nemesis.fault import Effect, Fault
 from ....systems.node import ClientNode
 from ....systems.storage import Disk
-from ..nodes.disk_after_kill import after_kill
 from ..nodes.host import Host
 from ..nodes.links import Link, Parcel, chance, pick
 from .loop import CALL, TIMER, Loop

@@ -12,10 +12,10 @@ from ....errors import UsageError
 from ....histories.event import Invocation
 from ....nemesis.family import Family
 from ....systems.node import Message
+from ...definition.moves import Move, times
 from ..nodes.host import SEND, SET, Handler, Host, Outputs
 from ..nodes.links import Link
 from .loop import TIMER
-from .moves import Move, times
 from .simulator import Simulator
 
 FRACTIONS: Final = 1024

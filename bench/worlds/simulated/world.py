@@ -1,4 +1,4 @@
-"""The simulated world, as the runner drives it (bench/actions.py)."""
+"""The simulated world, as the runner drives it (bench/worlds/actions.py)."""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager
@@ -6,23 +6,23 @@ from functools import partial
 from math import inf
 from typing import Any, Self
 
-from ....histories.garbage_collection import rare_collections
-from ....histories.units import MILLISECOND
 from ....nemesis.fault import Unit
+from ....nemesis.injector import ADMIN, Faults
 from ....reports.story.steps import MOST, Step
+from ....support.garbage_collection import rare_collections
+from ....support.units import MILLISECOND
 from ....systems.codec import Codec
 from ....systems.node import Node
 from ....systems.random_streams import derive
 from ....systems.system import Deployment, FaultModel, Monitor, Remarks
-from ...actions import Action, Healed, Injected, Report
+from ...definition.moves import parse
+from ..actions import Action, Healed, Injected, Report
 from ..base import BaseWorld
-from ..faults import ADMIN, Faults
 from ..nodes.guard import Guard, hold, release
 from ..nodes.host import Host, nested
 from ..nodes.links import Link, NetworkProfile
 from .changes import frozen
 from .log import EventLog
-from .moves import parse
 from .observer import ObservedSimulator, steps_of
 from .shared_state import Shared
 from .simulator import Simulator

@@ -9,7 +9,7 @@ from ....histories.operation import Operation
 from ...models.model import ANY, Model, State
 from ...models.values import canonical, same
 from ..prepare import relevant
-from ..remaining_budget import BETWEEN_LOOKS, Clock
+from ..remaining_budget import BETWEEN_LOOKS, Deadline
 
 MOST: Final = 8
 """Maximum number of answers that are reported."""
@@ -24,7 +24,9 @@ LONGEST: Final = 2_000
 """Maximum number of operations of an object whose answers are searched."""
 
 
-def allowed_answers(model: Model, operations: Sequence[Operation], culprit: Operation, clock: Clock) -> tuple[str, ...]:
+def allowed_answers(
+    model: Model, operations: Sequence[Operation], culprit: Operation, clock: Deadline
+) -> tuple[str, ...]:
     """Every answer of the culprit with which the operations of its object can be ordered up to its return, in words.
 
     The evidence alone cannot decide this, because it omits writes that another answer might have come from. The result

@@ -11,7 +11,7 @@ from ...verdict import Evidence, Validity
 from ..engines import choose, kernel
 from ..engines.cells import cell_columns
 from ..engines.porcupine_engine import search
-from ..remaining_budget import UNLIMITED, Clock
+from ..remaining_budget import UNLIMITED, Deadline
 from .soundness import omissions_are_sound
 
 REFERENCE: Final = Budget(seconds=None, configurations=200_000, bytes=None)
@@ -30,7 +30,7 @@ NATIVE_LOOK: Final = 50_000
 """The limit of configurations for the reference search in native code."""
 
 
-def is_evidence(model: Model, operations: Sequence[Operation], evidence: Evidence, clock: Clock = UNLIMITED) -> bool:
+def is_evidence(model: Model, operations: Sequence[Operation], evidence: Evidence, clock: Deadline = UNLIMITED) -> bool:
     """Whether it is not linearizable, and taken from `operations`, all those of its object, by sound steps only.
 
     False as well if that could not be found out in time.
@@ -44,7 +44,7 @@ def is_evidence(model: Model, operations: Sequence[Operation], evidence: Evidenc
     return len(constraints) > SURE or not _has_order(model, constraints, clock)
 
 
-def _has_order(model: Model, operations: Sequence[Operation], clock: Clock) -> bool:
+def _has_order(model: Model, operations: Sequence[Operation], clock: Deadline) -> bool:
     """Whether a reference search, which shares no code with the engines, finds a linearization within its limit."""
     columns = cell_columns(model, operations) if kernel.NATIVE and len(operations) > FEW else None
     if columns is None:

@@ -18,7 +18,7 @@ from ...verdict import Evidence, Validity
 from ..engines import choose
 from ..engines.engine import Conflict, EngineResult
 from ..prepare import relevant
-from ..remaining_budget import UNLIMITED, Clock
+from ..remaining_budget import UNLIMITED, Deadline
 from .confirm import REFERENCE, is_evidence, when
 from .excerpt import Part, prefix, windows
 from .naming import called, with_anomaly
@@ -47,7 +47,7 @@ def evidence_for(
     operations: Sequence[Operation],
     result: EngineResult,
     culprit: Operation | None,
-    clock: Clock = UNLIMITED,
+    clock: Deadline = UNLIMITED,
 ) -> Evidence | None:
     """Evidence for operations of one object that an engine found not to be linearizable; None if none was confirmed.
 
@@ -72,7 +72,7 @@ def evidence_for(
     return found
 
 
-def from_conflicts(model: Model, operations: Sequence[Operation], clock: Clock = UNLIMITED) -> Evidence | None:
+def from_conflicts(model: Model, operations: Sequence[Operation], clock: Deadline = UNLIMITED) -> Evidence | None:
     """Evidence from the periods in which values were held, in about linear time; None where they do not conflict.
 
     The smallest found, and the earliest of those. At most six operations if all are reads and writes.
@@ -92,7 +92,7 @@ def from_conflicts(model: Model, operations: Sequence[Operation], clock: Clock =
     return None if best is None else with_anomaly(model, operations, best, clock)
 
 
-def from_stale_read(model: Model, operations: Sequence[Operation], clock: Clock = UNLIMITED) -> Evidence | None:
+def from_stale_read(model: Model, operations: Sequence[Operation], clock: Deadline = UNLIMITED) -> Evidence | None:
     """Evidence from the first read of what had certainly been replaced, in about linear time."""
     present = relevant(model, operations)
     found = first_stale_read(model, present)
@@ -108,7 +108,7 @@ def from_stale_read(model: Model, operations: Sequence[Operation], clock: Clock 
 
 
 def from_elements(
-    model: Model, operations: Sequence[Operation], present: Sequence[Operation], culprit: Operation, clock: Clock
+    model: Model, operations: Sequence[Operation], present: Sequence[Operation], culprit: Operation, clock: Deadline
 ) -> Evidence | None:
     """Evidence about one element, of those on which the culprit and somebody before it do not agree."""
     assert model.narrowed is not None
@@ -131,7 +131,7 @@ def _elements(operations: Sequence[Operation]) -> dict[Hashable, Value]:
 
 
 def from_where_it_stopped(
-    model: Model, operations: Sequence[Operation], result: EngineResult, clock: Clock
+    model: Model, operations: Sequence[Operation], result: EngineResult, clock: Deadline
 ) -> Evidence | None:
     """Evidence from the last operations before the one at whose return a search had to give up."""
     reached = next((each for each in operations if each.index == result.reached), None)
@@ -147,7 +147,7 @@ def from_windows(
     operations: Sequence[Operation],
     present: Sequence[Operation],
     culprit: Operation,
-    clock: Clock = UNLIMITED,
+    clock: Deadline = UNLIMITED,
 ) -> Evidence | None:
     """Evidence from the last operations before the return of the culprit."""
     assert culprit.return_ is not None
@@ -163,7 +163,7 @@ def _from_parts(
     present: Sequence[Operation],
     culprit: Operation,
     parts: Iterable[Part],
-    clock: Clock,
+    clock: Deadline,
 ) -> Evidence | None:
     for part in parts:
         if len(part.forms) <= LARGEST and fails(model, part.forms, clock):
@@ -173,7 +173,7 @@ def _from_parts(
     return None
 
 
-def from_failing_prefix(model: Model, operations: Sequence[Operation], clock: Clock = UNLIMITED) -> Evidence | None:
+def from_failing_prefix(model: Model, operations: Sequence[Operation], clock: Deadline = UNLIMITED) -> Evidence | None:
     """Evidence for operations that are not linearizable, from their shortest prefix that is not.
 
     Operations that are not needed are left out of it one bunch after another. None if that could not be confirmed.
@@ -193,7 +193,7 @@ def from_named_conflict(
     operations: Sequence[Operation],
     present: Sequence[Operation],
     conflict: Conflict,
-    clock: Clock = UNLIMITED,
+    clock: Deadline = UNLIMITED,
 ) -> Evidence | None:
     """Evidence from what an engine says is wrong: what it shows, and all that this depends on."""
     culprit = max(
@@ -271,7 +271,7 @@ def _confirmed(
     present: Sequence[Operation],
     part: Part,
     culprit: Operation | None,
-    clock: Clock,
+    clock: Deadline,
 ) -> Evidence | None:
     """Evidence from the part, as small as it gets; the larger one if that could not be confirmed, else None."""
     found = _reduced(model, present, part, culprit, clock)
@@ -293,7 +293,7 @@ def _without(evidence: Evidence, operation: Operation) -> Evidence:
 
 
 def _reduced(
-    model: Model, present: Sequence[Operation], part: Part, culprit: Operation | None, clock: Clock
+    model: Model, present: Sequence[Operation], part: Part, culprit: Operation | None, clock: Deadline
 ) -> Evidence | None:
     """Evidence from the part, not checked yet; None if it proves nothing."""
     reduction = Reduction(model, part.forms, clock)
@@ -309,7 +309,7 @@ def _reduced(
     return part.evidence(model, indexes, present, _of(present, culprit.index))
 
 
-def first_failure(model: Model, operations: Sequence[Operation], clock: Clock, budget: Budget) -> Operation | None:
+def first_failure(model: Model, operations: Sequence[Operation], clock: Deadline, budget: Budget) -> Operation | None:
     """The operation at whose return the operations are no longer linearizable; None if nothing had returned.
 
     By bisection: a prefix of what is linearizable is linearizable.

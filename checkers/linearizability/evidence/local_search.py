@@ -15,7 +15,7 @@ from ...verdict import Evidence
 from ..engines.columns import READ, WRITE
 from ..engines.engine import EngineResult
 from ..engines.registers import Register
-from ..remaining_budget import Clock
+from ..remaining_budget import Deadline
 from .excerpt import LOOK_BACK, SIZES
 from .find import evidence_for
 from .first_failure import CONFIGURATIONS, PER_OPERATION, culprit_at
@@ -29,14 +29,14 @@ def is_read_and_written(register: Register) -> bool:
     return {*register.columns.kind} <= {READ, WRITE}
 
 
-def culprit_in(history: History, register: Register, clock: Clock) -> Operation | None:
+def culprit_in(history: History, register: Register, clock: Deadline) -> Operation | None:
     """The operation at whose return the register was no longer linearizable; None if that was not found out."""
     found = culprit_at(register.columns, clock.limits(CONFIGURATIONS + PER_OPERATION * len(register.rows)))
     return None if found is None else history.at([register.rows[found]])[0]
 
 
 def evidence_near(
-    model: Model, history: History, register: Register, result: EngineResult, culprit: Operation | None, clock: Clock
+    model: Model, history: History, register: Register, result: EngineResult, culprit: Operation | None, clock: Deadline
 ) -> Evidence | None:
     """Evidence for a register that is not linearizable since the return of the culprit; None if none was confirmed."""
     if culprit is None or culprit.return_ is None:

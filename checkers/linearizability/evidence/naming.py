@@ -10,7 +10,7 @@ from ...models.values import canonical
 from ...verdict import Evidence, Validity, weakened
 from ..engines import choose
 from ..engines.engine import Conflict
-from ..remaining_budget import Clock
+from ..remaining_budget import Deadline
 from .allowed_answers import allowed_answers
 from .confirm import LOOK, is_evidence, when
 from .states_before import states_before
@@ -29,7 +29,7 @@ ALIKE: Final = 10
 
 
 def called(
-    model: Model, operations: Sequence[Operation], evidence: Evidence, conflict: Conflict, clock: Clock
+    model: Model, operations: Sequence[Operation], evidence: Evidence, conflict: Conflict, clock: Deadline
 ) -> Evidence:
     """The evidence with the name that fits it best: the model's, or else that of the engine.
 
@@ -43,7 +43,7 @@ def called(
 
 
 def with_anomaly(
-    model: Model, operations: Sequence[Operation], evidence: Evidence, clock: Clock, *, blame_refused: bool = True
+    model: Model, operations: Sequence[Operation], evidence: Evidence, clock: Deadline, *, blame_refused: bool = True
 ) -> Evidence:
     """The evidence with the name of its anomaly and with the operations that explain it.
 
@@ -67,7 +67,7 @@ def with_anomaly(
 
 
 def _refused(
-    model: Model, operations: Sequence[Operation], evidence: Evidence, clock: Clock
+    model: Model, operations: Sequence[Operation], evidence: Evidence, clock: Deadline
 ) -> tuple[str, tuple[Operation, ...]] | None:
     """Whether the evidence would be linearizable if operations that were refused could have taken effect."""
     if model.access is not None:

@@ -9,7 +9,7 @@ from ...checker import Budget
 from ...models.model import Model
 from ...verdict import Validity
 from ..engines import choose
-from ..remaining_budget import Clock
+from ..remaining_budget import Deadline
 from .observation import Observation
 
 ATTEMPT: Final = Budget(seconds=None, configurations=20_000, bytes=None)
@@ -19,7 +19,7 @@ WORK: Final = 400_000
 """Search steps and operations looked at, in all attempts together, after which what was reached is good enough."""
 
 
-def fails(model: Model, operations: Sequence[Operation], clock: Clock) -> bool:
+def fails(model: Model, operations: Sequence[Operation], clock: Deadline) -> bool:
     """Whether relevant operations are known not to be linearizable, after a short look."""
     if not operations or clock.spent():
         return False
@@ -34,7 +34,7 @@ class Reduction:
     (soundness.py, step 4). Nothing more is tried when the time is up.
     """
 
-    def __init__(self, model: Model, operations: Sequence[Operation], clock: Clock) -> None:
+    def __init__(self, model: Model, operations: Sequence[Operation], clock: Deadline) -> None:
         self.model = model
         self.clock = clock
         self.operations = operations

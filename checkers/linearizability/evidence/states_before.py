@@ -8,7 +8,7 @@ from ....histories.operation import Operation
 from ...models.model import Model, State
 from ...models.values import canonical
 from ...verdict import Evidence
-from ..remaining_budget import BETWEEN_LOOKS, Clock
+from ..remaining_budget import BETWEEN_LOOKS, Deadline
 
 MOST: Final = 8
 """How many states are worth telling."""
@@ -17,7 +17,7 @@ WORK: Final = 50_000
 """How many operations may be looked at, in all the orders that are tried together."""
 
 
-def states_before(model: Model, evidence: Evidence, clock: Clock) -> tuple[State, ...]:
+def states_before(model: Model, evidence: Evidence, clock: Deadline) -> tuple[State, ...]:
     """The states that the evidence allows just before its culprit returned, before it took effect, that is.
 
     Empty where there are too many, or no time to find them. They follow from the operations of the evidence alone:

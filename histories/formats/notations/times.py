@@ -9,7 +9,7 @@ from math import inf, isfinite
 from typing import Any, Final
 
 from ....errors import HistoryError
-from ...units import SECOND
+from ....support.units import SECOND
 from ..vocabulary import UNITS, known_meaning
 
 _DATE: Final = re.compile(

@@ -11,12 +11,12 @@ import msgspec
 from msgspec.structs import replace
 
 from ....errors import HistoryError
+from ....support.units import SECOND
 from ...column_functions import distinct, picked, rows_with
 from ...columns import NO_TIME, Columns
 from ...history import History
 from ...operation import is_of_lock
 from ...reading import Reading
-from ...units import SECOND
 from ...value import to_value
 from ..inference.field_names import HARMLESS, NUMBERED_SPACES, SPACES, stem, suggested
 from ..notations.lines import Record, connect_errors

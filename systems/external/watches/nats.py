@@ -6,7 +6,7 @@ from contextlib import closing
 from itertools import count
 
 from ....histories.operation import Value
-from ....histories.units import SECOND
+from ....support.units import SECOND
 from ...database import Connection, Site, Unknown
 from .. import nats
 from ..nats import STREAM, checked

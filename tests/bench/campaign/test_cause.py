@@ -2,9 +2,9 @@
 
 import pytest
 
-from splitbrain.bench.campaign.cause import alike, cause
+from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
-from splitbrain.bench.test import Test
+from splitbrain.reports.cause import alike, cause
 
 
 def of(system: str, seed: int, bug: str | None = None, workload: str | None = None, operations: int = 100) -> str:

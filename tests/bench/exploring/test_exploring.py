@@ -10,8 +10,8 @@ import pytest
 from msgspec.structs import replace
 
 from splitbrain import Completion, History, Invocation, Test, UsageError, Validity, cas_register, check, run
-from splitbrain.bench.actions import Completed
 from splitbrain.bench.cli import main
+from splitbrain.bench.definition.moves import Move, parse
 from splitbrain.bench.exploring.breadth_first import NATIVE, search
 from splitbrain.bench.exploring.configurations import Configurations
 from splitbrain.bench.exploring.execution import Execution, Step
@@ -20,7 +20,7 @@ from splitbrain.bench.exploring.fingerprints import fingerprint
 from splitbrain.bench.exploring.problem import Bounds, Problem
 from splitbrain.bench.exploring.space import Space
 from splitbrain.bench.exploring.traces import as_test
-from splitbrain.bench.worlds.simulated.moves import Move, parse
+from splitbrain.bench.worlds.actions import Completed
 
 
 def problem(system: str, bug: str | None = None, servers: int | None = None, clients: int = 1) -> Problem:

@@ -6,13 +6,13 @@ import pytest
 import sshd
 from notebooks import Driver, deploy, example, system
 
-from splitbrain.bench.actions import Discard, Undo
-from splitbrain.bench.worlds.names import WORLDS
-from splitbrain.bench.worlds.networks.names import NETWORKS
-from splitbrain.bench.worlds.networks.network import missing
-from splitbrain.bench.worlds.world import world_of
-from splitbrain.histories.units import MILLISECOND
+from splitbrain.bench.definition.network_names import NETWORKS
+from splitbrain.bench.definition.world_names import WORLDS
+from splitbrain.bench.worlds.actions import Discard, Undo
+from splitbrain.bench.worlds.choice import world_of
+from splitbrain.bench.worlds.machine.networks.network import missing
 from splitbrain.nemesis.fault import Moment, Trigger
+from splitbrain.support.units import MILLISECOND
 
 MOMENTS: tuple[Moment, ...] = ("before_send", "after_send", "deliver", "sync_start", "sync_done")
 

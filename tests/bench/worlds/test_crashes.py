@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
+from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import RunResult, run
-from splitbrain.bench.test import Test
-from splitbrain.bench.worlds.faults import Faults
+from splitbrain.nemesis.injector import Faults
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="programs are run on Linux only")
 

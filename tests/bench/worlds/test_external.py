@@ -32,10 +32,10 @@ from splitbrain import (
     Value,
     run,
 )
-from splitbrain.bench.actions import Inject, Injected, Undo
-from splitbrain.bench.worlds.external.world import ExternalWorld
-from splitbrain.bench.worlds.faults import Faults
-from splitbrain.bench.worlds.processes.workspace import clean, marked
+from splitbrain.bench.worlds.actions import Inject, Injected, Undo
+from splitbrain.bench.worlds.databases.world import ExternalWorld
+from splitbrain.bench.worlds.machine.workspace import clean, marked
+from splitbrain.nemesis.injector import Faults
 from splitbrain.systems import temporary
 from splitbrain.systems.database import Refused, Unknown
 
@@ -374,7 +374,7 @@ def test_a_report_names_settings_left_alone_and_what_is_not_promised() -> None:
 
 
 def test_settings_and_programs_reach_the_command_line() -> None:
-    from splitbrain.bench.replay_command import command
+    from splitbrain.bench.driving.replay_command import command
 
     shown = command(changed(TEST, options=(("reads", "local"),), binaries=(("etcd", "/opt/etcd"),)))
     assert "--option reads=local --binary etcd=/opt/etcd" in shown

@@ -6,8 +6,8 @@ from typing import Any
 import pytest
 
 from splitbrain import Invocation, Value
-from splitbrain.bench.worlds.external.client import Client
-from splitbrain.bench.worlds.external.namespace_sockets import Inside
+from splitbrain.bench.worlds.machine.namespace_sockets import Inside
+from splitbrain.bench.worlds.machine.thread_client import Client
 
 
 class Connection:
@@ -34,7 +34,7 @@ def test_a_connection_that_was_silent_for_long_is_made_anew(monkeypatch: pytest.
     client = Client("c0", Connection, told.put, Inside(lambda _: None, ()), longest_silence=5.0)  # type: ignore[arg-type,return-value]
     answers = []
     for operation, now in enumerate((100.0, 104.0, 108.0, 113.5, 114.0)):
-        monkeypatch.setattr("splitbrain.bench.worlds.external.client.monotonic", lambda now=now: now)
+        monkeypatch.setattr("splitbrain.bench.worlds.machine.thread_client.monotonic", lambda now=now: now)
         client.invoke(Invocation(operation=operation, process=0, f="read", time=0))
         answers.append(told.get(timeout=10).output)
     client.close()

@@ -9,12 +9,12 @@ from typing import Any
 
 import pytest
 
-from splitbrain.bench.worlds.networks.backlog import Backlog, Segment
-from splitbrain.bench.worlds.networks.network import missing, network_of
-from splitbrain.bench.worlds.networks.round_trips import RoundTrips
-from splitbrain.bench.worlds.networks.valve import PACED, Valve
-from splitbrain.histories.units import MILLISECOND
+from splitbrain.bench.worlds.machine.networks.backlog import Backlog, Segment
+from splitbrain.bench.worlds.machine.networks.network import missing, network_of
+from splitbrain.bench.worlds.machine.networks.round_trips import RoundTrips
+from splitbrain.bench.worlds.machine.networks.valve import PACED, Valve
 from splitbrain.nemesis.fault import Fault
+from splitbrain.support.units import MILLISECOND
 
 
 def hold(unit: int = 0, **fields: Any) -> Fault:

@@ -7,7 +7,7 @@ from functools import partial
 
 import pytest
 
-from splitbrain.bench.worlds.external.namespace_sockets import Inside, being, dialling
+from splitbrain.bench.worlds.machine.namespace_sockets import Inside, being, dialling
 
 SERVER = "127.9.8.7"
 

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from splitbrain.bench.worlds.external.listening import listening, reaches
+from splitbrain.bench.worlds.databases.listening import listening, reaches
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="reads the kernel's tables")

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 from notebooks import Driver, deploy, example, system
 
-from splitbrain.bench.actions import Undo
+from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
-from splitbrain.bench.test import Test
+from splitbrain.bench.worlds.actions import Undo
 from splitbrain.bench.worlds.local.world import LocalWorld
 from splitbrain.errors import UsageError
 

@@ -15,11 +15,11 @@ import msgspec
 import pytest
 from notebooks import Driver, deploy, example, system
 
+from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
-from splitbrain.bench.test import Test
 from splitbrain.bench.worlds.local.world import LocalWorld
-from splitbrain.bench.worlds.networks import network
-from splitbrain.bench.worlds.networks.network import (
+from splitbrain.bench.worlds.machine.networks import network
+from splitbrain.bench.worlds.machine.networks.network import (
     KINDS,
     SWITCHED,
     WAYS,
@@ -29,10 +29,10 @@ from splitbrain.bench.worlds.networks.network import (
     missing,
     network_of,
 )
-from splitbrain.bench.worlds.processes.workspace import start_of
+from splitbrain.bench.worlds.machine.workspace import start_of
 from splitbrain.errors import UsageError, WorldError
-from splitbrain.histories.units import MILLISECOND
 from splitbrain.nemesis.fault import Fault
+from splitbrain.support.units import MILLISECOND
 from splitbrain.systems import temporary
 
 CYCLES = int(os.environ.get("SPLITBRAIN_CYCLES", "1"))

@@ -8,11 +8,11 @@ from typing import Any
 
 import pytest
 
-from splitbrain.bench.worlds.networks.packets import DAMAGEABLE, LONGEST, Way
-from splitbrain.bench.worlds.networks.pcap import Capture
-from splitbrain.histories.units import SECOND
+from splitbrain.bench.worlds.machine.networks.packets import DAMAGEABLE, LONGEST, Way
+from splitbrain.bench.worlds.machine.networks.pcap import Capture
 from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.fault import Fault
+from splitbrain.support.units import SECOND
 
 MILLISECOND = 1_000_000
 FRAMES = [bytes([number % 256]) * 1000 for number in range(2000)]

@@ -5,13 +5,13 @@ from typing import Any
 
 import pytest
 
-from splitbrain.bench.worlds.networks.bridge import dropped
-from splitbrain.bench.worlds.networks.nft import counters
-from splitbrain.bench.worlds.networks.packets import Rule
-from splitbrain.bench.worlds.networks.proxies import AGAIN, Link
-from splitbrain.histories.units import SECOND
+from splitbrain.bench.worlds.machine.networks.bridge import dropped
+from splitbrain.bench.worlds.machine.networks.nft import counters
+from splitbrain.bench.worlds.machine.networks.packets import Rule
+from splitbrain.bench.worlds.machine.networks.proxies import AGAIN, Link
 from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.fault import Fault
+from splitbrain.support.units import SECOND
 
 MILLISECOND = 1_000_000
 

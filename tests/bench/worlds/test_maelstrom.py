@@ -8,8 +8,8 @@ from typing import cast
 
 import pytest
 
+from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import RunResult, run
-from splitbrain.bench.test import Test
 from splitbrain.bench.worlds.maelstrom.node import parsed
 from splitbrain.bench.worlds.maelstrom.operations import RequestedOperation, operations_of, reply_of
 from splitbrain.bench.worlds.maelstrom.requests import answer, request
@@ -18,7 +18,7 @@ from splitbrain.bench.worlds.maelstrom.topology import TOPOLOGIES
 from splitbrain.errors import ContractError, UsageError
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
-from splitbrain.histories.units import SECOND
+from splitbrain.support.units import SECOND
 from splitbrain.systems.maelstrom import OPTIONS
 from splitbrain.systems.temporary import root
 

@@ -11,12 +11,12 @@ from typing import cast
 
 import pytest
 
-from splitbrain.bench.crash import cause_of
-from splitbrain.bench.generators import DONE, Context, Generator, Request, Update, Wait
-from splitbrain.bench.preparation import plan_of, resolve
+from splitbrain.bench.definition.generators import DONE, Context, Generator, Request, Update, Wait
+from splitbrain.bench.definition.test import Test
+from splitbrain.bench.driving.preparation import plan_of, resolve
 from splitbrain.bench.run import RunResult, run
-from splitbrain.bench.test import Test
 from splitbrain.bench.workloads.consumers import CaughtUp, Consumers
+from splitbrain.bench.worlds.crash import cause_of
 from splitbrain.bench.worlds.maelstrom.clients import clients_of
 from splitbrain.bench.worlds.maelstrom.command import command_of, folders_of
 from splitbrain.bench.worlds.maelstrom.propagation import Everywhere
@@ -27,8 +27,8 @@ from splitbrain.checkers.verdict import Validity
 from splitbrain.errors import UsageError
 from splitbrain.histories.event import Completion, Invocation
 from splitbrain.histories.operation import Value
-from splitbrain.histories.units import MILLISECOND, SECOND
 from splitbrain.nemesis.fault import Fault, Trigger
+from splitbrain.support.units import MILLISECOND, SECOND
 
 NODES = Path(__file__).parent / "maelstrom_nodes"
 

@@ -4,8 +4,8 @@ from datetime import UTC, datetime
 
 import pytest
 
-from splitbrain.bench.worlds.external.recorder import lines_of
-from splitbrain.histories.units import MILLISECOND, SECOND
+from splitbrain.bench.worlds.machine.recorder import lines_of
+from splitbrain.support.units import MILLISECOND, SECOND
 
 BEGAN = datetime(2026, 3, 4, 5, 6, 7, tzinfo=UTC).timestamp()
 

@@ -14,15 +14,15 @@ import sshd
 from msgspec.structs import replace
 from notebooks import Driver, deploy, example, system
 
-from splitbrain.bench.actions import Lost, Undo
+from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import Progress, run
-from splitbrain.bench.test import Test
+from splitbrain.bench.worlds.actions import Lost, Undo
+from splitbrain.bench.worlds.choice import world_of
+from splitbrain.bench.worlds.local.on_hosts import Hosts
 from splitbrain.bench.worlds.local.world import LocalWorld
-from splitbrain.bench.worlds.remote import agent_connection
-from splitbrain.bench.worlds.remote.machines import Hosts
-from splitbrain.bench.worlds.world import world_of
+from splitbrain.bench.worlds.ssh import agent_connection
 from splitbrain.errors import ContractError, UsageError
-from splitbrain.histories.units import MILLISECOND, SECOND
+from splitbrain.support.units import MILLISECOND, SECOND
 
 CYCLES = int(os.environ.get("SPLITBRAIN_CYCLES", "1"))
 """How often a world is opened and closed; 50 by hand."""

@@ -10,11 +10,11 @@ import sshd
 from compose_project import until
 
 from splitbrain import Fault, Test, Trigger, UsageError, run
-from splitbrain.bench.hosts import Remote, parse_host
+from splitbrain.bench.definition.hosts import Remote, parse_host
 from splitbrain.bench.run import Progress
-from splitbrain.bench.worlds.external.programs import find
-from splitbrain.bench.worlds.remote.ssh import connect
-from splitbrain.histories.units import SECOND
+from splitbrain.bench.worlds.databases.programs import find
+from splitbrain.bench.worlds.ssh.ssh import connect
+from splitbrain.support.units import SECOND
 from splitbrain.systems.external.etcd import Etcd
 
 pytestmark = pytest.mark.slow
@@ -32,7 +32,7 @@ def made(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[sshd.Hosts
     except UsageError as error:
         pytest.skip(str(error))
     monkeypatch.setenv("HOME", str(tmp_path))
-    monkeypatch.setattr("splitbrain.bench.worlds.remote.agent_connection.PLACE", f"{tmp_path}/agent-")
+    monkeypatch.setattr("splitbrain.bench.worlds.ssh.agent_connection.PLACE", f"{tmp_path}/agent-")
     monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
     with sshd.hosts(tmp_path, 3) as started:
         (tmp_path / ".ssh").mkdir()

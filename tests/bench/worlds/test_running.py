@@ -16,7 +16,7 @@ from compose_project import Project, example, project, until
 from splitbrain import Invocation, UsageError, load
 from splitbrain.bench.cli.main import run
 from splitbrain.bench.directories.directory import read_record, read_recorded
-from splitbrain.bench.worlds.external.programs import find
+from splitbrain.bench.worlds.databases.programs import find
 from splitbrain.bench.worlds.running.ledger import abandoned
 from splitbrain.reports.record import RunRecord
 from splitbrain.systems.database import Refused, Unknown

@@ -14,10 +14,10 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.bench import registry
-from splitbrain.bench.worlds.external.programs import find
-from splitbrain.bench.worlds.shims import ClockShim, DiskShim, Snapshot, objection, together
-from splitbrain.bench.worlds.shims.library import library, missing
+from splitbrain.bench.definition import catalogue
+from splitbrain.bench.worlds.databases.programs import find
+from splitbrain.bench.worlds.machine.shims import ClockShim, DiskShim, Snapshot, objection, together
+from splitbrain.bench.worlds.machine.shims.library import library, missing
 from splitbrain.errors import UsageError
 from splitbrain.systems.database import programs_of
 
@@ -472,7 +472,7 @@ print("".join(fails() for _ in range(200)))
 
 @pytest.mark.parametrize(("name", "program"), [("etcd", "etcd"), ("nats", "nats-server")])
 def test_go_programs_are_refused(name: str, program: str) -> None:
-    database = registry.system(name).database
+    database = catalogue.system(name).database
     assert database is not None
     try:
         path = find(programs_of(database), {})[program]

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 import seeded
 
+from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
-from splitbrain.bench.test import Test
 from splitbrain.bench.worlds.simulated import log
 
 MOST = "splitbrain.bench.worlds.simulated.world.MOST"

@@ -2,7 +2,7 @@
 
 from scripted import MODEL, MS
 
-from splitbrain.bench.actions import Inject, Undo
+from splitbrain.bench.worlds.actions import Inject, Undo
 from splitbrain.bench.worlds.simulated import Simulation
 from splitbrain.nemesis.fault import Fault
 from splitbrain.systems.node import ClientNode, Context, Message, Node

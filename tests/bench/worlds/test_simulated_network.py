@@ -4,7 +4,7 @@ from typing import Any
 
 from scripted import World, fault, trigger, words
 
-from splitbrain.bench.actions import Arm, Heal, Injected, Undo
+from splitbrain.bench.worlds.actions import Arm, Heal, Injected, Undo
 from splitbrain.bench.worlds.nodes.links import NetworkProfile, chance, log_uniform
 
 WIDE = NetworkProfile()

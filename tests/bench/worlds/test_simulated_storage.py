@@ -3,7 +3,7 @@
 import pytest
 from scripted import MS, World, fault, trigger, words
 
-from splitbrain.bench.actions import Arm, Completed, Undo
+from splitbrain.bench.worlds.actions import Arm, Completed, Undo
 from splitbrain.bench.worlds.simulated import NetworkProfile
 
 

@@ -7,14 +7,14 @@ import scripted
 from scripted import Said, Scripted, World, fault, trigger
 
 from splitbrain import Test, run
-from splitbrain.bench import registry
-from splitbrain.bench.actions import Arm
+from splitbrain.bench.definition import catalogue
+from splitbrain.bench.worlds.actions import Arm
 from splitbrain.bench.worlds.simulated.loop import NATIVE, Loop
 from splitbrain.nemesis.fault import Effect
 
 
 @pytest.mark.skipif(not NATIVE, reason="native code was not built, or is turned off")
-@pytest.mark.parametrize("system", registry.SYSTEMS)
+@pytest.mark.parametrize("system", catalogue.SYSTEMS)
 def test_both_loops_do_the_same(system: str, monkeypatch: pytest.MonkeyPatch) -> None:
     def runs() -> list[tuple[object, ...]]:
         records = [run(Test(system=system, seed=seed)) for seed in range(2)]

@@ -8,7 +8,7 @@ import pytest
 from splitbrain.checkers.checker import Budget, stages
 from splitbrain.checkers.linearizability import checker, linearizable, remaining_budget
 from splitbrain.checkers.linearizability.evidence.confirm import is_evidence
-from splitbrain.checkers.linearizability.remaining_budget import Clock
+from splitbrain.checkers.linearizability.remaining_budget import Deadline
 from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.history import History
 
@@ -49,4 +49,4 @@ def test_a_larger_budget_is_more_patience() -> None:
     assert checker._patience(Budget(seconds=5), 1_000) == 2
     assert checker._patience(Budget(seconds=600), 1_000) == 20
     assert checker._patience(Budget(seconds=60), 1_000_000) == 100
-    assert Clock(Budget(seconds=1)).share(100).left().seconds <= 1  # type: ignore[operator]
+    assert Deadline(Budget(seconds=1)).share(100).left().seconds <= 1  # type: ignore[operator]

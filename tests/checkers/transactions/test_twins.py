@@ -7,7 +7,7 @@ import pytest
 from every_order import history_of, tiny
 
 from splitbrain.checkers.transactions import judge, kernel, transactions_of
-from splitbrain.checkers.transactions.judgement import Judgement
+from splitbrain.checkers.transactions.analysis import IsolationAnalysis
 from splitbrain.checkers.transactions.levels import EVERY
 
 pytestmark = pytest.mark.skipif(not kernel.NATIVE, reason="there is no native code here")
@@ -35,7 +35,7 @@ def test_orders_near_real_time_are_the_same() -> None:
     random = Random(1)
     for _ in range(40):
         given = transactions_of(history_of(tiny(random, most=30)))
-        judged = Judgement(given)
+        judged = IsolationAnalysis(given)
         judged.judge(["read-committed"])
         if judged.holds["read-committed"]:
             graph = judged.graph("read-committed")

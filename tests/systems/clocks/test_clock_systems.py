@@ -5,8 +5,8 @@ from campaign import attempt
 from cluster import MS, SECOND, Cluster
 from handlers import Recorder
 
+from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
-from splitbrain.bench.test import Test
 from splitbrain.checkers.verdict import Validity
 from splitbrain.systems.clocks import berkeley, causal_broadcast, cristian
 from splitbrain.systems.clocks.berkeley import Adjust, Member, Poll, Reading

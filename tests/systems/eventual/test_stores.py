@@ -6,8 +6,8 @@ import pytest
 from cluster import Cluster
 
 from splitbrain import Model, cas_register, check
+from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
-from splitbrain.bench.test import Test
 from splitbrain.checkers.models.grow_only_sets import grow_only_set
 from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.history import History

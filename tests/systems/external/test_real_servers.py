@@ -6,11 +6,11 @@ from typing import Any
 import pytest
 
 from splitbrain import Fault, Test, run
-from splitbrain.bench import registry
 from splitbrain.bench.cli.main import run as command
-from splitbrain.bench.worlds.external.programs import find
+from splitbrain.bench.definition import catalogue
+from splitbrain.bench.worlds.databases.programs import find
 from splitbrain.errors import UsageError
-from splitbrain.histories.units import SECOND
+from splitbrain.support.units import SECOND
 from splitbrain.systems.database import programs_of
 
 pytestmark = pytest.mark.slow
@@ -18,7 +18,7 @@ SHORT: dict[str, Any] = {"seed": 1, "network": "loopback", "time": 3 * SECOND, "
 
 
 def program(system: str) -> str:
-    database = registry.system(system).database
+    database = catalogue.system(system).database
     assert database is not None
     try:
         return next(iter(find(programs_of(database), {}).values()))

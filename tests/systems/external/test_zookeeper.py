@@ -9,7 +9,7 @@ import pytest
 from canned import Canned
 
 from splitbrain import Invocation, Test, UsageError, run
-from splitbrain.bench.worlds.external.programs import find
+from splitbrain.bench.worlds.databases.programs import find
 from splitbrain.systems.external.zookeeper import Client, ZooKeeper
 
 Make = Callable[..., tuple[Client, Canned]]

@@ -3,9 +3,9 @@
 import pytest
 from raft_cluster import RaftCluster
 
+from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
-from splitbrain.bench.test import Test
-from splitbrain.histories.units import SECOND
+from splitbrain.support.units import SECOND
 from splitbrain.systems.raft.messages import BATCH, COMPACT
 
 # 4A: the replicated state machine, here under the store

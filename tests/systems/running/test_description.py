@@ -7,8 +7,8 @@ import pytest
 
 from splitbrain import Test, UsageError
 from splitbrain.bench.cli.main import run
-from splitbrain.bench.preparation import plan_of
-from splitbrain.bench.replay_command import command
+from splitbrain.bench.driving.preparation import plan_of
+from splitbrain.bench.driving.replay_command import command
 from splitbrain.systems.running.cluster import RunningCluster
 from splitbrain.systems.running.description import cluster_of, system_of
 

@@ -14,8 +14,8 @@ import pytest
 from compose_project import own_address, until
 
 from splitbrain import Invocation, Site, Test, UsageError, Value, run
-from splitbrain.bench.worlds.external.programs import find
-from splitbrain.bench.worlds.processes.descendants import Processes
+from splitbrain.bench.worlds.databases.programs import find
+from splitbrain.bench.worlds.machine.server_processes import Processes
 from splitbrain.systems.database import Refused, Unknown, programs_of
 from splitbrain.systems.external import etcd, galera, nats, postgres, rabbitmq, zookeeper
 from splitbrain.systems.external.amqp import Closed

@@ -7,9 +7,9 @@ import pytest
 import sharded_cluster
 from sharded_cluster import GROUPS, KEYS, ShardedCluster
 
+from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
-from splitbrain.bench.test import Test
-from splitbrain.histories.units import SECOND
+from splitbrain.support.units import SECOND
 from splitbrain.systems.raft.messages import COMPACT
 from splitbrain.systems.sharded import on_raft, system
 from splitbrain.systems.sharded.configuration import SHARDS

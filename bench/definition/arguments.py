@@ -1,0 +1,218 @@
+"""Describes the options of a test, and converts the argument of each option to a field of `Test`.
+
+In Python objects may stand for their names, for example a `System`; the command line and campaign files give texts.
+"""
+
+import os
+import sys
+from collections.abc import Callable, Iterable, Mapping, Set
+from datetime import timedelta
+from operator import index
+from typing import Any, Final
+
+from msgspec import Struct
+
+from ...errors import UsageError
+from ...histories.argument_errors import mistaken
+from ...nemesis.fault import Fault
+from ...reports.words import encodable, printable
+from ...systems.running.names import public
+from ...systems.system import Bug, System
+from .catalogue import OWN, WORKLOADS
+from .chosen_requests import chosen
+from .generators import Request
+from .hosts import Remote
+from .moves import parse
+from .probe import Probe
+from .workload import Workload
+
+
+class Option(Struct, frozen=True):
+    """Declares a field of `Test`. Python, the command line, campaign files and the printed command follow from it.
+
+    `convert(name, given)` makes the field from what is given, or raises UsageError. `help` is for the command line,
+    which does not have the option without it. `flags` are its names there, if they differ from the field's, and
+    `choices` all of its values. A test with the `usual` value is described without it.
+    """
+
+    convert: Callable[[str, Any], Any]
+    help: str = ""
+    metavar: str | None = None
+    flags: tuple[str, ...] = ()
+    choices: tuple[str, ...] = ()
+    usual: object = None
+
+
+def unchanged(_: str, given: Any) -> Any:
+    """For names that are compared with all that there are when the test runs."""
+    return given
+
+
+def system_name(_: str, given: object) -> str:
+    if isinstance(given, str):
+        return public(given)
+    if isinstance(given, System):
+        return _place_of(given, "system")
+    raise mistaken("a system is a name such as 'raft', 'module:attribute' or a splitbrain.System", given)
+
+
+def workload_name(_: str, given: object) -> str | None:
+    if given is None or isinstance(given, str):
+        return given
+    if isinstance(given, Workload):
+        return _place_of(given, "workload")
+    raise mistaken("a workload is a name such as 'kv', 'module:attribute' or a splitbrain.Workload", given)
+
+
+def _place_of(given: System | Workload, what: str) -> str:
+    """The name of a system or workload, or its `module:attribute`: a test is data, and holds no objects."""
+    known = _places.get(id(given), ":")
+    module_name, _, attribute = known.partition(":")
+    if getattr(sys.modules.get(module_name), attribute, None) is given:
+        return known
+    modules = [(name, module) for name, module in [*sys.modules.items()] if module is not None]
+    places = [
+        f"{name}:{attribute}"
+        for name, module in modules
+        for attribute, value in [*getattr(module, "__dict__", {}).items()]
+        if value is given
+    ]
+    bundled = {place: name for name, place in {**OWN, **WORKLOADS}.items()}
+    named = [bundled[place] for place in places if place in bundled]
+    imported = sorted(places, key=lambda place: place.startswith("__main__:"))
+    found = next(iter((*named, *imported)), None)
+    if found is None:
+        raise UsageError(f"the {what} {given.name} is in no module: give it a name outside of functions")
+    _places[id(given)] = found
+    return found
+
+
+_places: Final[dict[int, str]] = {}
+"""Where objects were found last, by their `id`. Searching all modules takes a tenth of a short test."""
+
+
+def bug_name(_: str, given: object) -> str | None:
+    if given is None or isinstance(given, str):
+        return given
+    if isinstance(given, Bug):
+        return given.name
+    raise mistaken("a bug is given by its name, as `splitbrain list bugs` lists it", given)
+
+
+def upgrade(name: str, given: object) -> str:
+    if not isinstance(given, str):
+        raise mistaken(f"{name} is a text with two programs, as in '/opt/old/etcd:/opt/new/etcd'", given)
+    return _text(name, given)
+
+
+def fault_names(name: str, given: object) -> str:
+    if isinstance(given, str | os.PathLike):
+        return _text(name, os.fspath(given))
+    if isinstance(given, list | tuple | Set) and all(isinstance(each, str) for each in given):
+        return ",".join(sorted(given) if isinstance(given, Set) else given) or "none"
+    if isinstance(given, Fault) or (isinstance(given, Iterable) and any(isinstance(each, Fault) for each in given)):
+        raise UsageError("faults are names: give splitbrain.Fault objects as schedule=[…]")
+    raise mistaken("faults are 'swarm', 'none', a list of families such as ['kill', 'partition'], or a file", given)
+
+
+def schedule(_: str, given: object) -> tuple[Fault, ...]:
+    if isinstance(given, Fault):
+        return (given,)
+    if isinstance(given, str | os.PathLike):
+        raise UsageError(f"a schedule is a list of splitbrain.Fault: for the faults in a file write faults={given!r}")
+    faults = tuple(given) if isinstance(given, Iterable) and not isinstance(given, Mapping) else (given,)
+    for fault in faults:
+        if not isinstance(fault, Fault):
+            raise mistaken("a schedule is a list of splitbrain.Fault", fault)
+    return faults
+
+
+def pairs(name: str, given: object) -> tuple[tuple[str, str], ...]:
+    """Names with values: of a mapping, of pairs, or of texts such as `reads=serializable`."""
+    if isinstance(given, Mapping):
+        return tuple(sorted((_text(name, str(key)), _text(name, str(value))) for key, value in given.items()))
+    each: Any = (given,) if isinstance(given, str) or not isinstance(given, Iterable) else given
+    pairs = [tuple(one.split("=", 1)) if isinstance(one, str) else tuple(one) for one in each]
+    if any(len(pair) != 2 for pair in pairs):
+        raise UsageError(f"options and binaries have names, as in {{'name': 'value'}}, not {given!r}")
+    return tuple((_text(name, str(key)), _text(name, str(value))) for key, value in pairs)
+
+
+def _text(name: str, given: str) -> str:
+    """The text, if a file can hold it: names of files need not be UTF-8."""
+    if encodable(given) != given:
+        raise UsageError(f"{name}: {printable(given)} is not UTF-8 text, so the test cannot be stored: rename the file")
+    return given
+
+
+def requests(_: str, given: object) -> tuple[Request, ...]:
+    """Requests, or what became of them in a file."""
+    each = given if isinstance(given, Iterable) and not isinstance(given, str | Mapping) else (given,)
+    return tuple(chosen(position, request) for position, request in enumerate(each))
+
+
+def trace(_: str, given: object) -> tuple[str, ...]:
+    """The moves of a trace, one text for each."""
+    if isinstance(given, str) or not isinstance(given, Iterable):
+        raise mistaken("a trace is a list of texts, as `splitbrain explore --emit-test` writes it", given)
+    return tuple(map(str, parse(given)))
+
+
+def remote(_: str, given: object) -> Remote | None:
+    if given is None or isinstance(given, Remote):
+        return given
+    hosts = (given,) if isinstance(given, str) else given
+    if isinstance(hosts, list | tuple) and all(isinstance(host, str) for host in hosts):
+        return Remote(hosts=tuple(hosts))
+    raise mistaken("remote is a list of hosts, as in ['user@host:22']", given)
+
+
+def probe(_: str, given: object) -> Probe | None:
+    if given is None or isinstance(given, Probe):
+        return given
+    raise mistaken("probe is set by the command `splitbrain probe`", given)
+
+
+def flag(name: str, given: object) -> bool:
+    if given in (True, False):
+        return bool(given)
+    raise mistaken(f"{name} is True or False", given)
+
+
+def count(name: str, given: Any) -> int:
+    """A whole number, at least 1."""
+    return _number(name, given, 1)
+
+
+def seed(name: str, given: Any) -> int:
+    """A whole number, at least 0."""
+    return _number(name, given, 0)
+
+
+def duration(name: str, given: Any) -> int:
+    """Nanoseconds."""
+    if isinstance(given, timedelta):
+        given = given // timedelta(microseconds=1) * 1000
+    unit = " of nanoseconds, as in 20 * 10**9 for 20 seconds"
+    number = _number(name, given, 1, unit)
+    if number < _SHORTEST:
+        raise UsageError(f"{name} is {number} ns: give a whole number{unit}")
+    return number
+
+
+def _number(name: str, given: Any, least: int, unit: str = "") -> int:
+    if isinstance(given, float) and given.is_integer() and given >= _SHORTEST:  # 20e9
+        given = int(given)
+    try:
+        if isinstance(given, bool):
+            raise TypeError
+        number = index(given)  # numpy's integers are integers too
+    except TypeError:
+        raise UsageError(f"{name} is {given!r}: give a whole number{unit}") from None
+    if number < least:
+        raise UsageError(f"{name} is {number}: a test needs at least {least}")
+    return number
+
+
+_SHORTEST: Final = 10_000
+"""Nanoseconds: nothing is answered in less, and whoever gives less means seconds or milliseconds."""

@@ -1,0 +1,215 @@
+"""Systems and workloads by name, or as `module:attribute`."""
+
+import importlib
+import sys
+from collections.abc import Mapping
+from difflib import get_close_matches
+from typing import Final, TypeVar
+
+from ...errors import UsageError
+from ...support.loading import resolve
+from ...support.tracebacks import line_of
+from ...systems.running.names import is_cluster
+from ...systems.system import Bug, System
+from .workload import Workload
+
+T = TypeVar("T")
+
+SYSTEMS: Final[Mapping[str, str]] = {
+    "ping_pong": "splitbrain.systems.ping_pong:system",
+    "exactly_once": "splitbrain.systems.exactly_once:system",
+    "versioned": "splitbrain.systems.versioned:system",
+    "lock_service": "splitbrain.systems.lock_service:system",
+    "mvcc": "splitbrain.systems.mvcc:system",
+    "two_phase_commit": "splitbrain.systems.two_phase_commit:system",
+    "primary_backup": "splitbrain.systems.primary_backup:system",
+    "mapreduce": "splitbrain.systems.mapreduce:system",
+    "snapshot": "splitbrain.systems.snapshot:system",
+    "lww": "splitbrain.systems.eventual:lww",
+    "siblings": "splitbrain.systems.eventual:siblings",
+    "causal": "splitbrain.systems.eventual:causal",
+    "read_committed": "splitbrain.systems.eventual:read_committed",
+    "broadcast": "splitbrain.systems.gossip:broadcast",
+    "counters": "splitbrain.systems.gossip:counters",
+    "unique_ids": "splitbrain.systems.gossip:unique_ids",
+    "kafka": "splitbrain.systems.gossip:kafka",
+    "causal_broadcast": "splitbrain.systems.clocks:causal_broadcast",
+    "cristian": "splitbrain.systems.clocks:cristian",
+    "berkeley": "splitbrain.systems.clocks:berkeley",
+    "paxos": "splitbrain.systems.paxos:system",
+    "raft": "splitbrain.systems.raft:system",
+    "raft_membership": "splitbrain.systems.raft:membership",
+    "sharded": "splitbrain.systems.sharded:system",
+    "sharded_raft": "splitbrain.systems.sharded:on_raft",
+    "transactions": "splitbrain.systems.transactions:system",
+    "transactions_raft": "splitbrain.systems.transactions:on_raft",
+}
+"""The bundled systems. Others are given as `module:attribute`, or installed under the entry-point group."""
+
+PROGRAMS: Final[Mapping[str, str]] = {
+    "maelstrom": "splitbrain.systems.maelstrom:system",
+    "maelstrom_restarts": "splitbrain.systems.maelstrom:restarting",
+    "etcd": "splitbrain.systems.external.watches.etcd:system",
+    "ovsdb": "splitbrain.systems.external.ovsdb:system",
+    "pysyncobj": "splitbrain.systems.external.pysyncobj:system",
+    "nats": "splitbrain.systems.external.watches.nats:system",
+    "redis": "splitbrain.systems.external.watches.redis:system",
+    "zookeeper": "splitbrain.systems.external.zookeeper:system",
+    "postgres": "splitbrain.systems.external.watches.postgres:system",
+    "patroni": "splitbrain.systems.external.patroni:system",
+    "rabbitmq": "splitbrain.systems.external.rabbitmq:system",
+    "galera": "splitbrain.systems.external.galera:system",
+}
+"""Systems that are programs of others, or may be."""
+
+OWN: Final[Mapping[str, str]] = {**SYSTEMS, **PROGRAMS}
+
+WORKLOADS: Final[Mapping[str, str]] = {
+    "register": "splitbrain.bench.workloads.register:WORKLOAD",
+    "readers": "splitbrain.bench.workloads.register:READERS",
+    "read_write": "splitbrain.bench.workloads.register:READ_WRITE",
+    "kv": "splitbrain.bench.workloads.kv:WORKLOAD",
+    "versioned": "splitbrain.bench.workloads.versioned:WORKLOAD",
+    "increment": "splitbrain.bench.workloads.increment:WORKLOAD",
+    "bank": "splitbrain.bench.workloads.bank:WORKLOAD",
+    "sharded": "splitbrain.bench.workloads.sharded:WORKLOAD",
+    "transactions": "splitbrain.bench.workloads.transactions:WORKLOAD",
+    "append": "splitbrain.bench.workloads.isolation:APPEND",
+    "rw": "splitbrain.bench.workloads.isolation:RW",
+    "write_skew": "splitbrain.bench.workloads.isolation:WRITE_SKEW",
+    "long_fork": "splitbrain.bench.workloads.isolation:LONG_FORK",
+    "mapreduce": "splitbrain.bench.workloads.mapreduce:WORKLOAD",
+    "broadcast": "splitbrain.bench.workloads.gossip:BROADCAST",
+    "counter": "splitbrain.bench.workloads.gossip:COUNTER",
+    "unique_ids": "splitbrain.bench.workloads.gossip:IDS",
+    "kafka": "splitbrain.bench.workloads.gossip:LOGS",
+    "causal_broadcast": "splitbrain.bench.workloads.clocks:CAUSAL_BROADCAST",
+    "time": "splitbrain.bench.workloads.clocks:TIME",
+    "time_together": "splitbrain.bench.workloads.clocks:TIME_TOGETHER",
+    "snapshot": "splitbrain.bench.workloads.snapshot:WORKLOAD",
+    "eventual": "splitbrain.bench.workloads.eventual:EVENTUAL",
+    "causal": "splitbrain.bench.workloads.eventual:CAUSAL",
+    "read_committed": "splitbrain.bench.workloads.eventual:READ_COMMITTED",
+    "set": "splitbrain.bench.workloads.set:WORKLOAD",
+    "watch": "splitbrain.bench.workloads.watch:WORKLOAD",
+    "queue": "splitbrain.bench.workloads.queue:WORKLOAD",
+    "echo": "splitbrain.bench.workloads.maelstrom:ECHO",
+    "lin_kv": "splitbrain.bench.workloads.maelstrom:LIN_KV",
+    "g_set": "splitbrain.bench.workloads.maelstrom:G_SET",
+    "g_counter": "splitbrain.bench.workloads.maelstrom:G_COUNTER",
+    "pn_counter": "splitbrain.bench.workloads.maelstrom:PN_COUNTER",
+    "maelstrom_kafka": "splitbrain.bench.workloads.maelstrom:KAFKA",
+    "txn_list_append": "splitbrain.bench.workloads.maelstrom:LISTS",
+    "txn_rw_register": "splitbrain.bench.workloads.maelstrom:REGISTERS",
+    "ping": "splitbrain.bench.workloads.ping:WORKLOAD",
+}
+INCLUDED: Final = {"register": ("readers", "read_write")}
+"""Workloads that ask for nothing but what another one asks for: who serves that serves them too."""
+
+SOLUTIONS: Final = "splitbrain.bench.labs.solutions:system_of"
+"""Makes the system for a name such as `raft@my/folder`."""
+CLUSTERS: Final = "splitbrain.systems.running.description:system_of"
+"""Makes the system for a URL, a cluster file or a compose file."""
+BEST_NETWORK: Final = "splitbrain.bench.worlds.machine.networks.network:best"
+"""Finds the network that `auto` stands for on Linux."""
+
+ENTRY_POINTS: Final = "splitbrain.systems"
+
+
+def system(name: str) -> System:
+    """The system of that name, at `module:attribute`, or at a URL or in a file. Raises UsageError if there is none."""
+    if is_solution(name) or is_cluster(name):
+        described: System = resolve(SOLUTIONS if is_solution(name) else CLUSTERS)(name)
+        return described
+    known = OWN if bundled(name) or ":" in name else system_names()  # which looks through all packages
+    return load(canonical(name), known, "system", System)
+
+
+def is_solution(name: str) -> bool:
+    """Whether the name is that of a solution of a lab, such as `raft@my/folder`."""
+    return "@" in name and name.partition("@")[0].removeprefix("unconfined:").isidentifier()
+
+
+def bundled(name: str) -> bool:
+    """Whether a system has that name that is one of ours."""
+    return canonical(name) in OWN
+
+
+def has_bundled_client(name: str, tested: System) -> bool:
+    """Whether the outcomes of the system's operations are decided by one of our clients."""
+    return ":" not in tested.cluster.client if tested.cluster else bundled(name) and not tested.program
+
+
+def canonical(name: str) -> str:
+    """The one spelling of a system's name: `primary-backup` means `primary_backup`."""
+    return name if ":" in name or name.replace("-", "_") not in OWN else name.replace("-", "_")
+
+
+def workload(name: str) -> Workload:
+    """The workload of that name, or at `module:attribute`. Raises UsageError if there is none."""
+    return load(name, WORKLOADS, "workload", Workload)
+
+
+def bug(tested: System, name: str) -> Bug:
+    """A planted bug of the system. Raises UsageError if there is none of that name."""
+    if name not in tested.bugs:
+        raise UsageError(_unknown(f"{tested.name} has no bug named", name, tested.bugs))
+    return tested.bugs[name]
+
+
+def option(tested: System, name: str, value: str) -> None:
+    """Raises UsageError if the system has no such setting, or not with that value."""
+    if name not in tested.options:
+        raise UsageError(_unknown(f"{tested.name} has no option", name, tested.options))
+    if value not in tested.options[name]:
+        raise UsageError(f"{tested.name}: {name} is {' or '.join(tested.options[name])}, not {value!r}")
+
+
+def system_names() -> Mapping[str, str]:
+    """All systems that have a name, with where they are: the bundled ones, then installed ones."""
+    from importlib.metadata import entry_points  # It is slow to load, and bundled systems do without it.
+
+    installed = entry_points(group=ENTRY_POINTS)
+    return {**{point.name: point.value for point in installed}, **OWN}
+
+
+def served(tested: System) -> tuple[str, ...]:
+    """The workloads that a system can serve, its default first."""
+    included = (other for name in tested.workloads for other in INCLUDED.get(name, ()))
+    return tuple(dict.fromkeys((*tested.workloads, *included)))
+
+
+def load(name: str, names: Mapping[str, str], what: str, kind: type[T]) -> T:
+    """The object with one of these names, or at `module:attribute`. Raises UsageError if there is none."""
+    if ":" not in name and name not in names:
+        raise UsageError(_unknown(f"no {what} named", name, names) + ", or give module:attribute")
+    module_name, _, attribute = names.get(name, name).partition(":")
+    if not module_name or not attribute:
+        raise UsageError(f"{what} {name!r}: give module:attribute, both of them")
+    if "" not in sys.path and ":" in name:
+        sys.path.insert(0, "")  # a module beside the user, as `python -m` would find it
+    try:
+        module = importlib.import_module(module_name)
+    except ModuleNotFoundError as error:
+        if error.name is None or not f"{module_name}.".startswith(f"{error.name}."):
+            raise UsageError(f"{what} {name}: {module_name} needs the module {error.name}: install it") from error
+        raise UsageError(f"{what} {name}: there is no module {module_name} here: check the name and folder") from None
+    except (Exception, SystemExit) as error:
+        line = "" if isinstance(error, SyntaxError) else f" ({line_of(error)})"  # which says it itself
+        raise UsageError(
+            f"{what} {name}: importing {module_name} failed: {type(error).__name__}: {error}{line}"
+        ) from error
+    found = getattr(module, attribute, None)
+    if not isinstance(found, kind):
+        reason = "does not exist" if found is None else f"is a {type(found).__name__}"
+        there = [name for name, value in vars(module).items() if isinstance(value, kind)]
+        close = (get_close_matches(attribute, there, 1) or there)[:1]
+        advice = f"did you mean {module_name}:{close[0]}?" if close else f"it must be a splitbrain.{kind.__name__}"
+        raise UsageError(f"{what} {name}: {attribute!r} in {module_name} {reason}: {advice}")
+    return found
+
+
+def _unknown(problem: str, name: str, names: Mapping[str, object]) -> str:
+    close = get_close_matches(name, names, 1)
+    hint = f"did you mean {close[0]}? There are" if close else "there are"
+    return f"{problem} {name!r}: {hint} {', '.join(names) or 'none'}"

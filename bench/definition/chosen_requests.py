@@ -1,0 +1,49 @@
+"""Converts and validates `Test.requests`, the operations that a user chooses in place of the workload's."""
+
+from collections.abc import Iterable, Mapping
+from dataclasses import replace
+
+from ...errors import HistoryError, UsageError
+from ...histories.argument_errors import mistaken
+from ...histories.value import to_key, to_value
+from ...support.units import SECOND
+from .generators import Request
+
+
+def chosen(position: int, given: object) -> Request:
+    """The request, with values as histories have them; `given` may be a mapping with its fields, as JSON has it.
+
+    Raises UsageError that names the position of one that is none.
+    """
+    request = given
+    if isinstance(given, Mapping):
+        try:
+            request = Request(**given)
+        except TypeError as error:
+            raise UsageError(f"request {position}: {str(error).partition(') ')[2] or error}") from None
+    if not isinstance(request, Request):
+        raise mistaken("requests are a list of splitbrain.Request", given)
+    try:
+        request = replace(request, key=to_key(request.key), input=to_value(request.input))
+    except HistoryError as problem:
+        raise UsageError(f"request {position}: {problem}") from None
+    if not isinstance(request.f, str) or not request.f:
+        raise UsageError(f"request {position}: f is {request.f!r}: give the name of an operation")
+    for name, number in (("thread", request.thread), ("at", request.at)):
+        if number is not None and (not isinstance(number, int) or isinstance(number, bool) or number < 0):
+            raise UsageError(f"request {position}: {name} is {number!r}: give a whole number, or None")
+    return request
+
+
+def require_possible(requests: Iterable[Request], clients: int, time: int) -> None:
+    """Raises UsageError that names the first request of a client that there is not, or of a time without faults."""
+    for position, request in enumerate(requests):
+        if request.thread is not None and request.thread >= clients:
+            raise UsageError(
+                f"request {position} has thread {request.thread}, but the {clients} clients are numbered from 0"
+            )
+        if request.at is not None and request.at >= time:
+            raise UsageError(
+                f"request {position} comes at {request.at / SECOND:g} s, and faults end at {time / SECOND:g} s: give "
+                "the test more `time`, or leave out `at` to send the request after the faults"
+            )

@@ -1,0 +1,61 @@
+"""The default settings of a test, the same from Python as on the command line."""
+
+import sys
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Final
+
+from ...errors import SplitbrainError
+from ...support.loading import resolve
+from ...support.units import SECOND
+from ...systems.maelstrom import impatient, speaks
+from . import catalogue
+from .network_names import AUTO
+from .world_names import RUNNING
+
+GENERAL: Final[Mapping[str, object]] = {
+    "world": "simulated",
+    "network": "loopback",
+    "servers": 3,
+    "clients": 5,
+    "keys": 3,
+    "operations": 100,
+    "time": 20 * SECOND,
+    "timeout": SECOND,
+}
+"""For a system that says nothing else of itself."""
+
+
+REAL_TIME: Final[Mapping[str, object]] = {"operations": 300}
+"""Where nodes are processes, which take a second to start again: there the time under faults has to be longer."""
+
+
+def defaults_of(system: str, workload: str | None = None, world: str | None = None) -> Mapping[str, object]:
+    """What tests of the system with that workload in that world have by default, by the name of the test's field.
+
+    Of a system that is not there they are GENERAL: whoever runs the test will be told.
+    """
+    with suppress(SplitbrainError):
+        tested = catalogue.system(system)
+        if world not in (None, "simulated") and tested.processes is not None:
+            tested = tested.processes
+        foreign = bool(tested.database or tested.program)
+        return {
+            **GENERAL,
+            "workload": tested.workloads[0] if tested.workloads else None,
+            "world": RUNNING if tested.cluster else "local" if foreign else GENERAL["world"],
+            "network": ("nftables" if world == "remote" else AUTO) if tested.database else GENERAL["network"],
+            "servers": tested.servers,
+            **(REAL_TIME if world not in (None, "simulated") else {}),
+            **tested.defaults,
+            **(impatient(workload) if speaks(system) else {}),
+        }
+    return {**GENERAL, "workload": None}
+
+
+def best_network(world: str) -> str:
+    """What `auto` stands for in that world."""
+    if world != "local" or not sys.platform.startswith("linux"):
+        return "loopback"
+    best: str = resolve(catalogue.BEST_NETWORK)()
+    return best

@@ -1,0 +1,355 @@
+"""Generators choose the next operation of each client. They can be combined, like those of jepsen.generator.
+
+The runner calls `next(context)` whenever a thread is free. The generator returns `Wait`, `DONE`, or a `Request`, which
+is invoked at once. The runner reports every invocation and completion with `update`. A generator does no I/O, reads no
+clock but `context.now`, and draws only from the source of randomness that it was given. Use each generator in one place
+only, because it has state.
+"""
+
+import math
+import random
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, replace
+from typing import Final, Protocol, TypeAlias
+
+from ...histories.event import Completion, Invocation
+from ...histories.operation import Value
+
+
+@dataclass(frozen=True, slots=True)
+class Request:
+    """An operation to invoke now, by the given thread or, if that is None, by the one that has been free longest.
+
+    `at` is for the `requests` of a `Test`, which are chosen before it runs: when to invoke it, in nanoseconds from the
+    start, or None: once all faults are over.
+    """
+
+    f: str
+    key: Value = None
+    input: Value = None
+    thread: int | None = None
+    at: int | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Wait:
+    """Nothing now: ask again at `until` (nanoseconds) or after the next update, whichever comes first.
+
+    `until` None: only after an update.
+    """
+
+    until: int | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Done:
+    """Nothing any more."""
+
+
+DONE: Final = Done()
+Step: TypeAlias = Request | Wait | Done
+
+
+@dataclass(slots=True, unsafe_hash=True)  # Each call gets its own, and a frozen one takes three times as long to make.
+class Context:
+    """The moment at which a generator is asked: `free` threads (not empty, longest free first), out of `threads`."""
+
+    now: int
+    free: tuple[int, ...]
+    threads: tuple[int, ...]
+
+    def only(self, threads: Iterable[int]) -> "Context":
+        """This context with some of the threads only, for a generator that may use no others."""
+        wanted = frozenset(threads)
+        return Context(
+            self.now,
+            tuple(thread for thread in self.free if thread in wanted),
+            tuple(thread for thread in self.threads if thread in wanted),
+        )
+
+
+@dataclass(slots=True, unsafe_hash=True)
+class Update:
+    """A request was invoked (`completion` is None) or completed."""
+
+    thread: int
+    op: Invocation
+    completion: Completion | None = None
+
+
+class Generator(Protocol):
+    """See the module's text."""
+
+    def next(self, context: Context) -> Step: ...
+    def update(self, update: Update) -> None: ...
+
+
+class Each:
+    """The given requests, one after another."""
+
+    def __init__(self, requests: Iterable[Request]) -> None:
+        self._requests = iter(requests)
+
+    def next(self, context: Context) -> Step:
+        return next(self._requests, DONE)
+
+    def update(self, update: Update) -> None:
+        pass
+
+
+class Timetable:
+    """Each request at its time from when this was asked first, or as soon as its thread is free.
+
+    It is never done: what ends it is a `TimeLimit`.
+    """
+
+    def __init__(self, requests: Iterable[Request]) -> None:
+        self._left = sorted(requests, key=lambda request: request.at or 0)
+        self._begin: int | None = None
+
+    def next(self, context: Context) -> Step:
+        if self._begin is None:
+            self._begin = context.now
+        for place, request in enumerate(self._left):
+            due = self._begin + (request.at or 0)
+            if due > context.now:
+                return Wait(due)
+            if request.thread is None or request.thread in context.free:
+                return self._left.pop(place)
+        return Wait()
+
+    def update(self, update: Update) -> None:
+        pass
+
+
+class Repeat:
+    """What the function gives, again and again, without end."""
+
+    def __init__(self, request: Callable[[], Request]) -> None:
+        self._request = request
+
+    def next(self, context: Context) -> Step:
+        return self._request()
+
+    def update(self, update: Update) -> None:
+        pass
+
+
+class Mix:
+    """Each time one of several generators by weighted chance, among those that have a request. Done when all are."""
+
+    def __init__(self, random: random.Random, *weighted: tuple[float, Generator]) -> None:
+        self._random = random
+        self._weighted = list(weighted)
+
+    def next(self, context: Context) -> Step:
+        candidates = list(self._weighted)
+        waits: list[Wait] = []
+        while candidates:
+            chosen = self._random.choices(candidates, [weight for weight, _ in candidates])[0]
+            candidates.remove(chosen)
+            step = chosen[1].next(context)
+            if isinstance(step, Request):
+                return step
+            if isinstance(step, Wait):
+                waits.append(step)
+            else:
+                self._weighted.remove(chosen)
+        return soonest(waits)
+
+    def update(self, update: Update) -> None:
+        for _, generator in self._weighted:
+            generator.update(update)
+
+
+class Limit:
+    """At most `n` requests."""
+
+    def __init__(self, n: int, generator: Generator) -> None:
+        self._left = n
+        self._generator = generator
+
+    def next(self, context: Context) -> Step:
+        if self._left == 0:
+            return DONE
+        step = self._generator.next(context)
+        if isinstance(step, Request):
+            self._left -= 1
+        return step
+
+    def update(self, update: Update) -> None:
+        self._generator.update(update)
+
+
+class TimeLimit:
+    """No request later than `duration` nanoseconds after the first time it was asked."""
+
+    def __init__(self, duration: int, generator: Generator) -> None:
+        self._duration = duration
+        self._generator = generator
+        self._end: int | None = None
+
+    def next(self, context: Context) -> Step:
+        if self._end is None:
+            self._end = context.now + self._duration
+        if context.now >= self._end:
+            return DONE
+        step = self._generator.next(context)
+        if isinstance(step, Wait) and (step.until is None or step.until > self._end):
+            return Wait(self._end)
+        return step
+
+    def update(self, update: Update) -> None:
+        self._generator.update(update)
+
+
+class After:
+    """Another generator, from `duration` nanoseconds after the first time that this one was asked."""
+
+    def __init__(self, duration: int, generator: Generator) -> None:
+        self._duration = duration
+        self._generator = generator
+        self._begin: int | None = None
+
+    def next(self, context: Context) -> Step:
+        if self._begin is None:
+            self._begin = context.now + self._duration
+        return Wait(self._begin) if context.now < self._begin else self._generator.next(context)
+
+    def update(self, update: Update) -> None:
+        self._generator.update(update)
+
+
+class Stagger:
+    """Leaves a gap of `interval` nanoseconds on average before each request.
+
+    The gaps are log-uniform over three decades, so that requests come in bursts, where they overlap, with pauses
+    between, where the system settles.
+    """
+
+    SPREAD = math.log(1000)
+
+    def __init__(self, interval: int, random: random.Random, generator: Generator) -> None:
+        # A log-uniform draw from [a, 1000 a] has the mean 999 a / ln 1000.
+        self._shortest = interval * self.SPREAD / 999
+        self._random = random
+        self._generator = generator
+        self._wait = Wait()
+
+    def next(self, context: Context) -> Step:
+        due = self._wait.until
+        if context.now < (self._leave_gap(context.now) if due is None else due):
+            return self._wait
+        step = self._generator.next(context)
+        if isinstance(step, Request):
+            self._leave_gap(context.now)
+        return step
+
+    def update(self, update: Update) -> None:
+        self._generator.update(update)
+
+    def _leave_gap(self, now: int) -> int:
+        due = now + round(self._shortest * math.exp(self.SPREAD * self._random.random()))
+        self._wait = Wait(due)
+        return due
+
+
+class PerKey:
+    """An independent generator for each key; requests get their key here. Done when all keys are.
+
+    The first keys are used more often than the last (log-uniform), so that some keys see many overlapping requests.
+    """
+
+    def __init__(self, random: random.Random, generators: Mapping[Value, Generator]) -> None:
+        self._random = random
+        self._generators = generators
+        self._keys = list(generators)
+
+    def next(self, context: Context) -> Step:
+        candidates = list(self._keys)
+        waits: list[Wait] = []
+        while candidates:
+            key = candidates.pop(log_uniform(self._random, len(candidates)))
+            step = self._generators[key].next(context)
+            if isinstance(step, Request):
+                return Request(step.f, key, step.input, step.thread, step.at)
+            if isinstance(step, Wait):
+                waits.append(step)
+            else:
+                self._keys.remove(key)
+        return soonest(waits)
+
+    def update(self, update: Update) -> None:
+        self._generators[update.op.key].update(update)
+
+
+class Reserve:
+    """Threads set apart: the first `n` for the first generator, the next for the second, …, the rest for `rest`."""
+
+    def __init__(self, *reserved: tuple[int, Generator], rest: Generator) -> None:
+        self._sizes = [size for size, _ in reserved]
+        self._generators = [*(generator for _, generator in reserved), rest]
+        self._owner: dict[int, int] = {}
+        self._turn = 0
+
+    def next(self, context: Context) -> Step:
+        groups = self._split(context.threads)
+        waits: list[Wait] = []
+        done = 0
+        for turn in range(self._turn, self._turn + len(groups)):
+            index = turn % len(groups)
+            mine = context.only(groups[index])
+            if not mine.free:
+                waits.append(Wait())
+                continue
+            step = self._generators[index].next(mine)
+            if isinstance(step, Request):
+                self._turn = index + 1
+                return replace(step, thread=mine.free[0] if step.thread is None else step.thread)
+            if isinstance(step, Wait):
+                waits.append(step)
+            else:
+                done += 1
+        return DONE if done == len(groups) else soonest(waits)
+
+    def update(self, update: Update) -> None:
+        self._generators[self._owner[update.thread]].update(update)
+
+    def _split(self, threads: tuple[int, ...]) -> list[tuple[int, ...]]:
+        groups, start = [], 0
+        for size in self._sizes:
+            groups.append(threads[start : start + size])
+            start += size
+        groups.append(threads[start:])
+        self._owner = {thread: index for index, group in enumerate(groups) for thread in group}
+        return [group for group in groups if group]
+
+
+class Anybody:
+    """The requests of another generator, each by any thread that is free, so that some threads have long been idle."""
+
+    def __init__(self, random: random.Random, generator: Generator) -> None:
+        self._random = random
+        self._generator = generator
+
+    def next(self, context: Context) -> Step:
+        step = self._generator.next(context)
+        if isinstance(step, Request) and step.thread is None:
+            return replace(step, thread=self._random.choice(context.free))
+        return step
+
+    def update(self, update: Update) -> None:
+        self._generator.update(update)
+
+
+def soonest(waits: list[Wait]) -> Step:
+    """What several generators without a request amount to: the earliest wait, or done if none waits."""
+    if not waits:
+        return DONE
+    times = [wait.until for wait in waits if wait.until is not None]
+    return Wait(min(times) if times else None)
+
+
+def log_uniform(random: random.Random, count: int) -> int:
+    """A number from 0 to count - 1; small ones are more likely, each doubling of the range equally so."""
+    return int(math.exp(random.random() * math.log(count + 1))) - 1

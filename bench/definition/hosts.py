@@ -1,0 +1,78 @@
+"""The hosts that servers run on in the remote world, and how they are reached."""
+
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from ...errors import HistoryError, UsageError
+from ...histories import files
+
+SSH: Final = 22
+PYTHON: Final = "python3"
+
+
+class Remote(msgspec.Struct, frozen=True, kw_only=True):
+    """Where the servers of a test run: `hosts`, as `user@host:port`, of which user and port may be left out.
+
+    `known_hosts` names the file with the hosts' keys (None: the user's own), `check` whether they are looked at.
+    `identity` names a private key (None: those of the agent and of the user), `python` the interpreter on the hosts.
+    """
+
+    hosts: tuple[str, ...]
+    known_hosts: str | None = None
+    check: bool = True
+    identity: str | None = None
+    python: str = PYTHON
+
+
+class Host(msgspec.Struct, frozen=True):
+    """One host. The user and the port come from `~/.ssh/config` unless they were given."""
+
+    user: str | None
+    name: str
+    port: int
+    says_22: bool = False
+
+    @property
+    def has_port(self) -> bool:
+        """Whether the port was given."""
+        return self.says_22 or self.port != SSH
+
+    def __str__(self) -> str:
+        user = "" if self.user is None else f"{self.user}@"
+        return f"{user}{self.name}" + ("" if self.port == SSH else f":{self.port}")
+
+
+def parse_host(text: str) -> Host:
+    """The host of `user@host:port`. Raises UsageError if it is none."""
+    user, at, place = text.rpartition("@")
+    name, colon, port = place.rpartition(":")
+    if not colon:
+        name, port = place, str(SSH)
+    number = int(port) if port.isascii() and port.isdigit() else 0
+    if not name or (at and not user) or not 0 < number < 1 << 16 or set(text) & set(" \t/[],") or ":" in name:
+        raise UsageError(f"{text!r} is no host: give user@host:port, of which user and port may be left out")
+    return Host(user or None, name, number, says_22=bool(colon) and number == SSH)
+
+
+def read_hosts(path: Path) -> tuple[str, ...]:
+    """The hosts in a file, one a line; what follows `#` is a comment. Raises UsageError if it cannot be read."""
+    try:
+        lines = files.read(path).decode().splitlines()
+    except HistoryError as error:
+        raise UsageError(f"{path}: cannot be read: {error.reason.removeprefix('cannot be read: ')}") from None
+    except UnicodeDecodeError:
+        raise UsageError(f"{path}: cannot be read: it is not UTF-8") from None
+    return tuple(_lines(path, lines))
+
+
+def _lines(path: Path, lines: Iterable[str]) -> Iterable[str]:
+    for number, line in enumerate(lines, 1):
+        if text := line.partition("#")[0].strip():
+            try:
+                parse_host(text)
+            except UsageError as error:
+                raise UsageError(f"{path}:{number}: {error}") from None
+            yield text

@@ -1,0 +1,24 @@
+"""The names of the local world's networks, and the faults that each can inject.
+
+Every command needs these names, but the networks themselves can be imported only on Linux.
+"""
+
+from typing import Final
+
+from ...nemesis.family import PACKETS, Family
+
+CARRIED: Final[dict[str, frozenset[Family]]] = {
+    "loopback": frozenset(),
+    "proxies": frozenset(
+        {"partition", "links.hold", "packets.loss", "packets.delay", "packets.bandwidth", "packets.reset"}
+    ),
+    "namespaces": frozenset({"partition", "links.hold", *PACKETS}),
+    "nftables": frozenset({"partition", "packets.loss", "packets.bandwidth"}),
+}
+"""The families of faults that each network carries out itself, packet by packet."""
+
+NETWORKS: Final = tuple(CARRIED)
+CAPTURING: Final = ("namespaces",)
+"""The networks that can write packets to a file."""
+AUTO: Final = "auto"
+"""The best network that works here."""

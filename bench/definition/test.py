@@ -1,0 +1,303 @@
+"""A test as data: everything that decides what a run does.
+
+A new option is a field of `Test` with its `Option`, and a line in `Arguments`. The command line, campaign files,
+`verify`, `test.json` and the printed command follow from these.
+"""
+
+import hashlib
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from datetime import timedelta
+from os import PathLike
+from typing import TYPE_CHECKING, Annotated, Any, Final, Required, TypeAlias, TypedDict, Unpack, get_type_hints
+
+import msgspec
+from msgspec.structs import force_setattr
+
+from ...errors import UsageError
+from ...nemesis.fault import Fault
+from ...nemesis.selection import SWARM
+from ...support.units import MILLISECOND as MILLISECOND
+from ...support.units import SECOND as SECOND
+from ...systems.maelstrom import own_name
+from . import arguments, catalogue
+from .arguments import Option
+from .chosen_requests import require_possible
+from .defaults import best_network, defaults_of
+from .hosts import Remote
+from .network_names import AUTO, NETWORKS
+from .probe import Probe
+from .world_names import WORLDS
+
+if TYPE_CHECKING:
+    from ...systems.system import Bug, System
+    from .generators import Request
+    from .workload import Workload
+
+    Requests: TypeAlias = tuple[Request, ...]
+else:
+    Requests = tuple[Any, ...]  # their values nest to any depth, which no schema says
+
+TASK_ORDERS: Final = ("varied", "fixed")
+
+LEFT_OUT: Final[Any] = None
+"""Stands for what the system is to decide, until the test is made."""
+
+
+class Arguments(TypedDict, total=False):
+    """What may be given for the fields of a `Test`, for editors and type checkers."""
+
+    system: "Required[str | System]"
+    workload: "str | Workload | None"
+    bug: "str | Bug | None"
+    faults: str | PathLike[str] | Collection[str]
+    world: str | None
+    network: str | None
+    servers: int | None
+    clients: int | None
+    keys: int | None
+    operations: int | None
+    time: float | timedelta | None
+    timeout: float | timedelta | None
+    beyond_tolerance: bool
+    stop_on_violation: bool
+    task_order: str
+    schedule: Fault | Iterable[Fault]
+    rate: int | None
+    options: Mapping[str, object] | Iterable[tuple[str, str]]
+    binaries: Mapping[str, str] | Iterable[tuple[str, str]]
+    upgrade: str
+    remote: Remote | Sequence[str] | None
+    requests: "Request | Iterable[Request]"
+    probe: Probe | None
+    trace: Iterable[str]
+
+
+class Test(msgspec.Struct, frozen=True, kw_only=True):
+    """One test. Two runs of equal tests in the simulated world are equal to the byte.
+
+    Only `system` and `seed` must be given: the rest is what `splitbrain run` would take for that system.
+
+    `system` and `workload` are names (or `module:attribute`), `faults` is `swarm`, `none`, fault families joined by
+    commas, or the name of the file that `schedule` was read from, `network` what connects the nodes of the local
+    world. `operations` is how many the clients invoke in the fault phase at most, `time` the longest that phase may
+    take, `timeout` the deadline of one operation (both nanoseconds). `beyond_tolerance` lifts the fault model: then
+    only safety is judged. `stop_on_violation` ends the run at the first violation that a checker or a monitor sees.
+    `remote` says which hosts the remote world has. `rate` is how many operations are invoked each second on average in
+    the fault phase; None: as many as suit the workload. `options` are the settings of the system by name, `binaries`
+    the paths of the programs that it is made of, where they were chosen.
+
+    `requests` are all that clients ask, where they are chosen instead of drawn by the workload: each at its time, while
+    there are faults, which end at `time`. Those without a time come after that: they must succeed, as the workload's
+    own probes must, within the time that the system may take to recover.
+
+    `system` may also be the URL or the file of a cluster that already runs. `probe` is then a command that takes the
+    place of the faults.
+
+    `trace` fixes the order of the first events of a simulated run, as `splitbrain explore` found it.
+
+    Objects may stand for their names (`system=my_system`), lists and mappings for texts (`faults=["kill", "pause"]`,
+    `options={"reads": "serializable"}`). Raises UsageError for what cannot be meant, such as a time of 20: times are
+    nanoseconds.
+    """
+
+    __test__ = False  # not a test case, whatever its name says to a collector
+
+    system: Annotated[str, Option(arguments.system_name)]
+    workload: Annotated[
+        str,
+        Option(
+            arguments.workload_name,
+            "Operations that clients request: a name of `splitbrain list workloads`, or module:attribute for one of "
+            "your own. [default: the system's first]",
+            "NAME",
+        ),
+    ] = LEFT_OUT
+    seed: Annotated[int, Option(arguments.seed)]
+    bug: Annotated[str | None, Option(arguments.bug_name, "Plant a bug of `splitbrain list bugs`.", "NAME")] = None
+    faults: Annotated[
+        str,
+        Option(
+            arguments.fault_names,
+            "Faults to inject: swarm (a random choice), none, names joined by commas as in kill,partition, or a file "
+            f"with a plan. [default: {SWARM}]",
+            "NAMES|FILE",
+        ),
+    ] = SWARM
+    world: Annotated[
+        str,
+        Option(
+            arguments.unchanged,
+            "Where the servers run: simulated in one process, as processes of this machine, or on remote hosts. "
+            "[default: simulated; databases: local]",
+            choices=WORLDS,
+        ),
+    ] = LEFT_OUT
+    network: Annotated[
+        str,
+        Option(
+            arguments.unchanged,
+            "Network between the servers. [default: loopback; databases: auto, on hosts nftables]",
+            choices=(*NETWORKS, AUTO),
+            usual="loopback",
+        ),
+    ] = LEFT_OUT
+    servers: Annotated[int, Option(arguments.count, "Number of servers. [default: the system's]")] = LEFT_OUT
+    clients: Annotated[
+        int, Option(arguments.count, "Number of clients that send requests at the same time. [default: 5]")
+    ] = LEFT_OUT
+    keys: Annotated[int, Option(arguments.count, "Number of keys that clients read and write. [default: 3]")] = LEFT_OUT
+    operations: Annotated[
+        int,
+        Option(
+            arguments.count,
+            "Maximum number of client operations while faults are injected. [default: 100; in real time 300]",
+        ),
+    ] = LEFT_OUT
+    time: Annotated[
+        int, Option(arguments.duration, "Maximum length of the phase in which faults are injected. [default: 20s]")
+    ] = LEFT_OUT
+    timeout: Annotated[
+        int, Option(arguments.duration, "Time after which a client gives up on an operation. [default: 1s]")
+    ] = LEFT_OUT
+    beyond_tolerance: Annotated[
+        bool,
+        Option(
+            arguments.flag,
+            "Also inject faults that the system does not promise to survive. Only its safety is judged then.",
+            usual=False,
+        ),
+    ] = False
+    stop_on_violation: Annotated[
+        bool, Option(arguments.flag, "End the run at the first violation that is seen.", usual=False)
+    ] = False
+    schedule: Annotated[tuple[Fault, ...], Option(arguments.schedule, usual=())] = ()
+    rate: Annotated[
+        int | None,
+        Option(
+            arguments.count,
+            "Average number of client operations per second while faults are injected. [default: the workload's]",
+        ),
+    ] = None
+    options: Annotated[
+        tuple[tuple[str, str], ...],
+        Option(
+            arguments.pairs,
+            "Setting of the system, for example reads=serializable for etcd; repeatable.",
+            "NAME=VALUE",
+            ("--option", "-o"),
+            usual=(),
+        ),
+    ] = ()
+    binaries: Annotated[
+        tuple[tuple[str, str], ...],
+        Option(
+            arguments.pairs,
+            "Program to test, or to use in place of an installed one, repeatable.",
+            "[NAME=]PATH",
+            ("--binary", "--bin"),
+            usual=(),
+        ),
+    ] = ()
+    upgrade: Annotated[
+        str,
+        Option(
+            arguments.upgrade,
+            "Start a database as the program OLD, and replace one server after the other by NEW during the run.",
+            "[NAME=]OLD:NEW",
+            usual="",
+        ),
+    ] = ""
+    remote: Annotated[Remote | None, Option(arguments.remote)] = None
+    requests: Annotated[Requests, Option(arguments.requests, usual=())] = ()
+    probe: Annotated[Probe | None, Option(arguments.probe)] = None
+    task_order: Annotated[
+        str,
+        Option(
+            arguments.unchanged,
+            "Scheduling of a simulated asyncio service: varied holds servers up now and then, so that requests "
+            "overlap; fixed never does. [default: varied]",
+            choices=TASK_ORDERS,
+            usual="varied",
+        ),
+    ] = "varied"
+    trace: Annotated[tuple[str, ...], Option(arguments.trace, usual=())] = ()
+
+    if TYPE_CHECKING:
+
+        def __init__(self, *, seed: int, **given: Unpack[Arguments]) -> None: ...
+
+    def __post_init__(self) -> None:
+        left_out = [name for name in _OPTIONAL if getattr(self, name) is None]
+        self._convert(name for name in self.__struct_fields__ if name not in left_out)
+        if self.remote is not None and "world" in left_out:
+            force_setattr(self, "world", "remote")
+        if self.requests:
+            force_setattr(self, "operations", len(self.requests))
+        if self.workload is None or left_out:
+            self._ask_system()
+            self._convert(name for name in left_out if getattr(self, name) is not None)
+        force_setattr(self, "workload", own_name(self.system, self.workload))
+        if self.network == AUTO:
+            force_setattr(self, "network", best_network(self.world))
+        if self.trace and self.world != "simulated":
+            raise UsageError(f"the {self.world} world cannot follow a trace: use the simulated world")
+        require_possible(self.requests, self.clients, self.time)
+
+    def _convert(self, names: Iterable[str]) -> None:
+        for name in names:
+            force_setattr(self, name, OPTIONS[name].convert(name, getattr(self, name)))
+
+    def __repr__(self) -> str:
+        """What makes this test again, without what is usual."""
+        usual = Test(system=self.system, workload=self.workload, seed=self.seed)
+        said = {name: getattr(self, name) for name in self.__struct_fields__}
+        needed = ("system", "workload", "seed")
+        chosen = {name: value for name, value in said.items() if name in needed or value != getattr(usual, name)}
+        return f"Test({', '.join(f'{name}={value!r}' for name, value in chosen.items())})"
+
+    def _ask_system(self) -> None:
+        defaults, usual_clients = defaults_of(self.system, self.workload, self.world), self.clients is None
+        for name, value in defaults.items():
+            if getattr(self, name) is None:
+                force_setattr(self, name, value)
+        if usual_clients and self.servers > self.clients and defaults["network"] == AUTO:
+            force_setattr(self, "clients", 2 * self.servers)  # each client of a database asks one server only
+        if self.workload is None:
+            catalogue.system(self.system)  # which says so if there is none
+            raise UsageError(
+                f"{self.system} serves no workload that comes with Splitbrain: give --workload module:attribute"
+            )
+
+
+OPTIONS: Final[Mapping[str, Option]] = {
+    name: next(each for each in hint.__metadata__ if isinstance(each, Option))
+    for name, hint in get_type_hints(Test, include_extras=True).items()
+    if name in Test.__struct_fields__
+}
+"""The option of each field, in the order of the fields."""
+
+_OPTIONAL: Final = tuple(field.name for field in msgspec.structs.fields(Test) if field.default is None)
+"""The fields that may be None. For all other fields, None is a mistake."""
+
+
+def as_data(test: Test) -> dict[str, Any]:
+    """The test as it is stored: without `requests`, `probe`, `upgrade` and `trace` unless it has them."""
+    data: dict[str, Any] = msgspec.to_builtins(test)
+    optional = ("requests", "probe", "upgrade", "trace")
+    return {name: value for name, value in data.items() if value or name not in optional}
+
+
+_ALWAYS_IN_ID: Final = ("bug", "beyond_tolerance", "schedule")
+"""Fields that were part of the hash before those with a usual value were left out of it."""
+
+
+def run_id(test: Test) -> str:
+    """The name of the test's run directory: twelve hexadecimal digits of a hash of its data.
+
+    Options with their usual value are not part of it, so that a test keeps its name when new options are added.
+    """
+    data = as_data(test)
+    for name, option in OPTIONS.items():
+        if name not in _ALWAYS_IN_ID and getattr(test, name) == option.usual:
+            data.pop(name, None)
+    return hashlib.blake2b(msgspec.json.encode(data), digest_size=6).hexdigest()

@@ -1,0 +1,79 @@
+"""`Workload` has the operations that clients request, and the checkers that judge the answers."""
+
+import random
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING
+
+from ...checkers.checker import Checker
+from ...histories.argument_errors import mistaken
+from ...support.units import MILLISECOND, SECOND
+from .generators import Generator, Request
+
+if TYPE_CHECKING:
+    from .test import Test
+
+
+@dataclass(frozen=True)
+class Calls:
+    """What the clients of one run ask.
+
+    `faults` are the requests of the fault phase, without limit or pace: the runner sees to both. `probes` make one
+    request of each f; after heal every client must get each of them answered. `final` are the last requests of the
+    run, tried once each, from `settle` nanoseconds after all clients were served again; or a generator of them, which
+    comes to an end.
+    """
+
+    faults: Generator
+    probes: tuple[Callable[[], Request], ...]
+    final: tuple[Request, ...] | Generator = ()
+    settle: int = 0
+
+
+@dataclass(frozen=True, repr=False)
+class Workload:
+    """What clients ask of a system, and who judges the answers.
+
+    `calls(test, random)` is called once for each run. `interval` is the mean time between two invocations of the
+    fault phase (nanoseconds). `weaker` has the checkers for systems that promise less, by the name of their level.
+    """
+
+    name: str
+    summary: str
+    calls: "Callable[[Test, random.Random], Calls]"
+    checkers: tuple[Checker, ...]
+    interval: int = 30 * MILLISECOND
+    weaker: Mapping[str, tuple[Checker, ...]] = field(default_factory=dict)
+    script: Callable[..., None] | None = None
+    """Drives the whole run in place of the calls and the planned faults, as the case of a lab does. It is
+    given the runner, the world and the test."""
+
+    def of(self, test: "Test", promised: str = "") -> "Workload":
+        """The workload with the checkers for the test's option `consistency`, or else for the promised level."""
+        level = dict(test.options).get("consistency", promised)
+        return replace(self, checkers=self.weaker.get(level, self.checkers))
+
+    def __post_init__(self) -> None:
+        """Raises UsageError for a checker that is none."""
+        vars(self)["checkers"] = tuple(self.checkers)
+        for checker in self.checkers:
+            if not callable(getattr(checker, "check", None)) or not hasattr(checker, "name"):
+                instead = "splitbrain.linearizable('register') is one"
+                raise mistaken("a checker has a `name` and a method `check`", checker, instead)
+
+    def __repr__(self) -> str:
+        """Its name and summary in a line."""
+        return f"<Workload: {self.name}, {self.summary}>"
+
+    def pace(self, test: "Test") -> int:
+        """The mean time between two invocations of the fault phase of a test (nanoseconds)."""
+        return self.interval if test.rate is None else max(1, SECOND // test.rate)
+
+    def lasts(self, test: "Test") -> int:
+        """How long the fault phase of a test is expected to be (nanoseconds)."""
+        return test.time if test.requests else min(test.time, test.operations * self.pace(test))
+
+
+def key_names(test: "Test") -> tuple[str, ...]:
+    """The keys of a test: x, y, z, then k3, k4, …"""
+    return tuple("xyz"[index] if index < 3 else f"k{index}" for index in range(test.keys))

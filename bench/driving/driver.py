@@ -1,0 +1,123 @@
+"""The main loop of a run, which passes actions and events between the runner and the world until the run ends."""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+from msgspec import Struct
+
+from ...errors import ContractError, WorldError
+from ...histories.event import Event
+from ...histories.history import History
+from ...histories.journal import Journal, MemoryJournal
+from ...nemesis.fault import Effect, Fault
+from ..definition.test import Test
+from ..judging.live_check import Watch
+from ..worlds.actions import Crashed
+from ..worlds.crash import OUT_OF_FILES, out_of_files, sentence_of
+from ..worlds.world import World
+from .runner import Runner, Summary
+
+
+class Progress(Struct, frozen=True):
+    """How far a run is: its phase, the world's time (nanoseconds), and how many operations were invoked.
+
+    Phases are `starting`, those of the runner (runner.py), and after them what is done with the history. `waits`
+    is what a start waits for, "" where that is not known.
+    """
+
+    phase: str
+    now: int
+    operations: int
+    waits: str = ""
+
+
+@dataclass(frozen=True)
+class Played:
+    """What happened. `interrupted` says why it is not all, "" if it is; `world` is over, but tells what was in it.
+
+    `event_log` is the hash of all events, "" where there is none.
+    """
+
+    history: History
+    summary: Summary
+    faults: Sequence[Fault]
+    world: World
+    event_log: str
+    interrupted: str = ""
+
+    @property
+    def effects(self) -> tuple[Effect, ...]:
+        """What each fault of the plan did, those that never fired included."""
+        by_unit = {effect.unit: effect for effect in self.world.effects}
+        return tuple(by_unit.get(fault.unit) or Effect(unit=fault.unit, family=fault.family) for fault in self.faults)
+
+
+class Record:
+    """Remembers the events of a run, writes them to the journal, if there is one, and shows them to whoever watches."""
+
+    def __init__(self, journal: Journal | None, watch: Watch | None) -> None:
+        self._journal = journal
+        self._watch = watch
+        self._memory = MemoryJournal()
+
+    @property
+    def events(self) -> list[Event]:
+        return self._memory.events
+
+    def write(self, event: Event) -> None:
+        if self._journal is not None:
+            self._journal.write(event)
+        self._memory.write(event)
+        if self._watch is not None:
+            self._watch.event(event)
+
+    def close(self) -> None:
+        if self._journal is not None:
+            self._journal.close()
+
+
+def event_log_of(world: World) -> str:
+    """The hash of all events, "" if there is none, or if the system sent what has no encoding."""
+    try:
+        return world.event_log_hash()
+    except ContractError:
+        return ""
+
+
+def drive(
+    runner: Runner, world: World, watch: Watch | None, progress: Callable[[Progress], None] | None, test: Test
+) -> str:
+    """Drive the run to its end, or to the first violation. Returns what interrupted it, "" if nothing did.
+
+    Where the code of the system goes wrong the run ends, and the runner knows of a crash. Raises ContractError if that
+    happens while the nodes start. (When the first operation comes depends on the seed, and must not decide.)
+    """
+    runner.expect(world.restart)
+    started = world.now if test.world == "simulated" else 0
+    runner.begin(started)
+    try:
+        if runner.script is not None:
+            runner.script(runner, world, test)
+        while not runner.done and not (watch and watch.stopped):
+            for action in runner.next(world.now):
+                world.perform(action)
+            for report in world.advance(runner.wake):
+                runner.handle(report, world.now)
+                if watch is not None:
+                    watch.report(report, world.now)
+            if progress is not None:
+                progress(Progress(runner.phase, world.now, runner.operations))
+        world.event_log_hash()  # which looks at what the nodes have sent last
+    except KeyboardInterrupt:
+        return "the run was interrupted"
+    except WorldError as error:
+        return f"the run could not go on: {error}"
+    except OSError as error:
+        if not (runner.operations and out_of_files(error)):
+            raise
+        return f"the run could not go on: {OUT_OF_FILES}"
+    except (ContractError, SystemExit) as error:
+        if world.now == started:
+            raise
+        runner.handle(Crashed("", sentence_of(error)), world.now)
+    return ""

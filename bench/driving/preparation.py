@@ -1,0 +1,172 @@
+"""Prepares a run: the system and workload that a test names, the nodes, and the faults that its seed draws."""
+
+from collections.abc import Collection
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+
+import msgspec
+
+from ...errors import ContractError, UsageError
+from ...nemesis.fault import Fault
+from ...nemesis.handwritten import is_plan, load_schedule, require_sense
+from ...nemesis.schedule import plan, upgrades
+from ...nemesis.selection import parse
+from ...systems.database import programs_of
+from ...systems.random_streams import stream
+from ...systems.system import Deployment, System
+from ..definition import catalogue
+from ..definition.test import TASK_ORDERS, Test
+from ..definition.workload import Workload
+from ..definition.world_names import RUNNING, WORLDS
+from ..directories.directory import Recorded
+from ..directories.provenance import KERNEL, provenance
+from ..world_support import refuse, within
+from ..worlds.databases.programs import chosen_programs, find, versions
+from ..worlds.nodes.host import messages_of
+
+
+@dataclass(frozen=True)
+class Prepared:
+    """All that a run needs before it starts."""
+
+    test: Test
+    system: System
+    workload: Workload
+    deployment: Deployment
+    faults: tuple[Fault, ...]
+
+
+def prepare(test: Test, faults: tuple[Fault, ...] | None, *, pcap: bool, keep_data: bool) -> Prepared:
+    """Build the nodes of the test, and draw its faults; with `faults`, a recorded plan, those are injected instead.
+
+    Raises UsageError if the test names what does not exist or cannot be done, ContractError if the system gives no
+    nodes.
+    """
+    if test.world not in (*WORLDS, RUNNING):
+        raise UsageError(f"no world named {test.world!r}: there are {', '.join(WORLDS)}")
+    system, workload = resolve(test)
+    if keep_data and not (system.database or system.program):
+        raise UsageError(f"--keep-data is for servers that are programs: those of {test.system} have no directories")
+    if keep_data and test.remote is not None:
+        raise UsageError("--keep-data is for servers on this machine: leave it out")
+    deployment = deploy(system, test)
+    if faults is None:
+        test = scheduled(test, deployment)
+        named = families(test, system, deployment)
+    else:
+        named = {fault.family for fault in faults}
+    refuse(test, named, pcap, system.database is not None)
+    if faults is None:
+        faults = _plan(test, system, workload, deployment)
+    return Prepared(test, system, workload, deployment, faults)
+
+
+def resolve(test: Test) -> tuple[System, Workload]:
+    """The system and workload that a test names. Raises UsageError for whatever does not exist or does not fit."""
+    tested = catalogue.system(test.system)
+    chosen = catalogue.workload(test.workload)
+    if ":" not in test.workload and test.workload not in catalogue.served(tested):
+        raise UsageError(
+            f"{tested.name} does not serve the workload {test.workload}: "
+            f"choose {' or '.join(catalogue.served(tested))}, or give one of your own as module:attribute"
+        )
+    if not chosen.checkers:
+        raise UsageError(f"the workload {test.workload} has no checkers: give it at least one in `checkers`")
+    if test.bug is not None:
+        catalogue.bug(tested, test.bug)
+    for name, value in test.options:
+        catalogue.option(tested, name, value)
+    return within(tested, test), chosen.of(test, tested.level(dict(test.options)))
+
+
+def deploy(system: System, test: Test) -> Deployment:
+    """The nodes of the test. Raises ContractError if the system does not give them."""
+    try:
+        deployment = system.deploy(test.servers, test.bug)
+    except Exception as error:
+        raise ContractError(f"{test.system}: deploy failed: {type(error).__name__}: {error}") from error
+    if not isinstance(deployment, Deployment):
+        raise ContractError(f"{test.system}: deploy gave a {type(deployment).__name__}, not a Deployment")
+    alone = next((name for name in deployment.servers if name not in deployment.groups), None)
+    if alone is not None:
+        raise ContractError(f"{test.system}: deploy gave no group for {alone}: name it in `groups`")
+    if test.task_order not in TASK_ORDERS:
+        raise UsageError(f"task_order is {' or '.join(TASK_ORDERS)}, not {test.task_order!r}")
+    if test.task_order == "fixed":
+        if deployment.platform is None:
+            raise UsageError("--task-order is for asyncio services in the simulated world: leave it out")
+        deployment.platform.fix_task_order()
+    chosen = {name: value for name, value in test.options if name in deployment.client_options}
+    return replace(deployment, client=partial(deployment.client, **chosen)) if chosen else deployment
+
+
+def scheduled(test: Test, deployment: Deployment) -> Test:
+    """Read the faults from the file that the test names, if it does, into the test.
+
+    Raises UsageError for faults that make no sense.
+    """
+    if not test.schedule and not is_plan(test.faults):
+        return test
+    nodes = [*deployment.servers, *(f"c{thread}" for thread in range(test.clients))]
+    if test.schedule:
+        require_sense(test.schedule, nodes, "schedule")
+        return test
+    schedule = load_schedule(Path(test.faults), nodes)
+    if not schedule:
+        raise UsageError(f"{test.faults}: there is no fault in it: use --faults none")
+    return msgspec.structs.replace(test, schedule=schedule)
+
+
+def families(test: Test, system: System, deployment: Deployment) -> Collection[str]:
+    """The families and patterns of the test's faults. Raises UsageError for what the system does not tolerate."""
+    if system.cluster is not None:
+        from ..worlds.running.plan import families_of  # seldom needed
+
+        return families_of(test, system.cluster)
+    if test.schedule:
+        return {fault.family for fault in test.schedule}
+    model = system.fault_model.among(deployment.groups)
+    return parse(test.faults, model, beyond_tolerance=test.beyond_tolerance)
+
+
+def plan_of(test: Test) -> tuple[Fault, ...]:
+    """The faults that a run of the test will inject, before it is known whom they hit. Raises as `run` does."""
+    system, workload = resolve(test)
+    return _plan(test, system, workload, deploy(system, test))
+
+
+def _plan(test: Test, system: System, workload: Workload, deployment: Deployment) -> tuple[Fault, ...]:
+    if system.cluster is not None:
+        from ..worlds.running import plan as running  # seldom needed
+
+        return test.schedule or running.plan(test, system.cluster)
+    faults = test.schedule or plan(
+        test.faults,
+        model=system.fault_model,
+        groups=deployment.groups,
+        messages=messages_of({**deployment.servers, "a client": deployment.client}),
+        duration=workload.lasts(test),
+        random=stream(test.seed, "nemesis", "plan"),
+        beyond_tolerance=test.beyond_tolerance,
+    )
+    if not test.upgrade or any(fault.family == "upgrade" for fault in faults):
+        return faults
+    first = 1 + max((fault.unit for fault in faults), default=-1)
+    return faults + upgrades(tuple(deployment.servers), workload.lasts(test), first, system.fault_model.tempo)
+
+
+def recorded_now(test: Test, system: System) -> Recorded:
+    """The `test.json` that this test would get if it ran now: the test, and the versions that it depends on."""
+    if system.program:
+        return Recorded(test=test, provenance=provenance(system.deploy.__module__, dict(test.binaries)))
+    if system.processes is not None:
+        return Recorded(test=test, provenance=provenance(system.deploy.__module__, {}, KERNEL))
+    programs = {} if system.database is None else programs_of(system.database)
+    if test.remote is not None:  # the programs are on the hosts, and the result has their versions
+        return Recorded(test=test, provenance=provenance(system.deploy.__module__, {}))
+    chosen, newer = chosen_programs(programs, dict(test.binaries), test.upgrade)
+    said = versions(programs, find(programs, chosen))
+    for name, version in versions({name: programs[name] for name in newer}, newer).items():
+        said[f"{name} after the upgrade"] = version
+    return Recorded(test=test, provenance=provenance(system.deploy.__module__, said))

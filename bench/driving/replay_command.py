@@ -1,0 +1,141 @@
+"""Describes a test for people: its parameters, and the command that runs it again."""
+
+import shlex
+import sys
+from collections.abc import Sequence
+from typing import Any, Final
+
+from ...nemesis.handwritten import is_plan
+from ...nemesis.selection import NONE, SWARM
+from ...reports.words import counted
+from ...support.units import MILLISECOND, SECOND
+from ..definition import arguments
+from ..definition.arguments import Option
+from ..definition.catalogue import SYSTEMS, workload
+from ..definition.defaults import defaults_of
+from ..definition.hosts import PYTHON, Remote
+from ..definition.test import OPTIONS, Test
+from ..definition.world_names import RUNNING
+
+FIRST: Final = ("bug", "workload", "faults", "world", "seed")
+"""The options that a reader looks for first in a command."""
+
+
+def command(test: Test) -> str:
+    """The shortest command line that runs exactly this test, to be pasted into a shell.
+
+    Of what only Python can say, such as a system in a notebook, it is a line of Python, to be pasted there.
+    """
+    if test.system.startswith("__main__:") or test.trace or (test.schedule and not is_plan(test.faults)):
+        return f"from splitbrain import *; run({test!r})"
+    if test.world == RUNNING:
+        return shlex.join(_on_cluster(test))
+    words = ["splitbrain", "run", test.system, *_options(test)]
+    return shlex.join([*words, *(() if test.remote is None else _reached(test.remote))])
+
+
+def _on_cluster(test: Test) -> list[str]:
+    """The command for a cluster that already runs, without the options that the cluster decides."""
+    probe = test.probe
+    if probe is None:
+        return ["splitbrain", "run", test.system, *_options(test, without=("world", "servers"))]
+    return [
+        *("splitbrain", "probe", test.system, *_options(test, without=("world", "servers", "faults"))),
+        *("--before", duration(probe.before), "--after", duration(probe.after)),
+        *(("--undo", probe.undo) if probe.undo else ()),
+        *("--", *probe.command),
+    ]
+
+
+def _options(test: Test, without: tuple[str, ...] = ()) -> list[str]:
+    words, defaults = [], {} if test.world == RUNNING else _defaults(test)
+    for name in dict.fromkeys((*FIRST, *OPTIONS)):
+        option, value = OPTIONS[name], getattr(test, name)
+        is_chosen = value not in (None, defaults.get(name, option.usual))
+        if is_chosen and (option.help or name == "seed") and name not in without:
+            words += _written(option.flags[0] if option.flags else f"--{name.replace('_', '-')}", value, option)
+    return words
+
+
+def _defaults(test: Test) -> dict[str, object]:
+    """The values that the command line gives to the options that the command leaves out."""
+    usual = defaults_of(test.system)
+    workload = None if test.workload == usual["workload"] else test.workload
+    world = None if test.world == usual["world"] else test.world
+    chosen = defaults_of(test.system, workload, world)
+    return {**chosen, "faults": SWARM, "world": usual["world"], "workload": None if workload else chosen["workload"]}
+
+
+def _written(flag: str, value: Any, option: Option) -> list[str]:
+    """An option with its value, as words of a command line."""
+    if value is True:
+        return [flag]
+    if option.convert is arguments.pairs:
+        return [word for name, said in value for word in (flag, f"{name}={said}")]
+    return [flag, duration(value) if option.convert is arguments.duration else str(value)]
+
+
+def _reached(remote: Remote) -> list[str]:
+    """The options that say which hosts there are, and how they are reached."""
+    words = [word for host in remote.hosts for word in ("--host", host)]
+    for option, value in (("--known-hosts", remote.known_hosts), ("--identity", remote.identity)):
+        words += [option, value] if value is not None else []
+    words += [] if remote.check else ["--no-host-key-check"]
+    return words + (["--remote-python", remote.python] if remote.python != PYTHON else [])
+
+
+def again(test: Test, unseeded: Sequence[str] = ()) -> str:
+    """What running the command again guarantees, to follow "this": in the simulated world the very same run.
+
+    The command line fixes Python's hashes. A run from Python may have had others, and with them another order of sets,
+    on which no bundled system depends. `unseeded` names libraries whose random numbers the seed does not control.
+    """
+    if test.world != "simulated":
+        return "runs the same test again"
+    if unseeded:
+        return f"replays it, except for random numbers that native code draws (in {', '.join(unseeded)})"
+    exact = test.system in SYSTEMS or not sys.flags.hash_randomization
+    return "replays it exactly" if exact else "replays it, exactly if no node depends on the order of a set"
+
+
+def facts(test: Test) -> tuple[tuple[str, str], ...]:
+    """The test's parameters in the order in which people want to know them."""
+    bug = () if test.bug is None else (("bug", test.bug),)
+    asked = counted(sum(each.at is not None for each in test.requests) if test.trace else test.operations, "operation")
+    if test.rate is not None and test.operations > test.rate * test.time / SECOND:  # time ends the run
+        asked = f"{counted(test.rate, 'operation')} a second" + ("" if test.probe else f" for {duration(test.time)}")
+    network = (
+        ""
+        if test.network == "loopback"
+        else f" with {test.network}"
+        if test.world == "remote"
+        else f" in {test.network}"
+    )
+    network += "" if test.remote is None else f", {counted(len(test.remote.hosts), 'host')}"
+    chosen = test.schedule and not is_plan(test.faults)
+    faults = counted(len(test.schedule), "chosen fault") if chosen else test.faults
+    requested = f"{test.workload}, {counted(test.clients, 'client')}, {asked} on {counted(test.keys, 'key')}"
+    if test.trace:
+        faults = f"those of a trace of {counted(len(test.trace), 'step')}"
+    if workload(test.workload).script:
+        requested = f"the case {test.workload.rpartition(':')[2]}, {counted(test.clients, 'client')}"
+        faults = "those of the case"
+    beyond = ", beyond the fault model" if test.beyond_tolerance and test.faults != NONE else ""
+    return (
+        ("system", test.system),
+        *bug,
+        ("workload", requested),
+        ("command", shlex.join(test.probe.command)) if test.probe else ("faults", faults + beyond),
+        ("world", f"{test.world}{network}, {counted(test.servers, 'server')}"),
+        *((("options", ", ".join(f"{name}={value}" for name, value in test.options)),) if test.options else ()),
+        *((("upgrade", test.upgrade),) if test.upgrade else ()),
+        ("seed", str(test.seed)),
+    )
+
+
+def duration(nanoseconds: int) -> str:
+    """A length of time as the command line takes it: `20s`, `500ms`, `7ns`."""
+    for unit, size in (("s", SECOND), ("ms", MILLISECOND), ("us", 1000)):
+        if nanoseconds % size == 0:
+            return f"{nanoseconds // size}{unit}"
+    return f"{nanoseconds}ns"

@@ -1,0 +1,151 @@
+"""Grades a run (valid, invalid, vacuous, inert, …), and builds its record with the reason for the grade."""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+
+from ...checkers.verdict import Verdict
+from ...histories.history import History
+from ...nemesis.effects import inert
+from ...nemesis.fault import Effect, Fault
+from ...reports.clients import client_names, renamed
+from ...reports.fault_phase import PARTS, served
+from ...reports.record import Crash, Finding, Grade, Liveness, RunRecord
+from ...reports.words import counted
+from ...systems.system import Deployment, System
+from ..definition.test import Test
+from ..judging.grades import beyond, grade_broken, grade_history
+from ..judging.live_check import Watch
+from ..judging.stages import Verdicts
+from .driver import Played
+from .replay_command import again, command, facts
+
+MOST_NAMED = 20
+"""How many faults without effect a warning names."""
+
+
+def record_of(
+    test: Test, played: Played, judged: Verdicts, interrupted: str, warnings: Sequence[str], watch: Watch | None
+) -> RunRecord:
+    """All that reports say of a run, once its history was judged; `interrupted` says what ended it before its time."""
+    summary, effects = played.summary, played.effects
+    grade, sentence = grade_run(
+        played.history,
+        judged.verdicts,
+        summary.findings,
+        summary.liveness,
+        played.faults,
+        effects,
+        watch.stopped if watch else "",
+        summary.crashes,
+        summary.healed_at,
+    )
+    if objection := played.world.objection:
+        if grade in ("valid", "vacuous", "inert") and not interrupted:
+            grade, sentence = objection
+        else:
+            warnings = (objection[1], *warnings)
+    if interrupted and grade != "crashed":
+        grade, sentence = "interrupted", interrupted
+    names = client_names(played.history.operations) if grade != "valid" else {}
+    return RunRecord(
+        grade=grade,
+        sentence=sentence,
+        facts=(*facts(test), *played.world.facts),
+        command=command(test),
+        again="runs the same test again" if played.interrupted else again(test, played.world.unseeded),
+        healed_at=summary.healed_at,
+        ended_at=summary.ended_at,
+        effects=effects,
+        findings=summary.findings,
+        liveness=summary.liveness,
+        event_log=played.event_log,
+        clients=test.clients,
+        warnings=tuple(warnings),
+        beyond=tuple(renamed(line, names) for line in beyond(judged.graded)),
+        crashes=summary.crashes,
+        waited=summary.waited,
+        started_at=summary.started_at,
+    )
+
+
+def grade_run(
+    history: History,
+    verdicts: Sequence[Verdict],
+    findings: Sequence[Finding],
+    liveness: Liveness,
+    plan: Sequence[Fault],
+    effects: Sequence[Effect],
+    stopped: str = "",
+    crashes: Sequence[Crash] = (),
+    healed_at: int | None = None,
+) -> tuple[Grade, str]:
+    """The grade of a whole run, and the sentence that says why: crashed, invalid, else the first reason not to pass it.
+
+    `stopped` says what ended it before its time, if anything did, `healed_at` when all faults were over (nanoseconds).
+    A run in which hardly anything succeeded before that is vacuous: nobody knows what the system does under faults.
+    """
+    if stopped:
+        grade, sentence = grade_run(history, verdicts, findings, liveness, plan, effects, crashes=crashes)
+        return grade, f"{sentence}; {stopped}"
+    broken = grade_broken(verdicts, findings, liveness, crashes)
+    if broken is not None:
+        return broken
+    grade, sentence = grade_history(history, verdicts)
+    if grade == "valid" and inert(plan, effects):
+        planned = "1 fault was planned, and it" if len(plan) == 1 else f"{len(plan)} faults were planned, and not one"
+        return "inert", f"{planned} had {'no' if len(plan) == 1 else 'an'} effect"
+    if grade != "valid" or healed_at is None:
+        return grade, sentence
+    under_faults = served(history, effects, healed_at)
+    succeeded = f"{sum(operation.outcome == 'ok' for operation in history.operations):,} succeeded"
+    if under_faults is None:
+        return grade, f"{sentence}; {succeeded}"
+    amid = sum(under_faults.succeeded)
+    if under_faults.hardly:
+        return "vacuous", (
+            f"hardly anything succeeded under faults: {amid:,} of {sum(under_faults.invoked):,} operations, "
+            f"in {under_faults.parts} of {PARTS} equal slices of that time"
+        )
+    return grade, f"{sentence}; {succeeded}, {amid:,} of them under faults"
+
+
+def warnings_of(test: Test, system: System, played: Played, watch: Watch | None, watched: bool) -> tuple[str, ...]:
+    """What happened in a run that nobody asked for; `watched` says whether its invariants were looked at."""
+    unwatched = f"the invariants of {test.system} are watched in the simulated world only"
+    return (
+        *played.summary.lost,
+        *_excused(played.summary.crashes),
+        *played.world.warnings,
+        *_without_effect(played.effects),
+        *(watch.warnings if watch else ()),
+        *((unwatched,) if system.monitors and not watched else ()),
+    )
+
+
+def unpromised(system: System, deployment: Deployment) -> tuple[str, ...]:
+    """A warning where the fault model and the deployment call a group differently: faults are drawn for neither."""
+    promised, there = set(system.fault_model.groups), set(deployment.groups.values())
+    if not there - promised or not promised - there:  # a group may be of no server, or promise nothing
+        return ()
+    named, others = (", ".join(map(repr, sorted(groups))) for groups in (promised - there, there - promised))
+    return (
+        f"the fault model names the group {named}, but the servers are in {others}, so the faults allowed for that "
+        "group are not injected",
+    )
+
+
+def _excused(crashes: Sequence[Crash]) -> Iterator[str]:
+    """The crashes that a fault excuses, a line for each node: one may end again and again."""
+    times = Counter(crash.node for crash in crashes if crash.excuse)
+    for node, count in times.items():
+        first = next(crash for crash in crashes if crash.node == node and crash.excuse)
+        again = f" (the first of {count} times)" if count > 1 else ""
+        yield f"after {first.excuse}, of which its fault model promises nothing, {first.sentence}{again}"
+
+
+def _without_effect(effects: Sequence[Effect]) -> tuple[str, ...]:
+    idle = [str(effect.unit) for effect in effects if not effect.count]
+    more = f" and {len(idle) - MOST_NAMED:,} more" if len(idle) > MOST_NAMED else ""
+    named = ", ".join(idle[:MOST_NAMED])
+    which = f"{'fault' if len(idle) == 1 else 'faults'} {named}{more}"
+    return (f"{len(idle):,} of {counted(len(effects), 'fault')} had no effect ({which})",) if idle else ()

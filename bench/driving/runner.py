@@ -1,0 +1,518 @@
+"""A run as a state machine without I/O: it decides what happens next and records what came of it.
+
+    faults ──▶ heal ──▶ probes ──▶ final ──▶ done
+
+The fault phase lasts until the workload is exhausted or its time is over, and no operation is open. Then everything
+is healed, each client proves that it is served again, and the workload's final operations follow. In real time faults
+wait, and end early, where clients would hardly be served otherwise (nemesis/pacing.py). A driver hands the
+actions to a world, and the world's reports back:
+
+    while not runner.done:
+        for action in runner.next(world.now):
+            world.perform(action)
+        for report in world.advance(runner.wake):
+            runner.handle(report, world.now)
+"""
+
+import heapq
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Final, TypeVar
+
+from msgspec import Struct
+
+from ...errors import ContractError, HistoryError, SplitbrainError
+from ...histories.event import Completion, Invocation, NemesisEvent
+from ...histories.journal import Journal
+from ...histories.operation import Outcome, Value
+from ...histories.value import to_key, to_value
+from ...nemesis.effects import begin
+from ...nemesis.fault import Fault, Unit
+from ...nemesis.pacing import FaultPacer
+from ...reports.record import Crash, Finding, Liveness
+from ...reports.words import encodable
+from ...support.units import SECOND
+from ...systems.random_streams import stream
+from ...systems.system import System
+from ..definition.generators import (
+    After,
+    Context,
+    Done,
+    Each,
+    Generator,
+    Limit,
+    Request,
+    Stagger,
+    TimeLimit,
+    Timetable,
+    Update,
+    Wait,
+)
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload
+from ..worlds.actions import (
+    Action,
+    Arm,
+    Completed,
+    Crashed,
+    Discard,
+    FaultsOver,
+    Heal,
+    Healed,
+    Inject,
+    Injected,
+    InvariantBroken,
+    Invoke,
+    Lost,
+    Report,
+    Undo,
+    Undone,
+)
+from .liveness import Probes
+
+T = TypeVar("T")
+R = TypeVar("R")
+
+_NEVER: Final = 1 << 200
+"""Later than any deadline (nanoseconds)."""
+
+
+class Phase(Struct, frozen=True):
+    """A generator, and until when an operation has time that a thread invokes now."""
+
+    name: str
+    generator: Generator
+    deadline: Callable[[int, int], int]
+
+
+class Open(Struct, frozen=True):
+    """An operation without completion yet. `asker` is the generator that is told of its end."""
+
+    thread: int
+    op: Invocation
+    deadline: int
+    asker: Generator
+
+
+@dataclass(frozen=True, slots=True)
+class Summary:
+    """What a run did, apart from its history."""
+
+    operations: int
+    healed_at: int | None
+    ended_at: int
+    units: tuple[Unit, ...]
+    findings: tuple[Finding, ...]
+    liveness: Liveness
+    lost: tuple[str, ...] = ()
+    crashes: tuple[Crash, ...] = ()
+    waited: int = 0
+    """For how long faults waited until clients were served again (nanoseconds)."""
+    started_at: int = 0
+    left: frozenset[int] = frozenset()
+    """The units that it did not come to, or whose moment never came."""
+
+
+class Runner:
+    """See the module's text. Everything that happens is written to `journal`, invocations before they are performed.
+
+    Raises ContractError for an answer that is none, and if the workload's own code raises.
+    """
+
+    __slots__ = (
+        "_answered", "_armed", "_begun", "_bound", "_clients", "_count", "_crashes", "_drawn", "_due", "_findings",
+        "_free", "_healed_at", "_healing", "_journal", "_late", "_left", "_lost", "_next_deadline", "_now", "_open",
+        "_outbox", "_phases", "_probed", "_probes", "_process", "_promised", "_respite", "_threads", "_timeouts",
+        "_undo", "_units", "_wait", "_waited", "_workload", "script",
+    )  # fmt: skip
+
+    def __init__(self, test: Test, system: System, workload: Workload, plan: Sequence[Fault], journal: Journal) -> None:
+        promised = None if test.beyond_tolerance else system.fault_model.liveness
+        self._promised = promised is not None
+        self._bound = test.timeout if promised is None else promised
+        self._clients = test.clients
+        self._threads = tuple(range(test.clients))
+        self._workload = test.workload
+        self._journal = journal
+        self.script = workload.script
+        calls = workload.calls(test, stream(test.seed, "workload", "calls"))
+        if not isinstance(calls, Calls):
+            raise ContractError(f"the `calls` of workload {test.workload} gave {calls!r:.80}, not a splitbrain.Calls")
+        self._drawn = not test.requests
+        probes = _probes(test, calls)
+        self._probed = self._drawn or any(probes.values())
+        self._probes = Probes(probes, self._bound)
+        self._phases = self._plan_phases(test, calls, workload.pace(test))
+        self._process = list(range(test.clients))
+        self._free = list(range(test.clients))
+        self._open: dict[int, Open] = {}
+        self._next_deadline = _NEVER
+        self._answered: set[str] = set()
+        self._count = 0
+        self._due = [(fault.begins, fault.unit, fault) for fault in plan]
+        heapq.heapify(self._due)
+        self._armed: dict[int, Fault] = {}
+        drawn_for_real_time = test.world != "simulated" and not test.schedule
+        respites = drawn_for_real_time and not system.fault_model.interval
+        self._respite = FaultPacer(workload.lasts(test), workload.pace(test)) if respites else None
+        self._waited = 0
+        self._late = 0
+        self._begun = 0
+        self._left: set[int] = set()
+        self._undo: list[tuple[int, int]] = []
+        self._outbox: list[Action] = []
+        self._healing = False
+        self._healed_at: int | None = None
+        self._wait: int | None = None
+        self._now = 0
+        self._units: dict[int, Unit] = {}
+        self._timeouts: dict[int, int] = {}  # of the faults `clients.timeout` in force, by unit
+        self._findings: list[Finding] = []
+        self._lost: list[str] = []
+        self._crashes: list[Crash] = []
+
+    def begin(self, now: int) -> None:
+        """The run begins at this time of the world's clock, in place of 0: its nodes were not ready before."""
+        self._begun = self._now = self._late = now
+
+    def expect(self, recovery: int) -> None:
+        """Faults leave time for a system that may take this long to serve again (nanoseconds)."""
+        if self._respite is not None:
+            self._respite.expect(recovery)
+
+    @property
+    def done(self) -> bool:
+        return not self._phases
+
+    @property
+    def phase(self) -> str:
+        """`faults`, `probes`, `final`, or `done`."""
+        return self._phases[0].name if self._phases else "done"
+
+    @property
+    def operations(self) -> int:
+        """How many operations were invoked so far."""
+        return self._count
+
+    @property
+    def wake(self) -> int | None:
+        """When to call `next` again at the latest, if nothing is reported before (nanoseconds)."""
+        if not self._phases:
+            return self._now
+        wake = self._next_deadline
+        if self._wait is not None and self._wait < wake:
+            wake = self._wait
+        if self._undo and self._undo[0][0] < wake:
+            wake = self._undo[0][0]
+        if self._due and self._due[0][0] + self._late < wake and not self._waiting:
+            wake = self._due[0][0] + self._late
+        if self._respite is not None and not self._waiting and (self._undo or self._armed):
+            wake = min(wake, self._respite.until)
+        return None if wake == _NEVER else wake
+
+    @property
+    def summary(self) -> Summary:
+        """What came of the run so far."""
+        return Summary(
+            operations=self._count,
+            healed_at=self._healed_at,
+            ended_at=self._now,
+            units=tuple(self._units.values()),
+            findings=tuple(self._findings),
+            liveness=self._liveness(),
+            lost=tuple(self._lost),
+            crashes=tuple(self._crashes),
+            waited=self._waited,
+            started_at=self._begun,
+            left=frozenset(self._left - self._units.keys()),
+        )
+
+    def next(self, now: int) -> list[Action]:
+        """What the world has to do at this time, in order."""
+        self._pass(now)
+        if self._next_deadline <= now:
+            self._expire(now)
+        if not self._healing and self._healed_at is None:
+            self._schedule_faults(now)
+        if not self._healing:
+            self._invoke(now)
+        actions, self._outbox = self._outbox, []
+        return actions
+
+    def invoke(self, request: Request, now: int) -> Invocation:
+        """Record an operation that a script invokes by itself."""
+        self._begin(request, self._phases[0], now)
+        self._outbox.clear()
+        return self._open[self._count - 1].op
+
+    def end(self, now: int) -> None:
+        """The script is over."""
+        self._pass(now)
+        self._phases.clear()
+
+    def handle(self, report: Report, now: int) -> None:
+        """Take in what happened in the world, at this time."""
+        self._pass(now)
+        match report:
+            case Completed():
+                if (operation := report.operation) in self._open:
+                    said = None if report.error is None else encodable(report.error)
+                    self._complete(operation, report.outcome, self._value(operation, report.output), said, now)
+            case Injected(unit, since):
+                self._units[unit.fault.unit] = unit
+                self._armed.pop(unit.fault.unit, None)
+                if self._healed_at is None and not self._waiting:
+                    heapq.heappush(self._undo, (now + unit.fault.lasts, unit.fault.unit))
+                else:  # It has begun too late to be healed with the others.
+                    self._outbox.append(Undo(unit.fault.unit))
+                if unit.fault.family == "clients.timeout":
+                    self._timeouts[unit.fault.unit] = unit.fault.delay
+                    self._find_next_deadline()
+                effect = begin(unit, now)
+                self._journal.write(
+                    NemesisEvent(
+                        what="start",
+                        time=since or now,
+                        unit=effect.unit,
+                        fault=effect.family,
+                        targets=effect.targets,
+                        detail="; ".join(filter(None, (effect.detail, effect.downgraded))),
+                    )
+                )
+            case Undone(unit, since):
+                if self._timeouts.pop(unit, None) is not None:
+                    self._find_next_deadline()
+                family = self._units[unit].fault.family
+                self._journal.write(NemesisEvent(what="stop", time=since or now, unit=unit, fault=family))
+            case FaultsOver() if self.phase == "faults":
+                self._phases[0] = Phase("faults", Each(()), self._phases[0].deadline)
+            case Healed():
+                self._healing = False
+                self._healed_at = now
+                self._timeouts.clear()
+                self._find_next_deadline()
+                self._undo.clear()
+                self._journal.write(NemesisEvent(what="heal", time=now))
+            case Lost(server, reason):
+                reason = encodable(reason)
+                self._lost.append(f"{server} was lost: {reason}")
+                self._journal.write(NemesisEvent(what="lost", time=now, targets=(server,), detail=reason))
+            case Crashed(node, sentence, excuse):
+                sentence = encodable(sentence)
+                self._crashes.append(Crash(node=node, sentence=sentence, time=now, excuse=excuse))
+                self._journal.write(
+                    NemesisEvent(what="crash", time=now, targets=(node,) if node else (), detail=sentence)
+                )
+            case InvariantBroken(monitor, sentence, node):
+                self._findings.append(Finding(monitor=monitor, sentence=sentence, node=node, time=now))
+
+    def _plan_phases(self, test: Test, calls: Calls, interval: int) -> list[Phase]:
+        if test.requests:
+            timed = Timetable(request for request in test.requests if request.at is not None)
+            return [
+                Phase("faults", TimeLimit(test.time, timed), lambda thread, now: now + test.timeout),
+                Phase("probes", After(calls.settle, self._probes), self._probes.deadline),
+            ]
+        paced = Stagger(interval, stream(test.seed, "workload", "pace"), Limit(test.operations, calls.faults))
+        patience = max(test.timeout, self._bound)
+        final = Each(calls.final) if isinstance(calls.final, tuple) else calls.final
+        return [
+            Phase("faults", TimeLimit(test.time, paced), lambda thread, now: now + test.timeout),
+            Phase("probes", self._probes, self._probes.deadline),
+            Phase("final", After(calls.settle, final), lambda thread, now: now + patience),
+        ]
+
+    def _pass(self, now: int) -> None:
+        """Time has passed: the plan's stands still while faults wait."""
+        if self._respite is not None and self._waiting and self._healed_at is None:
+            self._waited += now - self._now
+            self._late += now - self._now
+        self._now = now
+
+    def _catch_up(self, now: int) -> None:
+        """Faults have waited: the next one comes at once, as far as the plan is late."""
+        if self._due:
+            self._late -= max(0, min(self._late, self._due[0][0] + self._late - now))
+
+    def _deadline(self, one: Open) -> int:
+        return min(one.deadline, one.op.time + min(self._timeouts.values())) if self._timeouts else one.deadline
+
+    def _find_next_deadline(self) -> None:
+        self._next_deadline = _NEVER
+        for one in self._open.values():
+            if (deadline := self._deadline(one)) < self._next_deadline:
+                self._next_deadline = deadline
+
+    def _expire(self, now: int) -> None:
+        for operation, one in list(self._open.items()):
+            if self._deadline(one) <= now:
+                waited = (now - one.op.time) / SECOND
+                self._complete(operation, "info", None, f"no answer within {waited:g} s", now)
+
+    @property
+    def _waiting(self) -> bool:
+        """Whether faults wait until clients are served again."""
+        return self._respite is not None and self._respite.waiting
+
+    def _end_faults(self, now: int) -> None:
+        """End what is in force, and have what waits for its trigger begin to do so again when faults go on."""
+        self._outbox += map(Undo, dict.fromkeys((*(unit for _, unit in self._undo), *self._armed)))
+        self._undo.clear()
+        for fault in self._armed.values():
+            heapq.heappush(self._due, (now - self._late, fault.unit, fault))
+        self._armed.clear()
+
+    def _schedule_faults(self, now: int) -> None:
+        active = self._undo or self._armed
+        if self._respite is not None and not self._waiting and active and now >= self._respite.until:
+            self._respite.end(now)
+            self._end_faults(now)
+        while self._undo and self._undo[0][0] <= now:
+            unit = heapq.heappop(self._undo)[1]
+            if self._armed.pop(unit, None):
+                self._left.add(unit)
+            self._outbox.append(Undo(unit))
+        while self._due and self._due[0][0] + self._late <= now and not self._waiting:
+            fault = heapq.heappop(self._due)[2]
+            if fault.unit in self._units:
+                continue  # Its trigger came while it was being disarmed.
+            if isinstance(fault.at, int):
+                self._outbox.append(Inject(fault))
+            else:
+                self._armed[fault.unit] = fault
+                self._outbox.append(Arm(fault))
+                if fault.by:
+                    heapq.heappush(self._undo, (fault.by + self._late, fault.unit))
+
+    def _invoke(self, now: int) -> None:
+        self._wait = None
+        while self._phases and self._free:
+            phase = self._phases[0]
+            step = self._ask(phase.generator.next, Context(now, tuple(self._free), self._threads))
+            if isinstance(step, Request):
+                self._begin(step, phase, now)
+            elif isinstance(step, Wait):
+                self._wait = step.until
+                return
+            elif not isinstance(step, Done):
+                raise ContractError(f"workload {self._workload} gave {step!r:.80}, not a splitbrain.Request")
+            elif self._open:
+                return
+            else:
+                self._end_phase()
+                if self._healing:
+                    return
+
+    def _end_phase(self) -> None:
+        if self._phases.pop(0).name == "faults":
+            self._healing = True
+            self._left.update(self._armed, (unit for _, unit, _ in self._due))
+            self._due.clear()
+            self._undo.clear()
+            self._outbox.append(Heal())
+
+    def _begin(self, request: Request, phase: Phase, now: int) -> None:
+        try:
+            key, given = to_key(request.key), to_value(request.input)
+        except HistoryError as problem:
+            raise ContractError(f"workload {self._workload} asked for {request.f}: {problem}") from None
+        thread = self._free[0] if request.thread is None else request.thread
+        self._free.remove(thread)
+        op = Invocation(
+            operation=self._count,
+            process=self._process[thread],
+            f=request.f,
+            key=key,
+            input=given,
+            time=now,
+            node=f"c{thread}",
+        )
+        self._count += 1
+        one = self._open[op.operation] = Open(thread, op, phase.deadline(thread, now), phase.generator)
+        if (deadline := self._deadline(one)) < self._next_deadline:
+            self._next_deadline = deadline
+        try:
+            self._journal.write(op)
+        except HistoryError as problem:
+            raise ContractError(f"workload {self._workload} asked for {op.f}: {problem}") from None
+        self._outbox.append(Invoke(thread, op))
+        self._ask(phase.generator.update, Update(thread, op))
+
+    def _complete(self, operation: int, outcome: Outcome, output: Value, error: str | None, now: int) -> None:
+        one = self._open.pop(operation)
+        if self._deadline(one) == self._next_deadline:
+            self._find_next_deadline()
+        completion = Completion(
+            operation=operation, process=one.op.process, outcome=outcome, output=output, time=now, error=error
+        )
+        try:
+            self._journal.write(completion)
+        except HistoryError as problem:
+            raise _answered(one.op, problem) from None
+        if outcome == "ok":
+            self._answered.add(one.op.f)
+            if self._respite is not None:
+                waiting = self._waiting
+                self._respite.success(now)
+                if waiting and not self._waiting:
+                    self._catch_up(now)
+        if outcome == "info":
+            # The operation may still take effect: neither its process nor its client may be used again. The fresh
+            # number is one that no other thread comes to: process p is always of thread p % clients.
+            self._process[one.thread] += self._clients
+            self._outbox.append(Discard(one.thread))
+        self._free.append(one.thread)
+        self._ask(one.asker.update, Update(one.thread, one.op, completion))
+
+    def _ask(self, generator: Callable[[T], R], about: T) -> R:
+        """Call the workload's code, which need not be ours."""
+        try:
+            return generator(about)
+        except SplitbrainError:
+            raise
+        except Exception as error:
+            raise ContractError(f"workload {self._workload}: {type(error).__name__}: {error}") from error
+
+    def _value(self, operation: int, output: Value) -> Value:
+        """The output as it will be read back from the journal. A client that answers anything else is at fault."""
+        try:
+            return to_value(output)
+        except HistoryError as error:
+            raise _answered(self._open[operation].op, error) from None
+
+    def _liveness(self) -> Liveness:
+        bound = f"{self._bound / SECOND:g} s"
+        if self._lost:
+            return Liveness(promised=False, met=False, sentence="servers were lost, so that liveness was not judged")
+        if not self._promised:
+            return Liveness(promised=False, met=False, sentence="liveness after heal is not promised")
+        if not self._probed:
+            return Liveness(
+                promised=False, met=False, sentence="the workload has no requests that test liveness after heal"
+            )
+        if self._probes.missed:
+            never = sorted(self._probes.kinds - self._answered) if self._drawn else []
+            hint = f"; {' and '.join(never)} never was: is there a workload without it? (--workload)" if never else ""
+            return Liveness(promised=True, met=False, sentence="; ".join(self._probes.missed) + hint)
+        if self._phases and self.phase != "final":
+            return Liveness(promised=False, met=False, sentence="the run ended before liveness was tried")
+        return Liveness(promised=True, met=True, sentence=f"every client was served again within {bound} of heal")
+
+
+def _probes(test: Test, calls: Calls) -> Mapping[int, Sequence[Callable[[], Request]]]:
+    """What each thread must get an answer to after heal: the workload's probes, or requests that were chosen for then.
+
+    Those of no thread go round.
+    """
+    if not test.requests:
+        return dict.fromkeys(range(test.clients), calls.probes)
+    probes: dict[int, list[Callable[[], Request]]] = {thread: [] for thread in range(test.clients)}
+    for number, request in enumerate(request for request in test.requests if request.at is None):
+        thread = number % test.clients if request.thread is None else request.thread
+        probes[thread].append(partial(replace, request, thread=thread))
+    return probes
+
+
+def _answered(op: Invocation, problem: HistoryError) -> ContractError:
+    return ContractError(f"client {op.node} answered {op.f} of operation {op.operation}: {problem}")

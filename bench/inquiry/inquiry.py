@@ -1,0 +1,263 @@
+"""Explains the failure of a simulated run. Repeats the run with every step recorded, and finds the needed faults."""
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import islice
+from math import inf
+from time import monotonic, process_time
+from typing import Final
+
+from msgspec.structs import replace
+
+from ...checkers.verdict import Evidence, Validity, Verdict
+from ...histories.history import History
+from ...histories.operation import Operation, Value
+from ...nemesis.fault import Effect
+from ...reports.record import RunRecord
+from ...reports.story.account import Account
+from ...reports.story.details import detailed
+from ...reports.story.event_sentences import listed
+from ...reports.story.events import Narrator
+from ...reports.story.interleaved import in_vain
+from ...reports.story.missed_messages import Fates
+from ...reports.story.repeats import lost_answer, repeats
+from ...reports.story.steps import Step
+from ...reports.story.story import Sentence, Story, shortened
+from ...reports.story.suspects import named_operations, proven
+from ...reports.story.trace import Trace
+from ...reports.story.walk import back_from
+from ...reports.words import TimeFormat, plain, show
+from ...support.units import MILLISECOND, SECOND
+from ..driving.driver import event_log_of
+from ..driving.preparation import Prepared
+from ..judging.live_check import Watch
+from ..worlds.simulated.world import Simulation
+from .rerun import observed
+from .trials import Trials
+
+SECONDS: Final = 10.0
+"""How much processor time the search for a story may take."""
+
+
+AFTER: Final = 300 * MILLISECOND
+"""Time for which events are still of interest after a violation, or after a request that never succeeds."""
+
+LONG: Final = 10 * SECOND
+"""If a system fails to recover later than this, only the state changes around that time are recorded."""
+
+
+class OutOfTimeError(Exception):
+    """There was no time left."""
+
+
+class Inquiry:
+    """The search for the story of one run, for so many seconds at most: None for as long as it takes."""
+
+    def __init__(
+        self,
+        prepared: Prepared,
+        record: RunRecord,
+        history: History,
+        verdicts: Sequence[Verdict],
+        seconds: float | None,
+    ) -> None:
+        self._prepared = prepared
+        self._record = record
+        self._history = history
+        self._verdicts = [verdict for verdict in verdicts if verdict.validity is Validity.INVALID]
+        self._until = inf if seconds is None else monotonic() + seconds
+        self._most = process_time() + SECONDS
+        self._keys: tuple[Value, ...] = ()
+        self._end = 0
+        self._culprit: Operation | None = None
+        self.steps: tuple[Step, ...] = ()
+        """The steps of the observed run, once a repeat was equal to the run."""
+
+    def story(self, *, tried: bool = True, minimal: bool = False) -> Story | None:
+        """The steps that led to the first violation; None if nothing can be said of it.
+
+        With `tried`, the run is repeated without each fault that the story names, to find out whether it is needed.
+        `minimal` says that shrinking has shown all faults to be needed.
+        """
+        prepared = self._prepared
+        stops = prepared.test.stop_on_violation
+        watch = Watch(prepared.workload.checkers, bool(prepared.system.monitors)) if stops else None
+        suspects = [*proven(self._verdicts, self._history), *named_operations(self._verdicts, self._history)]
+        try:
+            world, summary = observed(prepared, watch, self._wait, self._window(suspects))
+        except OutOfTimeError:
+            return Story(sentences=(), note="There was no time left to find out how it came about.")
+        if event_log_of(world) != self._record.event_log:
+            return Story(
+                sentences=(),
+                note="The cause is not known, because a repeat of the run differed. `splitbrain replay` shows where.",
+            )
+        self.steps = world.steps
+        deployment = prepared.deployment
+        trace = Trace(self.steps, tuple(deployment.servers), deployment.groups)
+        evidence = [each for first in suspects[:1] for each in first.operations]
+        keys = (show(each.input if each.key is None else each.key) for each in evidence)
+        named = (word for verdict in self._verdicts for word in re.findall(r'"\w+"', verdict.reason.partition(";")[0]))
+        narrator = Narrator(trace, " ".join((*keys, *named, *(what for _, _, what in islice(self._seen(), 1)))))
+        found = self._told(narrator, Fates(trace, summary.units, world.effects, TimeFormat()))
+        if not found.sentences:
+            return None
+        found = self._with_repeat(found, trace)
+        if minimal:
+            causes = self._in_time(world.effects, evidence)
+            found = replace(found, needs=tuple(each.unit for each in causes), note=_all_needed(causes))
+        is_steered = prepared.test.trace or prepared.workload.script
+        if tried and not is_steered and (self._verdicts or self._record.findings or self._record.crashes):
+            found = self._confirmed(found, world, minimal)
+        needed = [each for each in world.effects if each.unit in found.needs]
+        return detailed(found, narrator, self._history, evidence, needed, self._end)
+
+    def _window(self, suspects: Sequence[Evidence]) -> tuple[float, float]:
+        """The time in which state changes may explain the failure: up to the last violation that may be told."""
+        ends = [each.completed or each.invoked for evidence in suspects for each in evidence.operations]
+        ends += [time for _, time, _ in islice(self._seen(), 1)]
+        if ends or (waiting := self._unserved()) is None:
+            return 0, max(ends, default=inf) + AFTER
+        return (0 if waiting.invoked < LONG else waiting.invoked - AFTER), waiting.invoked + AFTER
+
+    def _in_time(self, effects: Sequence[Effect], evidence: Sequence[Operation]) -> Sequence[Effect]:
+        """The faults that began before the evidence was complete.
+
+        Shrinking keeps a later fault if the failure gets another name without it, but that fault is no cause.
+        """
+        if self._culprit is None:
+            return effects
+        end = max(each.completed or each.invoked for each in (self._culprit, *evidence))
+        return [each for each in effects if each.started is not None and each.started <= end]
+
+    def _wait(self) -> None:
+        if monotonic() > self._until or process_time() > self._most:
+            raise OutOfTimeError
+
+    def _with_repeat(self, story: Story, trace: Trace) -> Story:
+        """The story with the latest operation on its key that was carried out again, if there is one."""
+        *earlier, final = story.sentences
+        concerned = [each for each in self._history.operations if not self._keys or each.key in (None, *self._keys)]
+        last = trace.before(final.node, trace.at(final.time))
+        repeat = None if last is None else next(repeats(trace, concerned, last), None)
+        if repeat is None:
+            return story
+        others = [each for each in earlier if each.repeats != repeat.repeats]
+        others = [each for each in others if each.position != repeat.position or each.operation is not None]
+        operation = next(each for each in concerned if each.index == repeat.repeats)
+        lost = lost_answer(trace, operation, repeat.position or 0)
+        return replace(story, sentences=(*shortened([*others, *lost, repeat], 1), final))
+
+    def _told(self, narrator: Narrator, fates: Fates) -> Story:
+        trace = narrator.trace
+        account = Account(trace, fates)
+        for evidence in proven(self._verdicts, self._history):
+            if told := account.of(evidence):
+                self._keys = (evidence.key,) if evidence.key is not None else ()
+                index = {operation.index: operation for operation in self._history.operations}
+                self._culprit = index.get(evidence.culprit)
+                return Story(sentences=self._with_invariant(told, narrator), messages=account.messages)
+        if self._prepared.workload.script:  # A case blames the client whose operation was not answered.
+            blamed = {finding.node for finding in self._record.findings}
+            for each in self._history.operations:
+                if each.node in blamed and each.outcome == "info" and (told := in_vain(trace, each)):
+                    return Story(sentences=told)
+        for node, time, what in self._seen():
+            story = back_from(narrator, node, time, what)
+            if story.sentences:
+                return story
+        for evidence in named_operations(self._verdicts, self._history):
+            if told := account.of(evidence):
+                return Story(sentences=told, messages=account.messages)
+        if (waiting := self._unserved()) is None:
+            return Story(sentences=())
+        self._end = waiting.invoked + AFTER
+        return Story(sentences=in_vain(trace, waiting))
+
+    def _unserved(self) -> Operation | None:
+        """If the system did not recover, the first request after the faults of a kind that never succeeded again."""
+        if not self._record.liveness.promised or self._record.liveness.met:
+            return None
+        later = [each for each in self._history.operations if each.invoked >= (self._record.healed_at or 0)]
+        served = {(each.node, each.f) for each in later if each.outcome == "ok"}
+        failed = (each for each in later if each.outcome != "ok")
+        return min(failed, key=lambda each: (each.node, each.f) in served, default=None)
+
+    def _with_invariant(self, told: tuple[Sentence, ...], narrator: Narrator) -> tuple[Sentence, ...]:
+        """The sentences, with the first invariant that was broken before clients could see anything."""
+        first = min(self._record.findings, default=None, key=lambda finding: finding.time)
+        if first is None or first.time > told[-1].time:
+            return told
+        step = narrator.trace.before(first.node, narrator.trace.at(first.time))
+        done = "" if step is None else f"{narrator.brief(step)}. "
+        text = f"{done}The invariant {first.monitor} breaks: {plain(first.sentence)}"
+        broken = Sentence(time=first.time, node=first.node, text=text, position=None if step is None else step.position)
+        return (*shortened([*told[:-1], broken], 1), told[-1])
+
+    def _seen(self) -> Iterator[tuple[str, int, str]]:
+        """Where and when something else went wrong, and what."""
+        yield from ((crash.node, crash.time, crash.sentence) for crash in self._record.crashes if not crash.excuse)
+        yield from ((finding.node, finding.time, finding.sentence) for finding in self._record.findings)
+
+    # Which faults matter
+
+    def _confirmed(self, story: Story, world: Simulation, minimal: bool) -> Story:
+        """Leave out what is aside and speaks of faults that do not matter; say which do, and since when it was lost."""
+        found, effects = story.sentences, {effect.unit: effect for effect in world.effects}
+        named = [] if minimal else sorted({fault for each in found for fault in each.faults})
+        told = (found[0].time, found[-1].time)
+        trials = Trials(
+            self._prepared, self._record, self._verdicts, self._keys, told, self._culprit, self._until, self._wait
+        )
+        matters: dict[int, bool | None] = {}
+        notes: list[str] = []
+        lost = None
+        try:
+            for fault in named:
+                matters[fault] = trials.takes(effects[fault])
+            lost = trials.lost_since(sorted({each.time for each in found[:-1]}))
+        except OutOfTimeError:
+            if len(matters) < len(named):
+                notes.append("There was no time left to repeat the run without each of these faults.")
+        spared = {fault for fault, does in matters.items() if does is False}
+        kept = (replace(each, faults=tuple(fault for fault in each.faults if fault not in spared)) for each in found)
+        left = [now for now, old in zip(kept, found, strict=True) if now.faults == old.faults or not now.aside]
+        note = " ".join(filter(None, (story.note, *_said(matters, effects), *notes)))
+        needs = (*story.needs, *(fault for fault in matters if fault not in spared))
+        return replace(story, sentences=tuple(left), note=note, lost=lost, needs=needs)
+
+
+def _all_needed(effects: Sequence[Effect]) -> str:
+    """The note on the faults of a run from which no fault can be removed."""
+    names = [f"{each.family} {each.detail} ({TimeFormat().between(each.started, each.stopped)})" for each in effects]
+    if not names:
+        return "No fault is needed for this failure."
+    if len(names) == 1:
+        return f"One fault is needed: {names[0]}. Without it, this run does not fail in this way."
+    return f"{len(names)} faults are needed: {'; '.join(names)}. Without any one, this run does not fail in this way."
+
+
+def _said(matters: Mapping[int, bool | None], effects: Mapping[int, Effect]) -> Iterator[str]:
+    """Which faults are needed for the failure, and which are not, in sentences."""
+
+    def those(does: bool | None) -> str:
+        faults = [fault for fault, it in matters.items() if it is does]
+        names = [f"fault {fault} ({effects[fault].family} {effects[fault].detail})" for fault in faults]
+        return listed(names) if names else ""
+
+    def it(faults: str) -> str:
+        return "them" if " and " in faults else "it"
+
+    if faults := those(True):
+        need = "is" if " and " not in faults else "are"
+        yield (
+            f"{faults[0].upper()}{faults[1:]} {need} needed for this failure: when the run is repeated with "
+            f"other message delays, most repeats fail with {it(faults)} and most pass without {it(faults)}."
+        )
+    if faults := those(None):
+        yield (
+            f"Without {faults} this run passes. The message delays matter too: with other delays most repeats pass, "
+            f"even with {it(faults)}."
+        )
+    if faults := those(False):
+        yield f"Without {faults} the run fails too, perhaps for another reason."

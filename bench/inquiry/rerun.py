@@ -1,0 +1,76 @@
+"""Repeats a simulated run, with all steps recorded or with other faults and delays, to find the cause of a failure."""
+
+from collections.abc import Callable, Sequence
+from contextlib import closing
+from dataclasses import dataclass
+from math import inf
+
+from ...errors import ContractError
+from ...histories.event import Event
+from ...nemesis.fault import Fault
+from ..driving.driver import Record, drive
+from ..driving.preparation import Prepared
+from ..driving.runner import Runner, Summary
+from ..judging.live_check import Watch
+from ..worlds.loops import own_loop
+from ..worlds.simulated.world import Simulation
+
+
+@dataclass(frozen=True)
+class Noise:
+    """From a time on (nanoseconds), chance decides anew: how long messages and syncs take, and what nodes draw."""
+
+    since: int
+    seed: int
+
+
+def observed(
+    prepared: Prepared, watch: Watch | None, waited: Callable[[], None], window: tuple[float, float] = (0, inf)
+) -> tuple[Simulation, Summary]:
+    """Repeat the very same run, with every step recorded. `waited` is called now and then, and may raise to end it.
+
+    State changes are recorded only within the `window` of time (nanoseconds).
+    """
+    with closing(Record(None, watch)) as events, own_loop(), _world(prepared, observed=True) as world:
+        world.observe_states(*window)
+        runner = Runner(prepared.test, prepared.system, prepared.workload, prepared.faults, events)
+        if drive(runner, world, watch, lambda _: waited(), prepared.test):
+            raise KeyboardInterrupt  # which alone ends a simulation early
+        return world, runner.summary
+
+
+def varied(
+    prepared: Prepared, faults: Sequence[Fault], noise: Noise | None, until: int
+) -> tuple[Sequence[Event], Summary]:
+    """What happens up to a time (nanoseconds) with these faults and this noise."""
+    with closing(Record(None, None)) as events, own_loop(), _world(prepared, observed=False) as world:
+        runner = Runner(prepared.test, prepared.system, prepared.workload, faults, events)
+        runner.begin(world.now)
+        try:
+            while not runner.done and world.now < until:
+                if noise is not None and world.now >= noise.since:
+                    world.redraw(noise.seed)
+                    noise = None
+                for action in runner.next(world.now):
+                    world.perform(action)
+                stops = [until, *(() if noise is None else (noise.since,)), *filter(None, (runner.wake,))]
+                for report in world.advance(min(stops)):
+                    runner.handle(report, world.now)
+        except ContractError:
+            pass  # It crashes, and what has happened before counts.
+        return events.events, runner.summary
+
+
+def _world(prepared: Prepared, *, observed: bool) -> Simulation:
+    test, system = prepared.test, prepared.system
+    return Simulation(
+        prepared.deployment,
+        test.clients,
+        test.seed,
+        model=system.fault_model,
+        monitors=system.monitors,
+        trace=observed,
+        beyond_tolerance=test.beyond_tolerance,
+        observed=observed,
+        moves=test.trace,
+    )

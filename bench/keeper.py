@@ -1,0 +1,165 @@
+"""Writes the run directory file by file, so that an error in one file does not lose the other files."""
+
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from types import TracebackType
+from typing import Final
+
+from msgspec.structs import asdict
+
+from ..checkers.verdict import Verdict
+from ..errors import RunDirectoryError
+from ..histories.event import Event
+from ..histories.formats import jsonl
+from ..histories.history import History
+from ..histories.journal import Journal
+from ..reports.cause import cause
+from ..reports.judged_run import JudgedRun
+from ..reports.record import RunRecord
+from ..reports.server_record import ServerRecord
+from ..support.interrupts import PRESSES
+from .directories.directory import HISTORY, REPORT, RESULTS, Recorded, Results, RunDirectory
+from .directories.names import COMPRESSED_EVENTS, EVENTS, FAULTS, SERVERS
+from .driving.driver import Played
+from .exits import of_grade
+from .judging.stages import Verdicts
+
+FORMAT: Final = 2
+"""The format of `results.json`."""
+
+
+def results_of(record: RunRecord, history: History, verdicts: Sequence[Verdict]) -> Results:
+    """The results of a run, as they are stored."""
+    run = JudgedRun(record, history, verdicts)
+    return Results(format=FORMAT, record=record, operations=len(history), cause=cause(run), violation=run.violation)
+
+
+class Keeper:
+    """Keeps a run in a directory of its own; nothing if none is `wanted`. With `late`, only what does not pass is kept.
+
+    To be used in a `with` statement. `unwritten` says which files could not be written, and why.
+    """
+
+    def __init__(self, wanted: Path | None, recorded: Callable[[], Recorded], *, late: bool) -> None:
+        self.unwritten: tuple[str, ...] = ()
+        self.interrupted = False
+        self._wanted = wanted
+        self._recorded = recorded
+        self._late = late
+        self._unrecorded = ""
+        self._place = None if wanted is None or late else RunDirectory(wanted, recorded())
+
+    def __enter__(self) -> "Keeper":
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        if self._place is not None:
+            self.close()
+            if error is not None:
+                self._place.remove_if_empty()
+                if self._place.has_events():
+                    history = self._place.path / HISTORY
+                    error.add_note(f"the recorded history is kept; check it with: splitbrain check {history}")
+
+    @property
+    def path(self) -> Path | None:
+        """The directory."""
+        return None if self._place is None else self._place.path
+
+    @property
+    def keeps(self) -> bool:
+        """Whether the run is to be kept, if not already now."""
+        return self._wanted is not None
+
+    @property
+    def journal(self) -> Journal | None:
+        """Where events are written while they happen. Where that fails, the run goes on without."""
+        return None if self._place is None else self
+
+    def write(self, event: Event) -> None:
+        """Write the event to the journal, as long as it can be written."""
+        if self._place is not None and not self._unrecorded:
+            try:
+                self._place.journal.write(event)
+            except RunDirectoryError as error:
+                self._unrecorded = str(error)
+
+    def close(self) -> None:
+        """Nothing more happens."""
+        if self._place is not None:
+            self._place.journal.close()
+
+    def logs(self) -> Path | None:
+        """The directory for what nodes log, for worlds that write it themselves."""
+        return None if self._place is None else self._place.logs()
+
+    def results(self, record: RunRecord, judged: Verdicts, history: History, events: Sequence[Event]) -> None:
+        """Write what is known by now; again when more is."""
+        if self._late and self._wanted is not None and self._place is None and of_grade(record.grade):
+            self._late = False
+            try:
+                self._place = RunDirectory(self._wanted, self._recorded())
+            except RunDirectoryError as error:
+                self.unwritten += (str(error),)
+            for event in events:
+                self.write(event)
+        data: dict[str, object] = {"verdicts": judged.verdicts, "beyond": None}
+        if judged.graded:
+            from ..checkers.grading import as_data  # Only an invalid history is graded.
+
+            data["beyond"] = as_data(judged.graded)
+        self._write(
+            lambda place: place.write_json(RESULTS, asdict(results_of(record, history, judged.verdicts)) | data)
+        )
+
+    def rest(self, record: RunRecord, judged: Verdicts, played: Played, servers: ServerRecord | None) -> None:
+        """Write everything else, what matters most first. Ctrl-C ends that."""
+        if self._place is None:
+            return
+        world, effects = played.world, {effect.unit: effect for effect in played.effects}
+        units = {unit.fault.unit: unit for unit in played.summary.units}
+        rows = [
+            {"fault": fault, "unit": units.get(fault.unit), "effect": effects[fault.unit]} for fault in played.faults
+        ]
+        try:
+            PRESSES.hear()
+            self._complete_journal(played.history)
+            from ..reports.page import render  # Most runs of a series are not kept, and do without Jinja.
+
+            compressed = world.compressed_trace
+            self._write(lambda place: place.write(REPORT, render(record, played.history, judged.verdicts, servers)))
+            self._write(lambda place: place.write_lines(FAULTS, rows))
+            if servers is not None:
+                self._write(lambda place: place.write_lines(SERVERS, [servers]))
+            self._write(lambda place: place.write_logs(world.logs))
+            if compressed:
+                self._write(lambda place: place.write_bytes(COMPRESSED_EVENTS, compressed))
+            else:
+                self._write(lambda place: place.write_lines(EVENTS, world.trace))
+        except KeyboardInterrupt:
+            self.interrupted = True
+            self.unwritten += ("interrupted before all files were written",)
+        if record.event_log and not self.unwritten:
+            self._place.journal.close()
+            with PRESSES.held():
+                self._place.merge()
+
+    def _complete_journal(self, history: History) -> None:
+        """Write the whole history if its journal could not be: there may be space again."""
+        if self._place is None or not self._unrecorded:
+            return
+        try:
+            self._place.write(HISTORY, jsonl.write(history).decode())
+        except RunDirectoryError:
+            self.unwritten += (self._unrecorded,)
+
+    def _write(self, write: Callable[[RunDirectory], None]) -> None:
+        if self._place is None:
+            return
+        try:
+            write(self._place)
+        except RunDirectoryError as error:
+            if str(error) not in self.unwritten:
+                self.unwritten += (str(error),)

@@ -1,0 +1,118 @@
+"""The actions that the runner requests from a world, and the events that the world reports back.
+
+The runner is a state machine without I/O. `next(now)` returns actions, and `handle(event, now)` receives their results.
+"""
+
+from typing import TypeAlias
+
+from msgspec import Struct
+
+from ...histories.event import Invocation
+from ...histories.operation import Outcome, Value
+from ...nemesis.fault import Fault, Unit
+
+
+class Invoke(Struct, frozen=True):
+    """Hand the operation to the client of this thread.
+
+    Its invocation is already in the journal, whose order is the real-time order: nothing that it causes may come first.
+    """
+
+    thread: int
+    op: Invocation
+
+
+class Discard(Struct, frozen=True):
+    """Throw the thread's client away; a fresh one, of the next epoch, takes its place. Late answers are dropped."""
+
+    thread: int
+
+
+class Arm(Struct, frozen=True):
+    """Watch for the fault's trigger, and inject it there and then. Answered by `Injected` if it fires."""
+
+    fault: Fault
+
+
+class Inject(Struct, frozen=True):
+    """Resolve the fault's targets and begin it now. Answered by `Injected`."""
+
+    fault: Fault
+
+
+class Undo(Struct, frozen=True):
+    """End a unit: reconnect, restart or resume what it hit. Answered by `Undone`."""
+
+    unit: int
+
+
+class Heal(Struct, frozen=True):
+    """End every unit, disarm every trigger, restart and resume every node. Answered by `Healed`."""
+
+
+Action: TypeAlias = Invoke | Discard | Arm | Inject | Undo | Heal
+
+
+class Completed(Struct, frozen=True):
+    """A client answered. Ignored by the runner if the operation is no longer open."""
+
+    operation: int
+    outcome: Outcome
+    output: Value = None
+    error: str | None = None
+
+
+class Injected(Struct, frozen=True):
+    """A fault has begun: now, or at the time `since`, if it took a while to recognise it."""
+
+    unit: Unit
+    since: int | None = None
+
+
+class Undone(Struct, frozen=True):
+    """A fault has ended: now, or at the time `since`."""
+
+    unit: int
+    since: int | None = None
+
+
+class FaultsOver(Struct, frozen=True):
+    """The world will inject no more faults, so the fault phase ends before its time."""
+
+
+class Healed(Struct, frozen=True):
+    pass
+
+
+class Lost(Struct, frozen=True):
+    """The machine of a server cannot be reached any more: the server is down for good, and by no fault of the plan."""
+
+    server: str
+    reason: str
+
+
+class Crashed(Struct, frozen=True):
+    """A server has ended by itself, or code of the system has raised. See `reports.record.Crash`."""
+
+    node: str
+    sentence: str
+    excuse: str = ""
+
+
+class InvariantBroken(Struct, frozen=True):
+    monitor: str
+    sentence: str
+    node: str
+
+
+Report: TypeAlias = Completed | Injected | Undone | FaultsOver | Healed | Lost | Crashed | InvariantBroken
+
+
+class Reports(list[Report]):
+    """The reports that the runner has not taken yet. The injector of faults adds to them as a `Listener`."""
+
+    def began(self, unit: Unit) -> None:
+        self.append(Injected(unit))
+
+    def ended(self, unit: int) -> None:
+        self.append(Undone(unit))

@@ -1,0 +1,117 @@
+"""Describes a failure in the code of a system under test: what went wrong, and in which line."""
+
+import errno
+import re
+import signal
+from collections.abc import Sequence
+from itertools import takewhile
+from pathlib import Path
+
+from ...reports.words import encodable
+from ...support.tracebacks import line_of
+
+TAIL = 400
+"""How much of a server's log an error shows, in characters."""
+
+LOOKED_AT = 1 << 16
+"""How much of a log's end is searched for the line that names the cause, in characters."""
+LAST_LINES = 3
+
+OUT_OF_FILES = "too few file descriptors: raise the limit, as with `ulimit -n 4096`, and try again"
+
+_CAUSE = re.compile(
+    r"(panic|fatal error|Caused by|Exception in thread .*|terminate called .*|thread '.*' panicked .*): ?"
+    r"|[\w.$:]*(Error|Exception|Interrupt)( \[\w+\])?(: |$)|\s+what\(\): "
+    r"|.*\([\w:]*(Error|Exception)\)$"
+)
+"""How the line begins or ends with which Go, Java, C++, Rust, Python, JavaScript and Ruby name what ended a program."""
+_FRAME = re.compile(r"\s|at |from |goroutine |#?\d+: |$")
+"""How lines of a trace begin that only say where that was."""
+
+_PLACE = re.compile(r'[ (\t/"]([^\s/"():]+\.\w+)(?:", line |:)(\d+)')
+"""How a line of a trace names a file and a line in it, in all of these languages."""
+_OTHERS = re.compile(r"node:|node_modules|site-packages|/lib/python|/src/runtime/|java\.base/|<anonymous>|<string>")
+"""What is in a line of a trace that is not in the program's own code."""
+
+
+def out_of_files(error: BaseException) -> bool:
+    """Whether that is because this process, or the machine, may open no further files: no failure of the system."""
+    return isinstance(error, OSError) and error.errno in (errno.EMFILE, errno.ENFILE)
+
+
+def ending(code: int | None) -> str:
+    """How a program has ended, given its exit code: `with code 3`, `with code -9 (Killed)`."""
+    words = signal.strsignal(-code) if code is not None and code < 0 else None
+    return f"with code {code}" + (f" ({words})" if words else "")
+
+
+def tail_of(log: Path) -> str:
+    """The end of a log in one line."""
+    try:
+        text = log.read_text(errors="replace")
+    except OSError:
+        return f"see {log}"
+    return " | ".join(text[-TAIL:].strip().splitlines()) or f"see {log}"
+
+
+def cause_of(log: Path) -> str:
+    """The line of a log that says why the program has ended, wherever its trace has it, else the last lines."""
+    lines = _end_of(log)
+    if lines is None:
+        return f"see {log}"
+    if named := _named(lines):
+        return named
+    last = _alike(lines[-1]) if lines else ""
+    trace = len(lines) > LAST_LINES and all(_alike(line) == last for line in lines[-LAST_LINES:])
+    while lines and (_FRAME.match(lines[-1]) or (trace and _alike(lines[-1]) == last)):
+        lines.pop()
+    return " | ".join(line.strip() for line in lines[-LAST_LINES:])[-TAIL:] or tail_of(log)
+
+
+def error_in(log: Path) -> str:
+    """The last line of a log that names an error; "" if there is none."""
+    return _named(_end_of(log) or [])
+
+
+def _end_of(log: Path) -> list[str] | None:
+    try:
+        return log.read_text(errors="replace")[-LOOKED_AT:].splitlines()
+    except OSError:
+        return None
+
+
+def _named(lines: Sequence[str]) -> str:
+    """The last line that names an error, and where in the program that was; "" if there is none."""
+    named = [number for number, line in enumerate(lines) if _CAUSE.match(line)]
+    if not named:
+        return ""
+    cause = lines[named[-1]].strip()
+    if cause.endswith(":") and len(lines) > named[-1] + 1:  # Rust says what it was on the next line
+        cause += f" {lines[named[-1] + 1].strip()}"
+    return cause[:TAIL] + _place(lines, named[-1])
+
+
+def _place(lines: Sequence[str], cause: int) -> str:
+    """Where in the program that was, as in ` (store.py:42)`; "" if the line with the cause says it itself.
+
+    Python says so before that line, others do after it.
+    """
+    if _PLACE.search(f" {lines[cause]}"):
+        return ""
+    trace = [*takewhile(lambda line: not line.startswith("Traceback"), reversed(lines[:cause]))]
+    if len(trace) == cause:
+        trace = [*takewhile(_FRAME.match, lines[cause + 1 :])]
+    places = (_PLACE.search(line) for line in trace if not _OTHERS.search(line))
+    return next((f" ({place[1]}:{place[2]})" for place in places if place), "")
+
+
+def _alike(line: str) -> str:
+    """The line without its numbers, which is equal for the lines of most traces."""
+    return re.sub(r"\d+", "", line)
+
+
+def sentence_of(error: BaseException) -> str:
+    """What went wrong, and the line that raised it."""
+    line = line_of(error)
+    text = "the code of the system called sys.exit" if isinstance(error, SystemExit) else str(error)
+    return encodable(f"{text} ({line})" if line else text)

@@ -1,0 +1,141 @@
+"""Runs one server of a database on a remote host. The agent starts it, and passes on the bench's requests.
+
+    python -m splitbrain.bench.worlds.databases.host DESCRIPTOR
+
+Requests and answers are JSON Lines. When the line ends, the server's processes are killed.
+"""
+
+import socket
+import sys
+from collections.abc import Iterator
+from functools import partial
+from pathlib import Path
+from typing import Final, Literal
+
+import msgspec
+
+from ....errors import UsageError
+from ....nemesis.fault import Fault
+from ....systems.database import Site, dial, programs_of
+from ...definition import catalogue
+from ..machine.launch import dying_with_us
+from ..machine.namespace_sockets import Inside
+from ..machine.networks.network import Loopback, Network, Proxies
+from ..machine.shims.interceptor import Interceptor
+from .programs import find, versions
+from .server import Server
+
+LOG_AT_ONCE: Final = 1 << 18
+
+
+class Setup(msgspec.Struct, frozen=True, kw_only=True):
+    """The first request: the server to run. Each later request is the name of a method of `Server`, or `look`."""
+
+    system: str
+    name: str
+    addresses: dict[str, str]
+    options: dict[str, str]
+    binaries: dict[str, str]
+    workload: str = ""
+    proxies: int | None = None
+    """The seed of the proxies, if the server's connections go through proxies."""
+
+
+class LinkRequest(msgspec.Struct, frozen=True):
+    """Begin or end a fault in this host's proxies. `fault` is the number of the unit, except for `disturb`."""
+
+    verb: Literal["cut", "disturb", "mend"]
+    src: str
+    dst: str
+    fault: Fault | int
+
+
+class Answer(msgspec.Struct, frozen=True, kw_only=True):
+    """`words` are the result of the request. `ended` is the server's exit code, and `log` its new output."""
+
+    problems: list[str] = []
+    words: list[str] = []
+    ended: int | None = None
+    log: bytes = b""
+    counts: dict[int, int] = {}
+
+
+def main() -> None:
+    """Serve the bench on the inherited socket."""
+    with socket.socket(fileno=int(sys.argv[1])) as line, line.makefile("rb") as requests:
+
+        def answer(said: Answer) -> None:
+            line.sendall(msgspec.json.encode(said) + b"\n")
+
+        try:
+            setup = msgspec.json.decode(requests.readline(), type=Setup)
+            server, found = _server(setup)
+            network = _network(setup, server)
+        except UsageError as error:
+            answer(Answer(problems=[str(error)]))
+            return
+        try:
+            answer(found)
+            with server.log.open("a+b", buffering=0) as log:
+                for request in requests:
+                    said = _obey(server, network, msgspec.json.decode(request, type=LinkRequest | str))
+                    answer(msgspec.structs.replace(said, ended=server.ended, log=log.read(LOG_AT_ONCE)))
+        finally:
+            server.close()
+            network.close()
+
+
+def _server(setup: Setup) -> tuple[Server, Answer]:
+    """The server, with the versions of its programs and everything that keeps it from running here."""
+    system = catalogue.system(setup.system)
+    database = system.adapters.get(setup.workload, system.database)
+    assert database is not None
+    programs, problems = programs_of(database), []
+    binaries: dict[str, str] = {}
+    for name, program in programs.items():
+        try:
+            binaries |= find({name: program}, {key: path for key, path in setup.binaries.items() if key == name})
+        except UsageError as error:
+            problems.append(str(error))
+    said = [] if problems else list(versions(programs, binaries).values())
+    directory = Path(setup.name).absolute()
+    directory.mkdir()
+    site = Site(setup.name, setup.addresses, directory, setup.options, binaries, dial, 1.0)
+    if taken := ", ".join(_taken(site.address, tuple(database.ports))):
+        problems.append(f"port {taken} is in use: stop that server, or test it as a cluster that already runs")
+    here = Inside(partial(socket.socket, socket.AF_INET), ())
+    server = Server(database, site, f"{directory}/", Path(f"{directory}.log"), dying_with_us(), here)
+    return server, Answer(problems=problems, words=said)
+
+
+def _network(setup: Setup, server: Server) -> Network:
+    if setup.proxies is None:
+        return Loopback()
+    proxies = Proxies(tuple(setup.addresses), lambda _: None, setup.proxies)
+    route = partial(proxies.relay, setup.name, setup.addresses)
+    server.interceptor = Interceptor(Path(f"{server.site.directory}.calls"), route=route)
+    return proxies
+
+
+def _obey(server: Server, network: Network, verb: LinkRequest | str) -> Answer:
+    try:
+        if isinstance(verb, LinkRequest):
+            getattr(network, verb.verb)(verb.src, verb.dst, verb.fault)
+            return Answer(counts=dict(network.take_counts()))
+        result = None if verb == "look" else getattr(server, verb)()
+    except Exception as error:  # the database's code may be the user's
+        return Answer(problems=[str(error) or type(error).__name__])
+    return Answer(words=[str(each) for each in result or ()])
+
+
+def _taken(address: str, ports: tuple[int, ...]) -> Iterator[str]:
+    """The ports of other servers. Clients would take such a server for the run's own, and overwrite its data."""
+    for port in ports:
+        try:
+            socket.create_server((address, port)).close()
+        except OSError:
+            yield str(port)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,129 @@
+"""A server of a database on a remote host, as the bench sees it. The other side is `external/host.py`."""
+
+import select
+import threading
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from ....errors import ContractError
+from ....systems.database import Database, Site
+from ..machine.namespace_sockets import Inside
+from ..machine.workspace import Process
+from ..ssh.agent_connection import LONGEST, RemoteAgent
+from . import host
+from .host import Answer, LinkRequest, Setup
+from .server import LOOK, Server
+
+PATIENCE: Final = 180.0
+"""Seconds that a host has for a request. The longest one creates the database's files."""
+
+
+class HostLine:
+    """The line to the process that runs a server on the agent's host. `lost` says why it has ended, if it has."""
+
+    def __init__(self, agent: RemoteAgent, name: str) -> None:
+        self.agent = agent
+        self.lost = ""
+        self._line = agent.line(name)
+        agent.tell("spawn", id=name, module=host.__name__, log=f"{name}.host", tidies=True)
+
+    def ask(self, request: Setup | LinkRequest | str) -> Answer:
+        """The answer to a request. It is empty if the line is lost."""
+        if not self.lost:
+            try:
+                self._line.sendall(msgspec.json.encode(request) + b"\n")
+                return msgspec.json.decode(self._receive(), type=Answer)
+            except (OSError, msgspec.DecodeError) as error:
+                self.lost = self.agent.lost or f"{self.agent.host}: {error}"
+        return Answer()
+
+    def close(self) -> None:
+        self.lost = self.lost or "the run is over"
+        self._line.close()
+
+    def _receive(self) -> bytes:
+        data = b""
+        while not data.endswith(b"\n") and len(data) < LONGEST:
+            more = select.select([self._line], [], [], PATIENCE)[0] and self._line.recv(LONGEST)
+            if not more:
+                raise ConnectionError("the process that runs the server there has ended, or does not answer")
+            data += more
+        return data
+
+
+class RemoteServer(Server):
+    """A server whose processes are on a host. Its output is copied to `log` while it runs."""
+
+    def __init__(self, database: Database, site: Site, log: Path, inside: Inside, line: HostLine) -> None:
+        super().__init__(database, site, f"{site.directory}/", log, (), inside)
+        self._line = line
+        self._code: int | None = None
+        self._lock = threading.Lock()
+
+    @property
+    def unreachable(self) -> str:
+        return self._line.lost
+
+    @property
+    def ended(self) -> int | None:
+        return self._code if self.up else None
+
+    def processes(self) -> Sequence[Process]:
+        return ()  # none of them is on this machine
+
+    def listens_at(self) -> list[str]:
+        return self.ask("listens_at").words
+
+    def hints(self) -> list[str]:
+        return self.ask("hints").words
+
+    def prepare(self) -> None:
+        self.ask("prepare")
+
+    def start(self) -> list[int]:
+        self.ready = False
+        self.tries += 1
+        self._starts += 1
+        self.ask("start")
+        self.up = not self.lost
+        return []
+
+    def kill(self) -> None:
+        self.up = self.blocked = self.ready = False
+        self.ask("kill")
+        self.role = ""
+
+    def pause(self) -> None:
+        self.blocked = True
+        self.ask("pause")
+
+    def resume(self) -> None:
+        self.ask("resume")
+        self.blocked = False
+
+    def watch(self, changed: Callable[[Server], None], failed: Callable[[BaseException], None]) -> None:
+        super().watch(changed, failed)
+        threading.Thread(target=self._follow, daemon=True).start()
+
+    def close(self) -> None:
+        super().close()
+        with self._lock:
+            self._line.close()
+
+    def _follow(self) -> None:
+        while not self._closed.wait(2 * LOOK):
+            self.ask("look")
+
+    def ask(self, verb: LinkRequest | str) -> Answer:
+        with self._lock:
+            answer = self._line.ask(verb)
+            if answer.log:
+                with self.log.open("ab") as log:
+                    log.write(answer.log)
+            self._code = answer.ended
+        if answer.problems:
+            raise ContractError(f"{self.name} on {self._line.agent.host}: {answer.problems[0]}")
+        return answer

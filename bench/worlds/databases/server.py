@@ -1,0 +1,206 @@
+"""A server of a database, as the bench sees it."""
+
+import os
+import signal
+import threading
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+from ....errors import ContractError
+from ....nemesis.injector import Wire
+from ....systems.database import Database, Refused, Site, Unknown
+from ....systems.node import Node
+from ..crash import out_of_files
+from ..machine.namespace_sockets import Inside, being
+from ..machine.server_processes import Processes
+from ..machine.shims.clock import ClockShim
+from ..machine.shims.disk import DiskShim
+from ..machine.shims.interceptor import Interceptor
+from ..machine.shims.preload import together
+from ..machine.workspace import Process
+from .commands import commands_of
+from .listening import listening, reaches
+from .programs import misplaced
+
+LOOK: Final = 0.1
+"""Seconds between two looks at a server: whether it is ready, and what it believes to be."""
+SHORT: Final = 1.0
+"""Seconds that it has to say so."""
+
+
+class Server:
+    """One server. `up` while its processes run, `blocked` while they are paused, `role` as it was last seen, `lost`
+    if it does not start any more. `tries` is how often it was started since it was ready last, `killed_by` the fault
+    after which that was. `error` is what went wrong while it was looked at, `waits` why it is not ready.
+
+    `clock` and `disk` are what its clocks are made wrong with, and its files, where they may be.
+    """
+
+    is_client = False
+    open: int | None = None
+    node = Node()
+
+    def __init__(
+        self, database: Database, site: Site, mark: str, log: Path, prefix: Sequence[str], inside: Inside
+    ) -> None:
+        self.name = site.name
+        self.site = replace(site, timeout=SHORT)
+        self.log = log
+        self.up = False
+        self.blocked = False
+        self.ready = False
+        self.tries = 0
+        self.killed_by: int | None = None
+        self.lost = False
+        self.error: Exception | None = None
+        self.waits = ""
+        self.stopped_by: int | None = None
+        self.role = ""
+        self.links: Mapping[str, Wire] = {}
+        self.clock: ClockShim | None = None
+        self.disk: DiskShim | None = None
+        self.interceptor: Interceptor | None = None
+        self.newer: Mapping[str, str] = {}
+        """The programs that an upgrade has yet to install."""
+        self._started: list[int] = []
+        self._database = database
+        self._prefix = prefix
+        self._inside = inside
+        self._processes = Processes(mark, log)
+        self._closed = threading.Event()
+        self._starts = 0
+
+    def processes(self) -> Sequence[Process]:
+        """What it consists of at present."""
+        return self._processes.all()
+
+    def believes(self) -> str:
+        """The role that it was last seen in."""
+        return self.role
+
+    @property
+    def unreachable(self) -> str:
+        """Why the server's machine cannot be reached any more; "" while it can."""
+        return ""
+
+    def listens_at(self) -> list[str]:
+        """The addresses at which its processes accept connections."""
+        return listening(process.pid for process in self.processes())
+
+    def hints(self) -> list[str]:
+        """Possible mistakes in its commands, for a server that does not start."""
+        return [*filter(None, [misplaced(commands_of(self._database, self.site), self.site.directory)])]
+
+    def prepare(self) -> None:
+        """Create its files, before the first start."""
+        self._database.prepare(self.site)
+
+    def start(self) -> list[int]:
+        """Start its processes, and give their numbers."""
+        self.ready = False
+        self.tries += 1
+        self._starts += 1
+        if self._started:  # the version before an upgrade has had its time to shut down
+            self.kill()
+        prefix = (*(self.interceptor.prefix if self.interceptor else ()), *self._prefix)
+        commands = [[*prefix, *command] for command in commands_of(self._database, self.site)]
+        shims = [shim.environment() for shim in (self.clock, self.disk) if shim is not None]
+        environment = together(self._database.environment(self.site), *shims)
+        self._started = self._processes.start(commands, environment, self.site.directory)
+        self.up = True
+        return self._started
+
+    def upgrade(self) -> None:
+        """Ask its processes to shut down (SIGTERM). The next start is that of the newer programs."""
+        self.up = self.ready = False
+        self.role = ""
+        self.site, self.newer = replace(self.site, binaries={**self.site.binaries, **self.newer}), {}
+        running = {process.pid for process in self.processes()}
+        for pid in running.intersection(self._started) or running:
+            with suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGTERM)
+
+    def kill(self) -> None:
+        """End its processes, whatever they do."""
+        self.up = self.blocked = self.ready = False
+        self._processes.kill()
+        self._started = []
+        self.role = ""
+
+    def pause(self) -> None:
+        """Stop its processes."""
+        self.blocked = True
+        self._processes.pause()
+
+    def resume(self) -> None:
+        """Let its processes go on."""
+        self._processes.resume()
+        self.blocked = False
+
+    @property
+    def ended(self) -> int | None:
+        """The exit code of a process that has ended by itself, None while all run that must."""
+        return self._processes.ended if self.up else None
+
+    def watch(self, changed: Callable[["Server"], None], failed: Callable[[BaseException], None]) -> None:
+        """From now on look at it again and again, and tell of changes."""
+        threading.Thread(target=self._watch, args=(changed, failed), daemon=True).start()
+
+    def close(self) -> None:
+        """Look no more, and end its processes."""
+        self._closed.set()
+        self.kill()
+        for shim in (self.clock, self.disk, self.interceptor):
+            if shim is not None:
+                shim.close()
+
+    def _watch(self, changed: Callable[["Server"], None], failed: Callable[[BaseException], None]) -> None:
+        while not self._closed.wait(LOOK):
+            if not self.up or self.blocked:
+                continue
+            starts = self._starts
+            try:
+                ready, role = self._seen()
+            except Exception as error:
+                if out_of_files(error):
+                    self.error = error
+                else:
+                    self.error = ContractError(f"looking at {self.name}: {type(error).__name__}: {error}")
+                    self.error.__cause__ = error
+                failed(self.error)
+                return
+            seen = self.up and not self.blocked and starts == self._starts
+            if seen and (ready, role) != (self.ready, self.role):
+                self.ready, self.role = ready, role
+                self.tries = 0 if ready else self.tries
+                changed(self)
+
+    def _seen(self) -> tuple[bool, str]:
+        """Whether it is ready, and its role."""
+        try:
+            with being(self._inside):
+                ready = self._database.ready(self.site)
+                self.waits = "" if ready else "it says that it is not ready"
+                if ready and not self.ready and not self._listens():
+                    ready, self.waits = False, f"nothing listens at {self.site.address} yet"
+                return ready, self._database.role(self.site) if ready else ""
+        except (OSError, Refused, Unknown) as error:
+            if out_of_files(error):
+                raise
+            self.waits = _words(error)
+            return False, ""
+
+    def _listens(self) -> bool:
+        """Whether it can be reached, where nobody says what else makes it ready: not every client connects at once."""
+        said = type(self._database).ready is not Database.ready
+        return said or any(reaches(self.site.address, found) for found in self.listens_at())
+
+
+def _words(error: BaseException) -> str:
+    """What went wrong, and with what."""
+    if isinstance(error, OSError) and error.filename:
+        return f"{error.strerror}: {error.filename}"
+    return str(error) or type(error).__name__

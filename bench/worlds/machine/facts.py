@@ -1,0 +1,14 @@
+"""The facts that every run of a database shows."""
+
+from ....systems.system import System
+from ...definition.test import Test
+
+
+def settings_and_limits(system: System, test: Test) -> tuple[tuple[str, str], ...]:
+    """The options that the test leaves at their defaults, and the limits of the database's promises."""
+    settings = [f"{name}={values[0]}" for name, values in system.options.items() if name not in dict(test.options)]
+    limits = filter(None, system.fault_model.note.split("; "))
+    return (
+        *((("by default", ", ".join(settings)),) if settings else ()),
+        *(("" if number else "limits", limit) for number, limit in enumerate(limits)),
+    )

@@ -1,0 +1,82 @@
+"""Finds reads that were answered before the faults on the links let their server hear from a majority.
+
+Such a read was not confirmed by a quorum, even if its value happened to be current. All bounds favour the server:
+links are instant unless a fault slows them, and messages may travel through other servers.
+"""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from math import inf
+
+from .....nemesis.fault import Fault
+
+SHOWN = 4
+
+
+@dataclass
+class _Obstacle:
+    unit: int
+    delay: float
+    start: int
+    stop: float = inf
+
+
+class RoundTrips:
+    """The faults on the links between these servers, and the reads that came too early. Times are nanoseconds."""
+
+    def __init__(self, servers: Sequence[str]) -> None:
+        self._servers = servers
+        self._obstacles: dict[tuple[str, str], list[_Obstacle]] = {}
+        self._early: list[str] = []
+
+    def begin(self, src: str, dst: str, unit: int, now: int, fault: Fault | None = None) -> None:
+        """A fault is in force on the link from now on; None stands for a cut."""
+        if fault is None or (fault.family == "links.hold" and fault.rate in (0, 1)):
+            delay = inf
+        elif fault.family == "packets.delay":
+            delay = fault.delay - fault.jitter
+        else:
+            return
+        self._obstacles.setdefault((src, dst), []).append(_Obstacle(unit, delay, now))
+
+    def end(self, src: str, dst: str, unit: int, now: int) -> None:
+        """A fault is about to end."""
+        for obstacle in self._obstacles.get((src, dst), ()):
+            if obstacle.unit == unit:
+                obstacle.stop = now
+
+    def read(self, operation: int, server: str, invoked: int, answered: int) -> None:
+        """A server has answered a read that needs a quorum."""
+        asked = self._reached(server, invoked)
+        replies = sorted(self._reached(other, time)[server] for other, time in asked.items())
+        if replies[len(replies) // 2] > answered:
+            self._early.append(f"{operation} at {server}")
+
+    @property
+    def warnings(self) -> tuple[str, ...]:
+        count = len(self._early)
+        if not count:
+            return ()
+        return (
+            f"{count:,} {'read was' if count == 1 else 'reads were'} answered sooner than the faults let the server "
+            f"ask a majority, so no quorum confirmed the value: operation {', '.join(self._early[:SHOWN])}"
+            + (f" and {count - SHOWN:,} more" if count > SHOWN else ""),
+        )
+
+    def _reached(self, source: str, time: float) -> Mapping[str, float]:
+        """The earliest time at which each server can know what the source knows at `time` (Dijkstra)."""
+        left = {name: time if name == source else inf for name in self._servers}
+        reached = {}
+        while left:
+            near = min(left, key=left.__getitem__)
+            reached[near] = left.pop(near)
+            left = {name: min(best, self._arrival(near, name, reached[near])) for name, best in left.items()}
+        return reached
+
+    def _arrival(self, src: str, dst: str, sent: float) -> float:
+        arrival = sent
+        for obstacle in self._obstacles.get((src, dst), ()):
+            if obstacle.start <= sent < obstacle.stop:
+                arrival = max(arrival, min(sent + obstacle.delay, obstacle.stop))
+                sent = obstacle.stop if obstacle.delay == inf else sent
+        return arrival

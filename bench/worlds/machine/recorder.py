@@ -1,0 +1,93 @@
+"""Collects the server of each operation, the servers' roles and their log lines for the report."""
+
+import re
+import threading
+import time
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from datetime import UTC, datetime
+from itertools import islice, pairwise
+from pathlib import Path
+from typing import Final
+
+from ....reports.server_record import LogLine, RoleSpan, ServerRecord
+from ....support.units import SECOND
+from ..nodes.clock import MonotonicClock
+
+MOST_LINES: Final = 5000
+"""Of each server, the record has at most this many lines. The log files have all."""
+LONGEST_LINE: Final = 1000
+_STAMP: Final = re.compile(
+    r"(?:(?P<day>\d{4}[-/]\d\d[-/]\d\d|\d\d [A-Z][a-z]{2} \d{4})(?:T| +))?"
+    r"(?<![\d:])(?P<hour>\d?\d)(?P<rest>:\d\d:\d\d(?:[.,]\d+)?)(?P<zone>Z|[-+]\d\d:?\d\d)?"
+)
+
+
+class Recorder:
+    """Clients call `sent`, and observers call `role`, each from its own thread."""
+
+    def __init__(self, clock: MonotonicClock) -> None:
+        self._asked: dict[int, str] = {}
+        self._clock = clock
+        self._changes: dict[str, list[tuple[int, str]]] = {}
+        self._lock = threading.Lock()
+
+    def sent(self, own: str, operation: int, other: str) -> None:
+        """Note that a client sent an operation to its `own` server, or to an `other` one if one is named."""
+        self._asked[operation] = other or own
+
+    def server_of(self, operation: int) -> str:
+        """The server to which an operation was sent; "" if it was not sent yet."""
+        return self._asked.get(operation, "")
+
+    def role(self, server: str, role: str) -> None:
+        """Note the role that a server has now; "" if it has none or does not answer."""
+        with self._lock:
+            changes = self._changes.setdefault(server, [])
+            if not changes or changes[-1][1] != role:
+                changes.append((time.monotonic_ns(), role))  # the clock's origin is set when all servers are ready
+
+    def record(self, logs: Mapping[str, Path | None], end: int) -> ServerRecord:
+        """The record of a run that ended at `end`, for these servers and their log files."""
+        began = time.time() - self._clock.now / SECOND
+        lines: list[LogLine] = []
+        for server, path in logs.items():
+            if path is not None:
+                with suppress(OSError), path.open(encoding="utf-8", errors="replace") as file:
+                    lines += islice(lines_of(server, file, began, end), MOST_LINES)
+        return ServerRecord(
+            names=tuple(logs),
+            asked=dict(self._asked),
+            roles=tuple(span for server in logs for span in self._spans(server, end)),
+            logs=tuple(sorted(lines, key=lambda line: line.time)),
+        )
+
+    def _spans(self, server: str, end: int) -> Iterator[RoleSpan]:
+        changes = [(min(max(0, at - self._clock.origin), end), role) for at, role in self._changes.get(server, ())]
+        for (start, role), (stop, _) in pairwise([*changes, (end, "")]):
+            if role and start < stop:
+                yield RoleSpan(server, role, start, stop)
+
+
+def lines_of(server: str, log: Iterable[str], began: float, end: int) -> Iterator[LogLine]:
+    """The lines written during a run that `began` (seconds since 1970) and lasted for `end` nanoseconds.
+
+    A line without a time stamp has the time of the line before it.
+    """
+    at = -1
+    for text in log:
+        if stamp := _STAMP.search(text, 0, 120):
+            with suppress(ValueError, OverflowError):  # it only looks like a time
+                at = round((_seconds(stamp, began) - began) * 1e6) * 1000
+        if 0 <= at <= end and text.strip():
+            yield LogLine(server, at, text.rstrip()[:LONGEST_LINE])
+
+
+def _seconds(stamp: re.Match[str], near: float) -> float:
+    """Seconds since 1970. A stamp without a zone is in local time or in UTC, whichever is nearer to the run."""
+    day = (stamp["day"] or f"{datetime.fromtimestamp(near):%Y-%m-%d}").replace("/", "-")
+    if " " in day:
+        day = f"{datetime.strptime(day, '%d %b %Y'):%Y-%m-%d}"
+    moment = datetime.fromisoformat(f"{day}T{stamp['hour']:0>2}{stamp['rest']}{stamp['zone'] or ''}")
+    readings = (moment.timestamp(), moment.replace(tzinfo=moment.tzinfo or UTC).timestamp())
+    return min(readings, key=lambda seconds: abs(seconds - near))

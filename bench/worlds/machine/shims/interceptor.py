@@ -1,0 +1,121 @@
+"""Answers the system calls that seccomp.py intercepts: it stalls syncs, and leads connections to proxies.
+
+The kernel does the intercepting, so it works for static programs and Go programs, and needs no privileges.
+"""
+
+import ctypes
+import errno
+import fcntl
+import os
+import select
+import socket
+import struct
+import sys
+import threading
+from collections.abc import Callable
+from contextlib import ExitStack, suppress
+from pathlib import Path
+from typing import Final
+
+from .....errors import UsageError, WorldError
+from ..networks.wires import Place
+from . import seccomp
+
+_RECEIVE, _SEND = 0xC0502100, 0xC0182101
+_CALL: Final = struct.Struct("=QI4xi12x6Q")
+_CONTINUE: Final = 1
+_PIDFD_GETFD: Final = 438
+_MAPPED: Final = bytes(10) + b"\xff\xff"
+"""The beginning of an IPv4 address on an IPv6 socket, which Java uses."""
+
+
+class Interceptor:
+    """Intercepts calls of the programs whose command begins with `prefix`, and of their children.
+
+    `control` is the path of a socket that it makes. With `syncs`, no sync returns while `stalled` is set. `route` gives
+    the place to connect to instead of the one that a program names. Raises UsageError on an unknown architecture.
+    """
+
+    def __init__(self, control: Path, *, syncs: bool = False, route: Callable[[Place], Place] | None = None) -> None:
+        machine = os.uname().machine
+        if machine not in seccomp.MACHINES:
+            raise UsageError(f"power failures and proxies need {' or '.join(seccomp.MACHINES)}, and this is {machine}")
+        self.stalled = False
+        self._route = route
+        self._connect = seccomp.MACHINES[machine].connect
+        self._libc = ctypes.CDLL(None, use_errno=True)
+        self._folder = os.open(control.parent, os.O_RDONLY)
+        self._path = f"/proc/{os.getpid()}/fd/{self._folder}/{control.name}"  # the path of a socket must be short
+        self._door = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+        self._door.bind(self._path)
+        kinds = ",".join(kind for kind, wanted in (("syncs", syncs), ("connects", route)) if wanted)
+        self.prefix = (sys.executable, "-I", "-S", seccomp.__file__, self._path, kinds)
+        self._thread = threading.Thread(target=self._serve, daemon=True)
+        self._thread.start()
+
+    def close(self) -> None:
+        """Stop answering. The programs must have ended."""
+        if self._thread.is_alive():
+            self._door.shutdown(socket.SHUT_RDWR)
+            self._thread.join()
+            self._door.close()
+            os.close(self._folder)
+
+    def _serve(self) -> None:
+        listeners: set[int] = set()
+        poll = select.poll()
+        poll.register(self._door, select.POLLIN)
+        while True:
+            for number, events in poll.poll():
+                if number in listeners and events & select.POLLHUP:
+                    poll.unregister(number)
+                    listeners.remove(number)
+                    os.close(number)
+                elif number in listeners:
+                    if events & select.POLLIN:
+                        with suppress(OSError, WorldError):  # the caller was killed or interrupted meanwhile
+                            self._answer(number)
+                elif received := socket.recv_fds(self._door, 16, 1)[1]:
+                    listeners.add(received[0])
+                    poll.register(received[0], select.POLLIN)
+                else:
+                    for listener in listeners:
+                        os.close(listener)
+                    return
+
+    def _answer(self, listener: int) -> None:
+        identity, thread, call, *arguments = _CALL.unpack(fcntl.ioctl(listener, _RECEIVE, bytes(_CALL.size)))
+        error = None
+        if call == self._connect:
+            try:
+                error = self._redirect(thread, *arguments[:3])
+            except OSError as failure:
+                error = failure.errno
+        elif self.stalled:
+            return
+        fcntl.ioctl(listener, _SEND, struct.pack("=QqiI", identity, 0, -(error or 0), _CONTINUE * (error is None)))
+
+    def _redirect(self, thread: int, descriptor: int, pointer: int, length: int) -> int | None:
+        """Connect the caller's socket to the proxy. Returns the errno, or None if the call goes on as it was made."""
+        assert self._route is not None
+        with ExitStack() as stack:
+            memory = stack.enter_context(Path(f"/proc/{thread}/mem").open("rb", buffering=0))
+            address = bytearray(os.pread(memory.fileno(), length & 0xFF, pointer))
+            family = int.from_bytes(address[:2], sys.byteorder)
+            if family != socket.AF_INET and (family != socket.AF_INET6 or address[8:20] != _MAPPED):
+                return None
+            host = slice(4, 8) if family == socket.AF_INET else slice(20, 24)
+            named = socket.inet_ntoa(address[host]), int.from_bytes(address[2:4])
+            place = self._route(named)
+            if place == named:
+                return None
+            process = os.pidfd_open(int(Path(f"/proc/{thread}/status").read_text().split("Tgid:")[1].split()[0]))
+            stack.callback(os.close, process)
+            copy = self._libc.syscall(_PIDFD_GETFD, process, descriptor, 0)
+            if copy < 0:
+                return ctypes.get_errno()
+            if stack.enter_context(socket.socket(fileno=copy)).type != socket.SOCK_STREAM:
+                return None
+            address[host], address[2:4] = socket.inet_aton(place[0]), place[1].to_bytes(2)
+            error = ctypes.get_errno() if self._libc.connect(copy, bytes(address), len(address)) else 0
+            return 0 if error == errno.EISCONN else error  # a signal made the program repeat its call

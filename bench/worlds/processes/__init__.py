@@ -1,1 +1,0 @@
-"""Starts, watches, limits and cleans up processes on this machine."""

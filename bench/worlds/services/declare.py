@@ -1,0 +1,84 @@
+"""Declares an asyncio service as a system under test."""
+
+from collections.abc import Callable, Coroutine, Mapping
+from dataclasses import replace
+from functools import partial
+from importlib.util import find_spec
+from inspect import iscoroutinefunction
+from types import MappingProxyType
+from typing import Any
+
+from ....errors import UsageError
+from ....systems.external.declare import MINORITY
+from ....systems.system import Deployment, FaultModel, System, Tolerance
+from .cluster import Cluster, Declaration
+from .import_path import place_of
+from .machine.modules import name_service
+from .nodes import ServerNode, SessionNode
+from .platform import ServicePlatform
+from .processes import as_processes
+from .session import Ready, Session
+
+Main = Callable[[str, int, tuple[str, ...], str], Coroutine[Any, Any, object] | None]
+"""`main(name, port, peers, directory)`: runs a server, and does not return. If it is no coroutine it calls
+`asyncio.run`."""
+
+
+def service(
+    name: str,
+    main: Main,
+    session: type[Session],
+    *,
+    workloads: str | tuple[str, ...] = ("read_write",),
+    tolerance: Tolerance = MINORITY,
+    servers: int = 3,
+    port: int = 7000,
+    ready: Ready | None = None,
+    packages: str | tuple[str, ...] = (),
+    summary: str = "",
+    note: str = "what the service promises beyond that is not known",
+    liveness: int | None = None,
+    defaults: Mapping[str, int] = MappingProxyType({}),
+) -> System:
+    """A system of an asyncio service that knows nothing of Splitbrain.
+
+    `main` runs one server: `name` is its own, `port` where it listens, `peers` are the names of all servers, which are
+    their hosts as well, and `directory` is the server's own, which outlives its restarts. `session` is the class by
+    which clients ask (session.py). The run begins when `await ready(site)` has been true for each server. `packages`
+    names installed packages that keep state in globals, so that each simulated node needs its own copy of them.
+    See `System` and `FaultModel` for the other arguments.
+
+    Raises UsageError if nodes could not find `main` and `session` again: every one of them has its own copy of the
+    program's modules.
+    """
+    if ready is not None and not iscoroutinefunction(ready):
+        raise UsageError("ready must be a coroutine function: write `async def ready(site) -> bool`")
+    probe = None if ready is None else place_of(ready, "ready")
+    declared = Declaration(place_of(main, "main"), place_of(session, "session"), probe, port)
+    for package in (packages,) if isinstance(packages, str) else packages:
+        if not isinstance(package, str) or not package.isidentifier() or find_spec(package) is None:
+            raise UsageError(f"packages: there is no top-level package {package!r}: give the name that `import` takes")
+        name_service(package)
+    for place in (declared.main, declared.session):
+        name_service(place.module)
+    simulated = System(
+        name=name,
+        summary=summary or f"the service {declared.main}",
+        deploy=partial(_deploy, declared),
+        fault_model=FaultModel({"server": tolerance}, liveness=liveness, note=note, fifo=True, reliable=True),
+        workloads=workloads,  # type: ignore[arg-type]  # one will do
+        servers=servers,
+        defaults=defaults,
+    )
+    return replace(simulated, processes=as_processes(simulated, declared))
+
+
+def _deploy(declared: Declaration, servers: int, bug: str | None) -> Deployment:
+    names = tuple(f"s{number}" for number in range(1, servers + 1))
+    cluster = Cluster(declared, names)
+    return Deployment(
+        servers=dict.fromkeys(names, partial(ServerNode, cluster)),
+        groups=dict.fromkeys(names, "server"),
+        client=partial(SessionNode, cluster),
+        platform=ServicePlatform(cluster),
+    )

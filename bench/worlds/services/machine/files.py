@@ -1,0 +1,323 @@
+"""The disk of a simulated service: a real directory, and a record of the data that would survive a power cut.
+
+Programs write to real files. After each handler and before each sync, the changes are noted in the node's storage.
+As in POSIX, syncing a file makes its content durable, and syncing a directory its entries. At a restart the directory
+is rebuilt from the notes that the kill has left. Files that neither Python nor SQLite has opened stay unchanged.
+"""
+
+import os
+from collections import defaultdict
+from collections.abc import Callable, Collection
+from os import fstat, lstat, stat  # these, not what answers to nodes
+from pathlib import Path
+from stat import S_ISDIR
+from typing import Any
+
+from .....support.units import SECOND
+from .....systems.node import Storage
+from .machine import outside
+from .open_file import OpenFile
+from .tree import DIRECTORY, GONE, LINK, ROOT, Entry, Names, Tree
+
+Dates = tuple[int, int]
+"""When a file was modified, as far as the program says, and when it was changed in fact, nanoseconds since 1970."""
+
+
+class Files:
+    """The directory of a node, `root`, during one boot, and the account of it in `storage`.
+
+    `date` gives the node's time, nanoseconds since 1970, and `dates` are those of files by their numbers.
+    `in_use` is whether a client has reached the service by now.
+    """
+
+    def __init__(
+        self,
+        root: Path,
+        storage: Storage,
+        date: Callable[[], int],
+        dates: dict[int, Dates],
+        in_use: Callable[[], bool],
+    ) -> None:
+        self.root = root
+        self.is_new = not storage.keys()
+        """Whether this is the first boot, and no client has reached the service yet."""
+        self._in_use = in_use
+        self.dates = dates
+        self._below = f"{root}{os.sep}"
+        self._date = date
+        self._storage = storage
+        self._inodes: dict[int, int] = {}
+        """The numbers of files by their inodes."""
+        self.open: dict[int, OpenFile] = {}
+        """The files that are open for writing, by their numbers."""
+        self._unsynced: defaultdict[int, set[str]] = defaultdict(set)
+        """The notes that a sync of a file, or of a directory, makes durable, by its number."""
+        self._tree, self._contents, self._notes = _replay(storage)
+        self._last = max(self._contents, default=ROOT)
+        """The number of the newest file."""
+        self._restore()
+
+    def owns(self, path: str) -> bool:
+        """Whether the path is the directory, or in it."""
+        return path.startswith(self._below) or path == str(self.root)
+
+    def use(self) -> None:
+        """A handler begins. Once the service is in use, what was written to a new disk is durable."""
+        if self.is_new and self._in_use():
+            self.is_new = False
+            if self._unsynced:
+                self._unsynced.clear()
+                self._storage.sync()
+
+    # What programs do
+
+    def opened(self, path: str, end: int, writer: Any) -> None:
+        """A file was opened to be written to, under the number `end`, which `writer` closes, or the program (None)."""
+        number, has_name = self.number_of(end), not S_ISDIR(stat(path).st_mode) if path else False
+        if number is None:
+            number = self._new(fstat(end).st_ino)
+            if has_name:  # with O_TMPFILE it has none, and the path is that of a directory
+                self._name(Entry(*self._place(path, follow=True), number))
+        file = self.open.get(number)
+        if file is None:
+            there = path if has_name else f"/proc/self/fd/{end}"
+            file = self.open[number] = OpenFile(number, there, self._contents[number])
+        file.open_as(end, writer)
+        self.written()  # it may be empty now
+
+    def used(self, path: str, holder: Any = None) -> tuple[int, int]:
+        """The numbers of a file and of its directory, which a library uses that is no Python code.
+
+        It may write to the file until `holder` is closed, if there is one.
+        """
+        place = self._place(path)
+        status = lstat(path)
+        number = self._number(status)
+        if number is None:
+            number = self._new(status.st_ino)
+            self._name(Entry(*place, number))
+        if holder is not None:
+            if number not in self.open:
+                self.open[number] = OpenFile(number, path, self._contents[number])
+            self.open[number].hold(holder)
+            self.written()
+        return number, place[0]
+
+    def changed(self, path: str) -> None:
+        """A file may have other content, perhaps without being open."""
+        number = self._number(stat(path))
+        if number is not None and number not in self.open:
+            self.open[number] = OpenFile(number, path, self._contents[number])
+        self.written()
+
+    def make_synchronous(self, end: int) -> None:
+        """What is written to the file that is open under this number is durable at once (O_DSYNC, O_SYNC)."""
+        self.open[self._inodes[fstat(end).st_ino]].make_synchronous(end)
+
+    def synchronous(self, end: int) -> int | None:
+        """The number of the file that is open so under `end`, None if it is not."""
+        number = self.number_of(end) if self.open else None
+        file = None if number is None else self.open.get(number)
+        return number if file is not None and file.is_synchronous(end) else None
+
+    def mapped(self, end: int, memory: Any) -> int | None:
+        """A file is part of the program's memory now. Returns its number, None if it is none of the node's."""
+        number = self.number_of(end)
+        if number in self.open:
+            self.open[number].hold(memory, as_memory=True)
+        return number
+
+    def made(self, path: str) -> None:
+        """There is a new directory."""
+        if path == str(self.root):
+            self._inodes[stat(path).st_ino] = ROOT
+        else:
+            self._name(Entry(*self._place(path), self._new(stat(path).st_ino), DIRECTORY))
+
+    def linked(self, path: str) -> None:
+        """A file has one more name."""
+        number = self._inodes.get(lstat(path).st_ino)
+        if number is not None:
+            self._name(Entry(*self._place(path), number))
+
+    def pointed(self, target: str, path: str) -> None:
+        """There is a new symbolic link."""
+        self._name(Entry(*self._place(path), self._new(lstat(path).st_ino), LINK, target))
+
+    def renamed(self, source: str, path: str) -> None:
+        """A file has another name, and whatever had that name has lost it."""
+        number = self._inodes.get(lstat(path).st_ino)
+        before, after = self._place(source), self._place(path)
+        if number is not None and number == self._find_in(*after):
+            return  # both were names of the same file: then nothing happens
+        if number is None:
+            self._name(Entry(*after, GONE))
+            return
+        kind, target = self._tree.kind_of(number), self._tree.targets.get(number, "")
+        self._name(Entry(*before, GONE), Entry(*after, number, kind, target))
+
+    def removed(self, path: str) -> None:
+        """A name is gone."""
+        if path != str(self.root):
+            self._name(Entry(*self._place(path), GONE))
+
+    def date_as(self, path: str, date: int) -> None:
+        """A file has another date of its last change, nanoseconds since 1970."""
+        self.written()
+        number = self._number(stat(path))
+        if number is not None:
+            self.dates[number] = date, self._date()
+
+    def number_of(self, end: int) -> int | None:
+        """The number of the file or directory that is open under `end`, None if it is none of the node's."""
+        return self._number(fstat(end))
+
+    def status(self, real: os.stat_result) -> os.stat_result:
+        """What the program is told of a file: its dates are those of the node."""
+        number = self._number(real)
+        if number is None:
+            return real
+        if number in self.open:
+            self.written()
+        modified, changed = self.dates.get(number) or (self._date(), self._date())
+        dates = {"st_atime": modified, "st_mtime": modified, "st_ctime": changed}
+        made: Any = real.__reduce__()
+        values, more = made[1]
+        more |= {name: date / SECOND for name, date in dates.items()}
+        more |= {f"{name}_ns": date for name, date in dates.items()}
+        return os.stat_result((values[0], number, *values[2:7], *(date // SECOND for date in dates.values())), more)
+
+    # The account
+
+    def written(self, sure: int | None = None) -> None:
+        """Note what was written, and look closely at the file with the number `sure`."""
+        for file in [*self.open.values()]:
+            still = file.is_open
+            change = file.change(self._date(), file.number == sure or not still)
+            if change is not None:
+                start, data, size = change
+                self._note(f"{file.number} {start} {size}", data, file.number)
+                self._contents[file.number] = file.content
+                self._touch(file.number)
+            if not still:
+                del self.open[file.number]
+                file.close()
+                self._forget(file.number)
+
+    def unsynced(self, number: int | None) -> Collection[str]:
+        """The notes that a sync of the file or directory with this number makes durable, and which it has not yet."""
+        self.written(number)
+        return () if number is None else self._unsynced.pop(number, ())
+
+    def foreign(self, root: Path) -> list[Path]:
+        """The files that were never opened from Python. Their directory is called `root` by now."""
+        files = [path for path in sorted(root.rglob("*")) if path.is_file()]
+        return [path for path in files if path.lstat().st_ino not in self._inodes]
+
+    def close(self) -> None:
+        """Nothing more is noted."""
+        for file in self.open.values():
+            file.close()
+        self.open.clear()
+
+    def _name(self, *entries: Entry) -> None:
+        """Note new names, after what was written before."""
+        self.written()
+        before = [self._find_in(entry.directory, entry.name) for entry in entries]
+        if all(number == entry.number for number, entry in zip(before, entries, strict=True)):
+            return
+        names = Names(entries)
+        self._tree.apply(names)
+        self._note("names", names, *(entry.directory for entry in entries))
+        for entry in entries:
+            self._touch(entry.directory)
+        for number in before:
+            self._forget(number)
+
+    def _note(self, what: str, value: Names | bytes, *numbers: int) -> None:
+        """Note something that a sync of any of these files or directories makes durable."""
+        self._notes += 1
+        key = f"{self._notes:012} {what}"
+        self._storage.put(key, value)
+        for number in numbers:
+            self._unsynced[number].add(key)
+
+    def _new(self, inode: int) -> int:
+        """The number of a new file."""
+        self._last += 1
+        self._inodes[inode] = self._last
+        self._contents[self._last] = b""
+        self._touch(self._last)
+        return self._last
+
+    def _touch(self, number: int) -> None:
+        """A file has changed now."""
+        self.dates[number] = self._date(), self._date()
+
+    def _forget(self, number: int) -> None:
+        """Forget the inode of a file if it is gone: a new file may get it, or may not."""
+        if number != GONE and not self._tree.links[number] and number not in self.open:
+            self._inodes = {inode: one for inode, one in self._inodes.items() if one != number}
+
+    def _place(self, path: str, follow: bool = False) -> tuple[int, str]:
+        """The number of the directory, and the name there, of a path below the root."""
+        if self._tree.targets:
+            above, name = os.path.split(path)
+            with outside():
+                path = os.path.realpath(path) if follow else os.path.join(os.path.realpath(above), name)
+        *above_it, name = path[len(self._below) :].split(os.sep)
+        directory, whole = ROOT, str(self.root)
+        for part in above_it:
+            whole = os.path.join(whole, part)
+            inside = self._find_in(directory, part)
+            if not inside:  # it was not made by Python code
+                inside = self._new(stat(whole).st_ino)
+                self._name(Entry(directory, part, inside, DIRECTORY))
+            directory = inside
+        return directory, name
+
+    def _number(self, status: os.stat_result) -> int | None:
+        return self._inodes.get(status.st_ino) if status.st_dev == self._device else None
+
+    def _find_in(self, directory: int, name: str) -> int:
+        return self._tree.directories.get(directory, {}).get(name, GONE)
+
+    def _restore(self) -> None:
+        """Make the files that the account gives."""
+        self.root.mkdir(parents=True, exist_ok=True)
+        status = self.root.stat()
+        self._device = status.st_dev
+        self._inodes[status.st_ino] = ROOT
+        made: dict[int, Path] = {}
+        for name, number in self._tree.walk():
+            path, kind = self.root / name, self._tree.kind_of(number)
+            if number in made:
+                path.hardlink_to(made[number])
+                continue
+            if kind == DIRECTORY:
+                path.mkdir()
+            elif kind == LINK:
+                path.symlink_to(self._tree.targets[number])
+            else:
+                path.write_bytes(self._contents.setdefault(number, b""))
+            made[number] = path
+            self._inodes[path.lstat().st_ino] = number
+
+
+def _replay(storage: Storage) -> tuple[Tree, dict[int, bytes], int]:
+    """Names and contents as they were noted, and how many notes there are."""
+    tree = Tree()
+    contents: dict[int, bytes] = {}
+    last = 0
+    for key in storage.keys():  # noqa: SIM118 - it is no mapping
+        note = storage.get(key)
+        count, *what = key.split()
+        last = int(count)
+        if isinstance(note, Names):
+            tree.apply(note)
+            contents.update({entry.number: b"" for entry in note.entries if entry.number not in contents})
+        elif isinstance(note, bytes):
+            number, start, size = map(int, what)
+            before = contents.get(number, b"").ljust(start, b"\0")
+            contents[number] = (before[:start] + note + before[start + len(note) :])[:size]
+    return tree, contents, last

@@ -1,0 +1,159 @@
+"""Sets the real process up for a run of simulated services, and cleans up after killed nodes."""
+
+import gc
+import sys
+import warnings
+from collections.abc import Iterable, Mapping
+from typing import Any, Final
+
+from ....systems.node import Context, Message, Node
+from ....systems.services.segments import refusal
+from ....systems.system import Remarks
+from .cluster import Cluster
+from .loop import first_task
+from .machine import hashes
+from .machine.interpreter import bench
+from .machine.machine import Machine, here, outside
+from .machine.memory import data_of
+from .machine.native_code import unseeded
+from .network.network import Network
+from .nodes import Service
+from .scheduler import Scheduler
+from .stand_ins import loggers
+from .stand_ins.printed import Input, Output
+from .stand_ins.sqlite import SQLITE
+from .stand_ins.stand_ins import StandIns
+
+
+class ServicePlatform:
+    """See `systems.system.Platform`. While it is entered, Python's modules answer for nodes where nodes run."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+        self._dead: list[Service] = []
+        """Python would run the `finally` of their tasks at some time, if nobody kept them."""
+        self._entered = 0
+
+    @property
+    def starting(self) -> bool:
+        """Whether the run must still wait for the servers to be ready."""
+        return self._cluster.starting
+
+    def fix_task_order(self) -> None:
+        """Never hold a server up."""
+        self._cluster.varies_task_order = False
+
+    def __enter__(self) -> None:
+        self._entered += 1
+        if self._entered == 1:
+            _PROCESS.lend()
+
+    def __exit__(self, *_: object) -> None:
+        self._entered -= 1
+        bench.activate()
+        if not self._entered:
+            _PROCESS.take_back()
+
+    def killed(self, node: Node, context: Context, fault: str) -> None:
+        """Its peers are told that its connections are gone, by what is left of the machine."""
+        assert isinstance(node, Service)
+        self._dead.append(node)
+        with outside():  # a fault may strike in the middle of a node's handler
+            node.network.end()
+            node.machine.die()
+            if fault == "disk.loss":
+                self._cluster.directories.lose(context.id)
+
+    def memory(self, node: Node) -> Mapping[str, object]:
+        """The data that its program has."""
+        assert isinstance(node, Service)
+        return data_of(node.machine.interpreter.modules(), first_task(node.machine))
+
+    def unheard(self, message: Message) -> Message | None:
+        """What is answered to a message that comes for a node that is down."""
+        return refusal(message)
+
+    def close(self, nodes: Iterable[Node]) -> Remarks:
+        """End the programs of these nodes and of the dead ones."""
+        services = [node for node in (*self._dead, *nodes) if isinstance(node, Service)]
+        blocked = [(node.machine.name, line) for node in services if (line := node.scheduler.blocked_at())]
+        imports = {name for node in services for name in node.machine.imports}
+        for node in services:
+            node.machine.die()
+            node.scheduler.end()
+        self._dead.clear()
+        self._cluster.directories.remove()
+        if services:
+            _collect(services)
+        return Remarks(
+            tuple(
+                f"{name} blocked its event loop and never went on, at {line}" for name, line in dict.fromkeys(blocked)
+            ),
+            unseeded(imports),
+        )
+
+
+def _collect(nodes: list[Service]) -> None:
+    """Free the memory of dead nodes while it is young, which is cheap. Finalizers run in a dead machine of their own,
+    so that they reach neither this machine's disk and network nor the terminal."""
+    machine = Machine(nodes[0].machine.kernel, nodes[0].machine.addresses)
+    machine.network, machine.scheduler = Network(machine), Scheduler(machine, lambda: None)
+    machine.die()
+    machine.scheduler.end()
+    hook, sys.unraisablehook = sys.unraisablehook, lambda _: None
+    here.machine = machine
+    try:
+        for node in nodes:
+            vars(node).clear()
+        bench.activate()
+        gc.collect(0)
+    finally:
+        here.machine, sys.unraisablehook = None, hook
+        machine.die()
+
+
+class _Process:
+    """What of this process nodes see in another way than the bench."""
+
+    def __init__(self) -> None:
+        self._stand_ins = StandIns()
+        self._streams: tuple[Any, ...] = ()
+        self._collects, self._frozen = True, False
+        self._warnings = warnings.catch_warnings()
+
+    def lend(self) -> None:
+        """Nodes are about to run."""
+        bench.find_modules()
+        self._stand_ins.install()
+        hashes.install()
+        self._streams = sys.stdin, sys.stdout, sys.stderr, sys.argv
+        sys.stdin, sys.stdout, sys.stderr = Input(sys.stdin), Output(sys.stdout), Output(sys.stderr)
+        sys.argv = sys.argv[:1]  # the arguments are those of the bench
+        loggers.install()
+        SQLITE.install()
+        # As in a process that nobody has told otherwise: what programs leave open is their own affair.
+        self._warnings = warnings.catch_warnings()
+        self._warnings.__enter__()
+        warnings.simplefilter("ignore", ResourceWarning)
+        # Whatever Python's collector would find, and when, must not decide what a node does.
+        self._collects = gc.isenabled()
+        gc.disable()
+        self._frozen = self._frozen or bool(gc.get_freeze_count())
+        if not self._frozen:
+            gc.freeze()  # a program that calls the collector is to find its own garbage
+
+    def take_back(self) -> None:
+        """No node runs any more."""
+        SQLITE.remove()
+        self._warnings.__exit__(None, None, None)
+        hashes.remove()
+        self._stand_ins.remove()
+        sys.stdin, sys.stdout, sys.stderr, sys.argv = self._streams
+        loggers.remove()
+        if not self._frozen:
+            gc.unfreeze()
+        if self._collects:
+            gc.enable()
+
+
+_PROCESS: Final = _Process()

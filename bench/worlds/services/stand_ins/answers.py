@@ -1,0 +1,135 @@
+"""Stand-ins for time and randomness, which a node takes from the simulation."""
+
+import datetime
+import os
+import random
+import socket
+import ssl
+import time
+import uuid
+from collections.abc import Callable
+from types import ModuleType
+from typing import Any, Final
+
+from .....support.units import SECOND
+from ..machine.machine import Machine
+
+PERFORMANCE: Final = -1
+"""Stands for the clock of `perf_counter` among the clocks of `clock_gettime`."""
+
+Function = Callable[..., Any]
+Answer = Callable[..., Any]
+"""Is given the machine, then what the function is given that it stands for."""
+
+
+# Time
+
+
+def _moment(real: Function, at: int = 0) -> Answer:
+    """For functions that tell of the present unless they are given another time, as their argument number `at`."""
+
+    def answer(machine: Machine, *args: Any) -> Any:
+        given = args[at] if len(args) > at else None
+        if given is None:
+            seconds = machine.date / SECOND
+            given = LOCAL_TIME(seconds) if real in OF_A_TUPLE else seconds
+        return real(*args[:at], given, *args[at + 1 :])
+
+    return answer
+
+
+LOCAL_TIME: Final = time.localtime
+OF_A_TUPLE: Final = time.strftime, time.asctime
+
+
+def _clock(machine: Machine, clock: int = time.CLOCK_MONOTONIC) -> int:
+    """Nanoseconds. Two looks at the date never give the same, because programs order their writes by it."""
+    machine.scheduler.poll()
+    if clock not in (time.CLOCK_REALTIME, 5, PERFORMANCE):
+        return machine.clock
+    machine.looked = max(machine.looked + 1000, machine.clock)
+    return machine.looked if clock == PERFORMANCE else machine.date + machine.looked - machine.clock
+
+
+def _seconds(machine: Machine, clock: int = time.CLOCK_MONOTONIC) -> float:
+    return _clock(machine, clock) / SECOND
+
+
+def _date(machine: Machine, kind: type[datetime.datetime], tz: datetime.tzinfo | None = None) -> datetime.datetime:
+    return kind.fromtimestamp(_seconds(machine, time.CLOCK_REALTIME), tz)
+
+
+def _sleep(machine: Machine, seconds: float) -> None:
+    if seconds < 0:
+        raise ValueError("sleep length must be non-negative")
+    if seconds:
+        machine.scheduler.wait(seconds)
+    else:
+        machine.scheduler.turn()
+
+
+CLOCKS: Final = ("clock_gettime", "monotonic", "process_time", "thread_time")
+
+TIME: Final[dict[str, Answer]] = {
+    "time": lambda machine: _seconds(machine, time.CLOCK_REALTIME),
+    "time_ns": lambda machine: _clock(machine, time.CLOCK_REALTIME),
+    "perf_counter": lambda machine: _seconds(machine, PERFORMANCE),
+    "perf_counter_ns": lambda machine: _clock(machine, PERFORMANCE),
+    **dict.fromkeys(CLOCKS, _seconds),
+    **{f"{name}_ns": _clock for name in CLOCKS},
+    "sleep": _sleep,
+    "localtime": _moment(time.localtime),
+    "gmtime": _moment(time.gmtime),
+    "ctime": _moment(time.ctime),
+    "asctime": _moment(time.asctime),
+    "strftime": _moment(time.strftime, 1),
+}
+
+
+# Randomness
+
+
+def _drawn(name: str) -> Answer:
+    def answer(machine: Machine, *args: Any, **kwargs: Any) -> Any:
+        if name in ("seed", "setstate"):
+            machine.generator = random.Random(0)
+        return getattr(machine.generator, name)(*args, **kwargs)
+
+    return answer
+
+
+def _bytes(machine: Machine, size: int, *_: Any) -> bytes:
+    return machine.random.randbytes(size)
+
+
+def _uuid1(machine: Machine, node: int | None = None, clock_seq: int | None = None) -> uuid.UUID:
+    ticks = _clock(machine, time.CLOCK_REALTIME) // 100 + 0x01B21DD213814000
+    low, middle, high = ticks & 0xFFFFFFFF, ticks >> 32 & 0xFFFF, ticks >> 48 & 0x0FFF
+    sequence = machine.random.getrandbits(14) if clock_seq is None else clock_seq
+    fields = (low, middle, high, sequence >> 8 & 0x3F, sequence & 0xFF, _node(machine) if node is None else node)
+    return uuid.UUID(fields=fields, version=1)
+
+
+def _node(machine: Machine) -> int:
+    """The number of its network card."""
+    return int.from_bytes(socket.inet_aton(machine.address)) | 0x02_00 << 32
+
+
+FUNCTIONS: Final[dict[ModuleType, dict[str, Answer]]] = {
+    time: TIME,
+    random: {name: _drawn(name) for name in random.__all__ if not isinstance(getattr(random, name), type)},
+    os: {"urandom": _bytes, "getrandom": _bytes},
+    ssl: {"RAND_bytes": _bytes},
+    uuid: {"uuid1": _uuid1, "getnode": _node},
+}
+
+SEED: Final[Any] = random.Random.seed
+
+METHODS: Final[dict[tuple[Any, str], Answer]] = {
+    (datetime.datetime, "now"): _date,
+    (datetime.datetime, "utcnow"): lambda machine, kind: _date(machine, kind, datetime.UTC).replace(tzinfo=None),
+    (datetime.date, "today"): lambda machine, kind: kind.fromtimestamp(_seconds(machine, time.CLOCK_REALTIME)),
+    (random.Random, "seed"): lambda machine, this, a=None, version=2: SEED(
+        this, machine.random.getrandbits(64) if a is None else a, version
+    ),
+}

@@ -1,0 +1,66 @@
+"""Stand-ins for imports, and for installed libraries whose native code would use the real network."""
+
+import asyncio
+import builtins
+from importlib import import_module
+from importlib.machinery import SourceFileLoader
+from random import Random
+from types import ModuleType
+from typing import Any, Final
+
+from ..machine.hashes import number_objects
+from ..machine.machine import Machine
+from ..machine.modules import code_of, is_shared
+from ..machine.refusal import refused
+from .sqlite import SQLITE
+
+IMPORT: Final = builtins.__import__
+GET_CODE: Final = SourceFileLoader.get_code
+EXECUTE: Final = SourceFileLoader.exec_module
+GRPC: Final = refused("grpcio with its sockets in C", "use grpclib, or --world local")
+
+LIBRARIES: Final[dict[str, dict[str, Any]]] = {
+    "uvloop": {
+        "run": lambda machine, main, **options: asyncio.run(main, debug=options.get("debug")),
+        "new_event_loop": lambda machine: asyncio.SelectorEventLoop(),
+        "Loop.__init__": refused("uvloop.Loop", "call `uvloop.new_event_loop`, which gives asyncio's loop here"),
+    },
+    "grpc": dict.fromkeys(("server", "insecure_channel", "secure_channel"), GRPC),
+    "grpc.aio": dict.fromkeys(("server", "insecure_channel", "secure_channel"), GRPC),
+    "zmq": {"Socket.__init__": refused("ZeroMQ with its sockets in C", "use --world local")},
+}
+"""Stand-ins for functions and methods by module. They are installed once the module is loaded."""
+
+
+def _import(
+    machine: Machine, name: str, globals: Any = None, locals: Any = None, fromlist: Any = (), level: int = 0
+) -> Any:
+    if not level:
+        machine.imports.add(name)
+    return IMPORT(name, globals, locals, fromlist, level)
+
+
+def execute(machine: Machine, loader: Any, module: ModuleType) -> None:
+    """Run the code of a module that a node imports."""
+    if not is_shared(module):
+        EXECUTE(loader, module)
+        number_objects(module)
+        return
+    if module.__name__ == "sqlite3.dbapi2":
+        import_module("_sqlite3")
+        SQLITE.install()
+    # Only the first run of a process imports a library, and that run must not differ from later ones.
+    before = machine.random, machine.generator, machine.hashed, machine.imports
+    machine.random = machine.generator = Random(module.__name__)
+    machine.imports = set()
+    try:
+        EXECUTE(loader, module)
+    finally:
+        machine.random, machine.generator, machine.hashed, machine.imports = before
+
+
+FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {builtins: {"__import__": _import}}
+
+METHODS: Final[dict[tuple[Any, str], Any]] = {
+    (SourceFileLoader, "get_code"): lambda machine, loader, name: code_of(GET_CODE, loader, name),
+}

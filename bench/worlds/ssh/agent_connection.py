@@ -1,0 +1,310 @@
+"""The bench's side of an agent (agent.py): one host, one connection, JSON Lines."""
+
+import base64
+import json
+import queue
+import secrets
+import shlex
+import socket
+import threading
+import time
+from collections.abc import Mapping
+from contextlib import suppress
+from itertools import count
+from pathlib import Path
+from typing import Any, Final
+
+import msgspec
+import paramiko
+
+from ....errors import UsageError
+from ....systems.database import dial
+from ...definition.hosts import Host, Remote
+from ..machine.networks.channel import GarbledError, LostError
+from . import agent
+from .server_connection import Line
+from .ssh import CONNECT, connect
+from .tunnel import tunnel
+
+ANSWER: Final = 30.0
+"""Seconds that an agent may take to start, or to answer."""
+SILENCE: Final = 10.0
+"""Seconds without a word from an agent after which its host is taken for lost."""
+BEAT: Final = 2.0
+"""Seconds between two questions that an agent is asked only to hear of it."""
+UNASKED: Final = -1
+"""The number of questions whose answers nobody waits for."""
+AT_ONCE: Final = 1 << 16
+LONGEST: Final = 1 << 20
+"""Bytes that no line of an agent reaches."""
+PLACE: Final = "/tmp/splitbrain-agent-"
+
+
+class Said(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """A line of an agent.
+
+    The first has `pid` and the `address` and `port` of SSH, or what it `lacks`. Others are answers, the `value` of
+    number `n`, or the `data` or the `code` of the process `id`.
+    """
+
+    pid: int = 0
+    address: str = ""
+    port: int = 0
+    lacks: str = ""
+    n: int | None = None
+    value: Any = None
+    id: str = ""
+    data: bytes | None = None
+    code: int | None = None
+
+
+_DECODER: Final = msgspec.json.Decoder(Said)
+
+
+class RemoteAgent:
+    """The agent of a host, which it is uploaded to and started on, with the archive of all code that it needs.
+
+    `lost` says why nothing is heard of it, "" while it is there; after so many seconds of `silence` it is taken for
+    lost. Raises UsageError if it cannot be started.
+    """
+
+    def __init__(self, host: Host, remote: Remote, archive: bytes) -> None:
+        self.host = host
+        self.lost = ""
+        self.silence = SILENCE
+        self._lines: dict[str, Line] = {}
+        self._codes: dict[str, int] = {}
+        self._answers: dict[int, queue.Queue[Any]] = {}
+        self._numbers = count()
+        self._lock = threading.Lock()
+        self._closing = threading.Event()
+        self._client = connect(host, remote)
+        try:
+            transport = self._transport = self._client.get_transport()
+            assert transport is not None
+            self.address = self.seen_from = ""
+            """The host's address and this machine's, if SSH reaches the host directly."""
+            if isinstance(transport.sock, socket.socket):
+                self.address, self.seen_from = transport.sock.getpeername()[0], transport.sock.getsockname()[0]
+            self.directory = PLACE + secrets.token_hex(8)
+            self._upload(archive)
+            self._channel = transport.open_session(timeout=CONNECT)
+            self._channel.settimeout(ANSWER)
+            self._channel.exec_command(f"exec {shlex.quote(remote.python)} {self.directory}/agent.py")
+            self._arrived = bytearray()
+            self.told = self._greeting(remote)
+        except (OSError, EOFError, paramiko.SSHException) as error:
+            self._client.close()
+            raise UsageError(f"{host}: the agent cannot be started: {str(error) or type(error).__name__}") from None
+        except BaseException:
+            self._client.close()
+            raise
+        self._heard = time.monotonic()
+        self._threads = [threading.Thread(target=each, daemon=True) for each in (self._read, self._watch)]
+        for thread in self._threads:
+            thread.start()
+        try:
+            self.offset = self._measure()
+        except LostError as error:
+            self.close()
+            raise UsageError(str(error)) from None
+
+    @property
+    def listens(self) -> str:
+        """The address by which the host itself knows where it was reached."""
+        return self.told.address or self.address
+
+    @property
+    def pid(self) -> int:
+        """The number of the agent's process on its host."""
+        return self.told.pid
+
+    def dial(self, port: int, timeout: float) -> socket.socket:
+        """Connect to a port of the host; through SSH if it is behind a jump host or a translated address."""
+        if self.address == self.listens:
+            return dial(self.address, port, timeout)
+        assert self._transport is not None
+        return tunnel(self._transport, self.listens, port, timeout)
+
+    def find_direct_route(self) -> None:
+        """Find the addresses of a host that SSH reaches through another. Raises OSError if there is no direct route."""
+        if not self.address:
+            with dial(self.listens, self.told.port, CONNECT) as end:
+                self.address, self.seen_from = self.listens, end.getsockname()[0]
+
+    def ask(self, verb: str, kind: Any = Any, **more: object) -> Any:
+        """Have the agent do something, and wait until it has; returns its answer, of that kind.
+
+        Raises LostError if the host is lost, and if it answers anything else.
+        """
+        number = next(self._numbers)
+        answer = self._answers[number] = queue.Queue()
+        try:
+            self.tell(verb, n=number, **more)
+            if self.lost:
+                raise LostError(self.lost)
+            value = answer.get(timeout=ANSWER)
+        except queue.Empty:
+            self._lose(f"it has not answered for {ANSWER:g} s")
+            raise LostError(self.lost) from None
+        finally:
+            del self._answers[number]
+        if value is self:
+            raise LostError(self.lost)
+        try:
+            return msgspec.convert(value, kind)
+        except msgspec.ValidationError as error:
+            self._lose(f"it answers what no agent answers: {error}")
+            raise LostError(self.lost) from None
+
+    def tell(self, verb: str, **more: object) -> None:
+        """Have the agent do something, if it is there."""
+        if not self.lost:
+            data = json.dumps({"do": verb, **more}).encode() + b"\n"
+            try:
+                with self._lock:
+                    self._channel.sendall(data)
+            except (OSError, EOFError, paramiko.SSHException) as error:
+                self._lose(str(error) or "the connection has ended")
+
+    def line(self, name: str) -> Line:
+        """The line to a process that is about to be started under this name."""
+        line = self._lines[name] = Line(lambda data: self.tell("data", id=name, data=base64.b64encode(data).decode()))
+        return line
+
+    def code(self, name: str) -> int | None:
+        """The code that a process has ended with."""
+        return self._codes.get(name)
+
+    def fetch(self, logs: Mapping[str, Path]) -> None:
+        """Copy logs from the host. Raises LostError if it is lost; a log that there is not is left out."""
+        try:
+            with self._files() as files:
+                for name, path in logs.items():
+                    with suppress(FileNotFoundError):
+                        files.get(f"{self.directory}/logs/{name}", str(path))
+        except (OSError, EOFError, paramiko.SSHException) as error:
+            raise LostError(self.lost or f"its logs cannot be copied: {error}") from None
+
+    def close(self) -> None:
+        """End the agent, and with it all that it has started, and wait until it has removed its directory."""
+        if not self.lost:
+            with suppress(OSError, EOFError, paramiko.SSHException):
+                self._channel.shutdown_write()
+                self._threads[0].join(ANSWER)
+        self._closing.set()
+        self._client.close()
+        for thread in (*self._threads, self._transport):
+            if thread is not None:
+                thread.join(ANSWER)
+
+    def _files(self) -> paramiko.SFTPClient:
+        files = self._client.open_sftp()
+        channel = files.get_channel()
+        assert channel is not None
+        channel.settimeout(ANSWER)
+        return files
+
+    def _upload(self, archive: bytes) -> None:
+        with self._files() as files:
+            files.mkdir(self.directory, 0o700)
+            for name, data in (("agent.py", Path(agent.__file__).read_bytes()), (agent.ARCHIVE, archive)):
+                with files.open(f"{self.directory}/{name}", "wb") as file:
+                    file.set_pipelined(True)
+                    file.write(data)
+
+    def _greeting(self, remote: Remote) -> Said:
+        """What the agent says first."""
+        lines: list[Said] | None = []
+        try:
+            while lines is not None and not lines:
+                lines = self._more_lines()
+        except GarbledError as error:
+            raise UsageError(f"{self.host}: {error}: the user's start-up files must print nothing") from None
+        if lines is None:
+            said = self._channel.recv_stderr(AT_ONCE).decode(errors="replace").strip().splitlines()
+            self._remove()
+            reason = said[-1] if said else f"it ended with code {self._channel.recv_exit_status()}"
+            raise UsageError(f"{self.host}: {remote.python} does not run: {reason}: see --remote-python")
+        if lines[0].lacks:
+            raise UsageError(f"{self.host}: {lines[0].lacks}")
+        return lines[0]
+
+    def _remove(self) -> None:
+        """Remove what was uploaded for an agent that does not run."""
+        with self._files() as files:
+            for name in ("agent.py", agent.ARCHIVE):
+                files.remove(f"{self.directory}/{name}")
+            files.rmdir(self.directory)
+
+    def _measure(self) -> int:
+        """How far the host's monotonic clock is ahead of this one's (nanoseconds), by the quickest of some answers."""
+        best = (1 << 62, 0)
+        for _ in range(10):
+            before = time.monotonic_ns()
+            theirs = self.ask("clock", int)
+            after = time.monotonic_ns()
+            best = min(best, (after - before, theirs - (before + after) // 2))
+        return best[1]
+
+    # Threads
+
+    def _read(self) -> None:
+        """Take in what the agent says, until it has ended."""
+        reason = "the connection has ended"
+        while not self.lost:
+            try:
+                lines = self._more_lines()
+            except (OSError, EOFError, GarbledError) as error:
+                reason = str(error) or reason
+                break
+            if lines is None:
+                break
+            self._heard = time.monotonic()
+            for said in lines:
+                self._take_in(said)
+        self._lose(reason)
+
+    def _more_lines(self) -> list[Said] | None:
+        """What has arrived, waited for; None at the end. Raises GarbledError for what no agent says."""
+        data = self._channel.recv(AT_ONCE)
+        if not data:
+            return None
+        self._arrived += data
+        *lines, rest = self._arrived.split(b"\n")
+        self._arrived = bytearray(rest)
+        try:
+            if len(rest) >= LONGEST:
+                raise GarbledError(f"it says a line of more than {LONGEST:,} bytes")
+            return [_DECODER.decode(line) for line in lines]
+        except (msgspec.MsgspecError, UnicodeDecodeError) as error:
+            raise GarbledError(f"it says what no agent says: {error}") from None
+
+    def _take_in(self, said: Said) -> None:
+        if said.n is not None:
+            if said.n in self._answers:
+                self._answers[said.n].put(said.value)
+        elif said.data is not None:
+            if said.id in self._lines:
+                self._lines[said.id].put(said.data)
+        elif said.code is not None:
+            self._codes[said.id] = said.code
+            if said.id in self._lines:
+                self._lines.pop(said.id).put(b"")
+
+    def _watch(self) -> None:
+        """Ask the agent now and then, so that both sides know when the other is gone."""
+        while not self._closing.wait(BEAT) and not self.lost:
+            self.tell("clock", n=UNASKED)
+            if time.monotonic() - self._heard > self.silence:
+                self._lose(f"nothing was heard of it for {self.silence:g} s")
+
+    def _lose(self, reason: str) -> None:
+        self.lost = self.lost or f"{self.host}: {reason}"
+        self._closing.set()
+        for name in list(self._lines):
+            if (line := self._lines.pop(name, None)) is not None:
+                line.put(b"")
+        for answer in list(self._answers.values()):
+            answer.put(self)
+        self._client.close()

@@ -1,0 +1,122 @@
+"""Opens an SSH connection to a host, and reports each failure in one line."""
+
+import logging
+import socket
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Final
+
+import paramiko
+
+from ....errors import UsageError
+from ....systems.database import dial
+from ...definition.hosts import SSH, Host, Remote
+from .ssh_config import Route, route_to
+
+MOST_JUMPS: Final = 8
+CONNECT: Final = 10.0
+"""Seconds that each step of a connection may take."""
+
+logging.getLogger("paramiko").addHandler(logging.NullHandler())
+logging.getLogger("paramiko").propagate = False
+
+
+class Connection(paramiko.SSHClient):
+    """A connection to a host. It closes the connection to its jump host with itself."""
+
+    jump: "Connection | None" = None
+
+    def close(self) -> None:
+        with suppress(OSError, EOFError):  # the connection to the jump host has ended already
+            super().close()
+        if self.jump is not None:
+            self.jump.close()
+
+
+def connect(host: Host, remote: Remote, jumps: Sequence[Host] = (), depth: int = 0) -> Connection:
+    """A connection to a host, through `jumps` or as `~/.ssh/config` says. Raises UsageError."""
+    route, client = route_to(host), Connection()
+    _trust(client, remote, route)
+    try:
+        if jumps := jumps or route.jumps:
+            if depth > MOST_JUMPS or jumps[-1] == host:
+                raise UsageError("ProxyJump in ~/.ssh/config leads in a circle")
+            client.jump = connect(jumps[-1], remote, jumps[:-1], depth + 1)
+        end = _open(route, client.jump)
+    except (OSError, EOFError, UsageError, paramiko.SSHException) as error:
+        client.close()
+        reason = getattr(error, "strerror", None) or getattr(error, "text", None) or error
+        raise UsageError(f"{host}: cannot be reached{f' through {jumps[-1]}' if jumps else ''}: {reason}") from None
+    identities: Any = [*filter(None, [remote.identity]), *route.identities]
+    try:
+        client.connect(
+            route.key_alias or route.name,
+            SSH if route.key_alias else route.port,
+            route.user,
+            sock=end,
+            key_filename=identities,
+            allow_agent=remote.identity is None or depth > 0,
+            look_for_keys=not identities,
+            timeout=CONNECT,
+            banner_timeout=CONNECT,
+            auth_timeout=CONNECT,
+            channel_timeout=CONNECT,
+        )
+    except Exception as error:  # paramiko raises whatever keys, files and hosts make it raise
+        transport = client.get_transport()
+        reason = _reason(error, remote, route, logging_in=transport is not None and transport.initial_kex_done)
+        with suppress(OSError, EOFError):
+            end.close()
+        client.close()
+        raise UsageError(f"{host}: {reason}") from None
+    return client
+
+
+def _open(route: Route, jump: Connection | None) -> socket.socket | paramiko.Channel | paramiko.ProxyCommand:
+    if jump is not None and (transport := jump.get_transport()):
+        return transport.open_channel("direct-tcpip", (route.name, route.port), ("127.0.0.1", 0), timeout=CONNECT)
+    if route.command:
+        return paramiko.ProxyCommand(route.command)
+    return dial(route.name, route.port, CONNECT)
+
+
+def _trust(client: paramiko.SSHClient, remote: Remote, route: Route) -> None:
+    if not remote.check:
+        client.set_missing_host_key_policy(_Anybody())
+        return
+    client.set_missing_host_key_policy(paramiko.RejectPolicy())
+    for name in route.known_hosts if remote.known_hosts is None else [remote.known_hosts]:
+        try:
+            client.load_system_host_keys(str(Path(name).expanduser()))
+        except OSError as error:
+            if remote.known_hosts is not None:
+                raise UsageError(f"--known-hosts {name}: cannot be read: {error.strerror or error}") from None
+
+
+class _Anybody(paramiko.MissingHostKeyPolicy):
+    """Takes whatever key a host has."""
+
+    def missing_host_key(self, client: paramiko.SSHClient, hostname: str, key: paramiko.PKey) -> None:
+        pass
+
+
+def _reason(error: Exception, remote: Remote, route: Route, logging_in: bool) -> str:
+    known = remote.known_hosts or route.known_hosts[0]
+    match error:
+        case paramiko.BadHostKeyException():
+            return f"its key is not the one in {known}: if it may have changed, correct that file"
+        case paramiko.PasswordRequiredException():
+            return "the private key has a passphrase: give it to ssh-agent"
+        case paramiko.SSHException() if "not found in known_hosts" in str(error):
+            return f"its key is not in {known}: add it there (ssh-keyscan), or use --no-host-key-check"
+        case FileNotFoundError():
+            return f"--identity {remote.identity}: there is no such file"
+        case TimeoutError() | EOFError():
+            return f"it does not answer as SSH within {CONNECT:g} s"
+        case _ if logging_in or isinstance(error, paramiko.AuthenticationException):
+            return f"it refuses all keys for {route.user or 'your user name'}: use ssh-add, --identity, or another user"
+        case _ if route.command:
+            return f"cannot be reached by its ProxyCommand: try `{route.command}`"
+        case _:
+            return f"SSH fails: {str(error).strip() or type(error).__name__}"

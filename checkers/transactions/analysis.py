@@ -1,0 +1,354 @@
+"""Judges transactions by every level of isolation at once.
+
+Each level has a graph that must have no cycle. Strict serializability is decided first, because it implies all other
+levels.
+"""
+
+from array import array
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import cached_property
+from typing import TYPE_CHECKING, Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from .columns import UNORDERED, Transactions
+from .dependencies import Dependencies, Edges
+from .graphs import Graph
+from .kernel import chronological, dependencies, missed, overtaking, schedule, short_cycle
+from .levels import EVERY, LEVELS, STRICT, VISIBILITY, keeps_sessions, keeps_time, stronger, weaker
+from .problems import OF_LEVEL, Problem
+from .visibility import TooLongError
+
+if TYPE_CHECKING:
+    from .registers import Implied, Registers
+
+STEPS: Final = 200
+"""Steps of the search for an order of writes, for each transaction. A limit of time would make two runs differ."""
+SMALL: Final = 2_000
+"""A shorter history gets as many steps as one of this length."""
+EFFORT: Final = 20
+"""The factor by which the level that decides the verdict gets more steps than the others."""
+
+NO_TIMES: Final = array("i")
+NOTHING: Final = Edges(array("i"), array("i"))
+
+
+class Violation(Struct, frozen=True):
+    """Why a level is violated: a `problem` with one step, a `cycle` of transactions, or a `tangle`.
+
+    `missed` says for each transaction of the cycle whether it missed a write of the next; if empty, any edge will do.
+    With `by_visibility`, each transaction sees the one before it, and the last one misses a write of the first.
+    """
+
+    problem: tuple[Problem, int, int] | None = None
+    cycle: tuple[int, ...] = ()
+    missed: tuple[bool, ...] = ()
+    by_visibility: bool = False
+    ways: Mapping[tuple[int, int], tuple[int, ...]] = {}
+    """For each inferred edge (a, b) of the cycle, the path that proves it.
+
+    If a missed a write of b, the path leads from the writer that a read to b. Else it leads from a to a reader of b.
+    """
+    tangle: tuple[int, ...] = ()
+    level: str = ""
+    """A tangle is a set of transactions that violates this level in every order of its writes."""
+
+
+class IsolationAnalysis:
+    """Which levels of isolation transactions keep. `holds` has what was decided, `unknown` why others were not."""
+
+    def __init__(self, given: Transactions, spent: Callable[[], bool] = lambda: False) -> None:
+        self.given, self.spent = given, spent
+        self.steps = STEPS * max(SMALL, len(given))
+        self.holds: dict[str, bool] = {}
+        self.unknown: dict[str, str] = {}
+        self.graphs: dict[str, Graph] = {}
+        """The graph of each level that is violated by a cycle."""
+        self.paths: dict[str, tuple[int, ...]] = {}
+        """For levels without such a graph, transactions of which the last misses what the first wrote."""
+        self.tangles: dict[str, tuple[int, ...]] = {}
+        """For registers, transactions that have no order, whatever the order of their writes."""
+        self.implied: dict[str, Implied] = {}
+
+    def judge(self, wanted: Sequence[str] = LEVELS, needed: str = "") -> None:
+        """Decide these levels, and perhaps others. The search for the `needed` one may take longer."""
+        for level in self.forbidden:
+            self._violated(level)
+        for level in reversed(EVERY):
+            if level in wanted:
+                self._decide(level)
+        if needed:
+            self.steps *= EFFORT
+            self._decide(needed)
+
+    def causes(self, level: str) -> list[str]:
+        """The levels up to this one against which a violation was found, the weakest first."""
+        own = {level, *weaker(level)}
+        return [each for each in EVERY if each in own and self._speaks_against(each)]
+
+    def _speaks_against(self, level: str) -> bool:
+        return any(level in found for found in (self.forbidden, self.paths, self.graphs, self.tangles))
+
+    def against(self, level: str) -> Violation:
+        """What speaks against a level that is violated, though no weaker one need be."""
+        if level in self.forbidden:
+            return Violation(self.forbidden[level])
+        if level in self.paths:
+            return _unseen(self.paths[level])
+        if level in self.tangles:
+            return Violation(tangle=self.tangles[level], level=level)
+        found = _found(self.graphs[level])
+        return self._with_ways(level, found.cycle) if level in self.implied else found
+
+    @cached_property
+    def found(self) -> Dependencies:
+        """What comes before what."""
+        return dependencies(self.given)
+
+    def further(self, level: str) -> Iterator[tuple[str, Violation]]:
+        """If single steps violate a level: one step of each kind, and the cycles that these would hide, by level."""
+        own = {level, *weaker(level)}
+        if own.isdisjoint(self.forbidden):
+            return
+        yield from ((OF_LEVEL[each[0]], Violation(each)) for each in self.problems if OF_LEVEL[each[0]] in own)
+        for each in ("read-committed", "snapshot-isolation", "serializable"):
+            if each in own and self._late(each) is None:
+                yield each, _found(self.graph(each))
+                return
+
+    @cached_property
+    def problems(self) -> list[tuple[Problem, int, int]]:
+        """The first problem of each kind, with its transaction and its step."""
+        found, kinds = self.found.problems, self.found.problems[::3]
+        first = ((each, 3 * kinds.index(each)) for each in sorted(OF_LEVEL) if each in kinds)
+        return [(each, found[at + 1], found[at + 2]) for each, at in first]
+
+    @cached_property
+    def forbidden(self) -> dict[str, tuple[Problem, int, int]]:
+        """The first problem of a single step that each level forbids, and no weaker one."""
+        return {OF_LEVEL[each[0]]: each for each in reversed(self.problems)}
+
+    def _holds(self, level: str) -> None:
+        for each in (level, *weaker(level)):
+            self.holds[each] = True
+
+    def _violated(self, level: str) -> None:
+        for each in (level, *stronger(level)):
+            self.holds[each] = False
+
+    def _decide(self, level: str) -> None:
+        if level in self.holds:
+            return
+        try:
+            if level in VISIBILITY:
+                self._decide_visibility(level)
+            else:
+                self._decide_graph(level)
+        except TooLongError:
+            searched = "missed writes" if level in VISIBILITY else "an order of writes"
+            self.unknown[level] = f"the search for {searched} ran out of {'time' if self.spent() else 'steps'}"
+
+    def _decide_graph(self, level: str) -> None:
+        late = self._late(level)
+        graph = self.graph(level)
+        if late is None or late:
+            self.graphs[level] = graph
+            self._violated(level)
+        elif "committed" not in level and (self._are_registers or (graph.split and self.found.unread)):
+            self._decide_registers(level, graph)
+        else:
+            self._holds(level)
+
+    def _decide_registers(self, level: str, graph: Graph) -> None:
+        """Whether the level allows some order of those writes whose order nobody has recorded."""
+        from .polygraph import contradiction
+
+        if paths := contradiction(self.registers, graph, self.steps, self.spent):
+            self.tangles[level] = tuple(sorted({t for path in paths for t in self._shortened(level, path)}))
+            self._violated(level)
+        else:
+            self._holds(level)
+
+    def _shortened(self, level: str, path: Sequence[int]) -> Iterator[int]:
+        """The path without the transactions that the order of a process, or of real time, lets it skip."""
+        given, timed, at = self.given, keeps_time(level), 0
+        while at < len(path):
+            t = path[at]
+            yield t
+            ends = range(len(path) - 1, at, -1) if keeps_sessions(level) else ()
+            at = next(
+                (i for i in ends if given.in_session(t, path[i]) or (timed and given.precedes(t, path[i]))), at + 1
+            )
+
+    @cached_property
+    def _are_registers(self) -> bool:
+        return UNORDERED in self.given.ordered
+
+    @cached_property
+    def registers(self) -> "Registers":
+        """The reads and writes whose order is not recorded."""
+        from .registers import Registers  # which histories of lists do not need
+
+        return Registers(self.given, self.found)
+
+    def _decide_visibility(self, level: str) -> None:
+        """Decide whether each transaction sees all writes of the transactions that it sees."""
+        below = "read-committed" if level == "read-atomic" else "strong-session-read-committed"
+        self._decide(below)
+        if not self.holds[below]:
+            self._violated(below)
+            return
+        given, found = self.given, self.found
+        previous = NO_TIMES if level == "read-atomic" else self._previous
+        order = chronological(self.graph(below), given.return_)
+        if self._are_registers:
+            from .registers import implied_writes
+
+            implied = implied_writes(self.registers, order, found.reads, previous, self.spent, closed=level == "causal")
+            graph = self.graph(below)
+            graph = replace(graph, before=(*graph.before, Edges.of(implied)))
+            if schedule(graph) is None:
+                self.implied[level] = implied
+                self.graphs[level] = graph
+                self._violated(level)
+                return
+        if path := missed(given, found, order, previous, closed=level == "causal"):
+            self.paths[level] = tuple(path)
+            self._violated(level)
+        else:
+            self._holds(level)
+
+    def _late(self, level: str) -> "array[int] | None":
+        """What `schedule` says of the graph of a level. Where real time does not matter, that of the same one with it
+        tells whether there is a cycle."""
+        if level not in self._schedules:
+            with_time = None if self.given.coarse else _WITH_TIME.get(level)
+            late = schedule(self.graph(level)) if with_time is None else self._late(with_time)
+            self._schedules[level] = late if with_time is None or late is None else array("i")
+        return self._schedules[level]
+
+    def graph(self, level: str) -> Graph:
+        """The graph that has a cycle if the level is violated."""
+        given, found = self.given, self.found
+        before: tuple[Edges, ...] = (found.writes, found.reads)
+        if level == "read-uncommitted":
+            before = (found.writes,)
+        elif "session" in level or (given.coarse and keeps_sessions(level)):
+            before = (*before, self._sessions)
+        if given.revisions:
+            before = (*before, Edges.of([(a, b) for _, a, b in self.registers.reported]))
+        timed = keeps_time(level)
+        return Graph(
+            transactions=len(given),
+            nodes=found.nodes,
+            before=before,
+            overwrites=NOTHING if "committed" in level else self._overwrites,
+            split=level.endswith("snapshot-isolation"),
+            call=given.call if timed else NO_TIMES,
+            return_=given.return_ if timed else NO_TIMES,
+        )
+
+    @cached_property
+    def _overwrites(self) -> Edges:
+        """Who has certainly not seen whose write."""
+        known = self.found.overwrites
+        if not self._are_registers:
+            return known
+        more = self.registers.certain
+        return Edges(known.source + more.source, known.target + more.target)
+
+    def _with_ways(self, level: str, cycle: tuple[int, ...]) -> Violation:
+        """The cycle, with the ways that show why steps of it are implied."""
+        implied = self.implied[level]
+        seen = (self.found.reads,) if level == "read-atomic" else (self.found.reads, self._sessions)
+        before: dict[int, list[int]] = {}
+        for edges in seen:
+            for source, target in zip(edges.source, edges.target, strict=True):
+                before.setdefault(target, []).append(source)
+        certain = {
+            pair for each in self.graphs[level].before[:-1] for pair in zip(each.source, each.target, strict=True)
+        }
+        ways = {}
+        for pair in zip(cycle, (*cycle[1:], cycle[0]), strict=True):
+            if pair in certain:
+                continue
+            if pair[0] == implied[pair]:  # it read the initial value
+                way = self._way(level, before, pair[1], pair[0])
+                return _unseen(way)
+            ways[pair] = self._way(level, before, pair[0], implied[pair])
+        if len(ways) != 1:
+            return Violation(cycle=cycle, missed=(False,) * len(cycle), ways=ways)
+        # Then the reader itself has missed a write.
+        ((first, second), way), *_ = ways.items()
+        begin = cycle.index(second)
+        rest = cycle[begin:] + cycle[:begin]
+        return replace(_unseen(way), ways={(way[-1], first): rest})
+
+    def _way(self, level: str, before: Mapping[int, Sequence[int]], begin: int, end: int) -> tuple[int, ...]:
+        """The transactions through which `end` sees `begin`. Only causal consistency has any between the two."""
+        return tuple(self._shortened(level, _shortest(before, begin, end))) if level == "causal" else (begin, end)
+
+    @cached_property
+    def _schedules(self) -> "dict[str, array[int] | None]":
+        return {}
+
+    @cached_property
+    def _previous(self) -> "array[int]":
+        """The transaction before each one in its process, -1 where there is none."""
+        last: dict[int, int] = {}
+        previous = array("i", [-1]) * len(self.given)
+        for t, (process, happened) in enumerate(zip(self.given.process, self.found.happened, strict=True)):
+            if happened:
+                previous[t] = last.get(process, -1)
+                last[process] = t
+        return previous
+
+    @cached_property
+    def _sessions(self) -> Edges:
+        return Edges.of([(before, t) for t, before in enumerate(self._previous) if before >= 0])
+
+
+def _unseen(path: tuple[int, ...]) -> Violation:
+    return Violation(cycle=path, missed=(*[False] * (len(path) - 1), True), by_visibility=True)
+
+
+def _shortest(before: Mapping[int, Sequence[int]], begin: int, end: int) -> tuple[int, ...]:
+    """The shortest way between two transactions, given who is directly before whom."""
+    following = {end: end}
+    for node in (queue := [end]):  # which grows
+        for other in before.get(node, ()):
+            if other not in following:
+                following[other] = node
+                queue.append(other)
+    way = [begin]
+    while way[-1] != end:
+        way.append(following[way[-1]])
+    return tuple(way)
+
+
+_WITH_TIME: Final = {
+    "read-committed": "strong-read-committed",
+    "snapshot-isolation": "strong-snapshot-isolation",
+    "serializable": STRICT,
+}
+"""Levels, each with the one that differs by real time alone."""
+
+
+def _found(graph: Graph) -> Violation:
+    """A cycle in the graph, as transactions."""
+    late = schedule(graph)
+    path = short_cycle(graph) if late is None else overtaking(graph, late)
+    steps = list(zip(path, (*path[1:], path[0]), strict=True))
+    cycle: list[int] = []
+    unseen: list[bool] = []
+    for node, after in steps:
+        t = graph.transaction(node)
+        if t >= 0 and (not cycle or cycle[-1] != t):
+            cycle.append(t)
+            unseen.append(False)
+        if graph.split and t >= 0:
+            unseen[-1] = node < graph.transactions and after != graph.nodes + t
+    if cycle[0] == cycle[-1]:  # the path began at a commit, and ends at the start of the same transaction
+        del cycle[-1], unseen[-1]
+    return Violation(cycle=tuple(cycle), missed=tuple(unseen) if graph.split or not graph.overwrites else ())

@@ -1,0 +1,92 @@
+"""Names the cause of a failure in so few words that runs which fail for the same reason get the same name."""
+
+import re
+from collections.abc import Iterable, Sequence
+from typing import Final, Protocol
+
+from ..checkers.verdict import Evidence, Validity, Verdict
+from .record import Finding, RunRecord
+
+LOOKED_AT: Final = 1000
+"""How many characters of a sentence are looked at: it may quote a large value."""
+LONGEST: Final = 160
+"""How many of them are kept, once what differs from run to run is left out."""
+
+_INSIDE: Final = re.compile(r"\([^()]*\)")
+_WHEN: Final = re.compile(r" at \d+ ns\b")
+_PARTICULAR: Final = re.compile(r"'[^']*'|\"[^\"]*\"|\b(?:None|True|False)\b|\S*\d\S*")
+"""Values, and whatever has a digit in it: numbers, times, names of nodes."""
+_GAP: Final = re.compile(r"[\s…,]*…[\s…,]*")
+
+
+class Graded(Protocol):
+    """A run with its grade and its verdicts."""
+
+    @property
+    def record(self) -> RunRecord: ...
+    @property
+    def verdicts(self) -> Sequence[Verdict]: ...
+
+
+def cause(result: Graded) -> str:
+    """What kept the run from passing: a short line, equal for runs that fail alike; "" for one that is valid.
+
+    Of several things that went wrong it is the one nearest to the root: a crash, else the invariant that broke first,
+    else what clients saw, else that operations were not answered once all faults were over:
+
+        one-vote: … has voted for … in term … but goes by …
+        linearizable: stale read, of get
+
+    It does not depend on the test (seed, length, faults, a planted bug), only on what came of it. So whoever makes a
+    failing test smaller can ask whether it still fails for the same reason, and a campaign can count its causes.
+    """
+    record = result.record
+    if record.grade == "valid":
+        return ""
+    if record.grade not in ("invalid", "crashed"):
+        return f"{record.grade}: {alike(record.sentence)}"
+    crashes = [crash for crash in record.crashes if not crash.excuse]
+    if crashes:
+        return f"crash: {alike(crashes[0].sentence, (crashes[0].node,))}"
+    if record.findings:
+        return _of_invariant(min(record.findings, key=lambda finding: finding.time))
+    for verdict in result.verdicts:
+        if verdict.validity is Validity.INVALID:
+            return _of_clients(verdict)
+    return f"liveness: {alike(_first(record.liveness.sentence))}"
+
+
+def alike(sentence: str, names: Iterable[str] = ()) -> str:
+    """The sentence without what differs from run to run: numbers, values, these names, what stands in brackets."""
+    sentence = sentence[:LOOKED_AT]
+    while (shorter := _INSIDE.sub("", sentence)) != sentence:
+        sentence = shorter
+    sentence = _WHEN.sub("", sentence)
+    for name in filter(None, names):
+        sentence = re.sub(rf"(?<!\w){re.escape(name)}(?!\w)", "…", sentence)
+    return " ".join(_GAP.sub(" … ", _PARTICULAR.sub("…", sentence)).split())[:LONGEST].rstrip()
+
+
+def _of_invariant(finding: Finding) -> str:
+    return f"{finding.monitor}: {alike(finding.sentence, (finding.node,))}"
+
+
+def _of_clients(verdict: Verdict) -> str:
+    """What a checker found: by its evidence the kind of anomaly and of the operation that shows it, else the first kind
+    of finding, or its reason. How many there are of it is chance."""
+    if not verdict.evidence:
+        findings = verdict.details.get("findings")
+        first = findings[0] if isinstance(findings, list) and findings else None
+        found = first["anomaly"] if isinstance(first, dict) and "anomaly" in first else _first(verdict.reason)
+        return f"{verdict.checker}: {alike(str(found))}"
+    evidence = verdict.evidence[0]
+    return f"{verdict.checker}: {evidence.anomaly}{_shown_by(evidence)}"
+
+
+def _first(sentence: str) -> str:
+    """The first thing that a sentence says."""
+    return sentence.partition("; ")[0]
+
+
+def _shown_by(evidence: Evidence) -> str:
+    return next((f", of {each.f}" for each in evidence.operations if each.index == evidence.culprit), "")
