@@ -19,12 +19,12 @@ TAIL = 400
 def unprivileged() -> tuple[str, ...]:
     """The beginning of a command that must not run as root: there root has another number, and owns the same files.
 
-    What it shares with other processes by System V (memory, semaphores) is gone when it ends. Nothing for a user who
-    is not root where the kernel does not allow that. Raises UsageError if it is needed and the kernel forbids it.
+    Other users get that number too, because they are root in the network namespaces of a run. The memory and semaphores
+    that the command shares by System V are gone when it ends. Nothing for a user who is not root where the kernel does
+    not allow that. Raises UsageError if it is needed and the kernel forbids it.
     """
     root = os.geteuid() == 0
-    who = ("--map-user", str(NOBODY), "--map-group", str(NOBODY)) if root else ("--map-current-user",)
-    command = ("unshare", "--user", *who, "--ipc", "--")
+    command = ("unshare", "--user", "--map-user", str(NOBODY), "--map-group", str(NOBODY), "--ipc", "--")
     try:
         done = subprocess.run([*command, "true"], capture_output=True, text=True)
         reason = done.stderr.strip().partition("\n")[0] if done.returncode else ""

@@ -1,6 +1,8 @@
 """PostgreSQL, started, asked and ended, where it is installed."""
 
 import os
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -42,3 +44,19 @@ def test_a_short_run_is_valid_and_leaves_nothing_behind(tmp_path: Path) -> None:
     ]
     assert run([*arguments, "--runs-dir", str(tmp_path)]) == 0
     assert not list(marked(f"{root()}/{os.getpid()}-"))
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("installed")
+def test_an_ordinary_user_runs_it(tmp_path: Path) -> None:
+    """Such a user is root in the namespaces of the run, and PostgreSQL refuses root."""
+    ordinary = ["unshare", "--user", "--map-user", "1000", "--map-group", "1000"] if os.geteuid() == 0 else []
+    arguments = ["run", "postgres", "--faults", "none", "--time", "1s", "--operations", "60", "--seed", "1"]
+    done = subprocess.run(
+        [*ordinary, sys.executable, "-m", "splitbrain", *arguments, "--runs-dir", str(tmp_path)],
+        env={**os.environ, "TMPDIR": str(tmp_path)},
+        capture_output=True,
+        text=True,
+    )
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert done.stdout.startswith("VALID")
