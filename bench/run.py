@@ -32,6 +32,7 @@ from .directories.directory import CAPTURE, DATA
 from .driving.driver import Played, Record, drive, event_log_of
 from .driving.driver import Progress as Progress
 from .driving.preparation import Prepared, prepare, recorded_now
+from .driving.replay_command import again
 from .driving.result import record_of, unpromised, warnings_of
 from .driving.runner import Runner, Summary
 from .exits import of_grade
@@ -212,7 +213,7 @@ def _drive(
         history = History.from_events(events.events)
         summary = replace_data(runner.summary, findings=(*runner.summary.findings, *findings))
         scripted = tuple(unit.fault for unit in summary.units)
-        faults = scripted if workload.script else _come_to(prepared.faults, summary, test)
+        faults = scripted if workload.script else _come_to(prepared.faults, summary, test, bool(interrupted))
         played = Played(history, summary, faults, world, event_log_of(world), interrupted)
         warnings = (
             *unpromised(system, prepared.deployment),
@@ -265,7 +266,7 @@ class _Analysis:
     def explain(self, seconds: float | None, *, tried: bool) -> ServerRecord | None:
         """Find out how a violation came about. Returns what is known of the servers."""
         prepared, played, verdicts = self._prepared, self._driven.played, self.judged.verdicts
-        record, world = self.result.record, played.world
+        world = played.world
         story = servers = None
         try:
             servers = world.server_record()
@@ -286,7 +287,7 @@ class _Analysis:
             self.result = replace_data(self.result, interrupted=True)
         if story is not None:
             with PRESSES.held():
-                self._keep(msgspec.structs.replace(record, story=story), self.judged)
+                self._keep(msgspec.structs.replace(self.result.record, story=story), self.judged)
         return servers
 
     def _inquire(self, seconds: float | None, tried: bool) -> tuple[Story | None, Sequence[Step]]:
@@ -296,6 +297,9 @@ class _Analysis:
         history, verdicts = self._driven.played.history, self.judged.verdicts
         inquiry = Inquiry(self._prepared, self.result.record, history, verdicts, seconds)
         story = inquiry.story(tried=tried, minimal=self._recording is not None and self._recording.minimal)
+        promise = again(self._prepared.test, self._driven.played.world.unseeded, inquiry.equal)
+        with PRESSES.held():
+            self._keep(msgspec.structs.replace(self.result.record, again=promise), self.judged)
         return story, inquiry.steps
 
     def _keep(self, record: RunRecord, judged: Verdicts) -> None:
@@ -334,10 +338,14 @@ def _stages(played: Played, workload: Workload, budget: Budget) -> Iterator[tupl
         yield Verdicts(()), "the check was interrupted; the history is complete"
 
 
-def _come_to(faults: tuple[Fault, ...], summary: Summary, test: Test) -> tuple[Fault, ...]:
-    """The plan without what was drawn for a time that the run did not last; all of it if nothing is left then."""
+def _come_to(faults: tuple[Fault, ...], summary: Summary, test: Test, interrupted: bool) -> tuple[Fault, ...]:
+    """The plan without the faults that the run did not come to; all of it if a complete run came to none."""
+    if interrupted:
+        begun = {unit.fault.unit for unit in summary.units}
+        return tuple(fault for fault in faults if fault.unit in begun)
     if test.schedule:
         return faults
     if test.world == RUNNING:  # its plan is far longer than the run, and the faults begin in their order
         return faults[: max(1, len(summary.units))]
-    return tuple(fault for fault in faults if fault.unit not in summary.left) or faults
+    reached = tuple(fault for fault in faults if fault.unit not in summary.left)
+    return reached if reached or summary.healed_at is None else faults

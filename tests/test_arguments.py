@@ -223,7 +223,7 @@ def test_objects_lists_and_mappings_stand_for_their_names(tmp_path: Path) -> Non
     plan.write_text('[{"family": "kill", "at": 100000000, "lasts": 1000000000, "on": "one"}]')
     result = splitbrain.run(sb.Test(system="raft", seed=1, faults=plan))
     assert result.test.schedule == (KILL,)
-    assert result.record.again == "replays it exactly"
+    assert result.record.again == "runs it again with the same seed"
     command = splitbrain.run(sb.Test(system="raft", seed=1, schedule=[KILL])).record.command
     assert command.startswith(
         "from splitbrain import *; run(Test(system='raft', workload='register', seed=1, schedule=(F"

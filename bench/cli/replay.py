@@ -54,7 +54,8 @@ def command(recorded: str, exact: bool, runs_dir: Path, budget: Budget) -> Outpu
             raise UsageError(what)
         click.echo(printable(f"warning: {what}"), err=True)
     label = f"replaying {before.test.system}, seed {before.test.seed}"
-    faults = read_plan(path)
+    cut_short = record is not None and record.grade == "interrupted"  # it has kept only the faults that began
+    faults = None if cut_short else read_plan(path)
     again = shlex.join(["splitbrain", "replay", shown_path(path)])
     recording = None if faults is None else Recording(faults, again)
     result = run_and_show(

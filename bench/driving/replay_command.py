@@ -84,8 +84,8 @@ def _reached(remote: Remote) -> list[str]:
     return words + (["--remote-python", remote.python] if remote.python != PYTHON else [])
 
 
-def again(test: Test, unseeded: Sequence[str] = ()) -> str:
-    """What running the command again guarantees, to follow "this": in the simulated world the very same run.
+def again(test: Test, unseeded: Sequence[str] = (), equal: bool | None = None) -> str:
+    """What running the command again guarantees, to follow "this". `equal`: whether a repeat was equal, if one ran.
 
     The command line fixes Python's hashes. A run from Python may have had others, and with them another order of sets,
     on which no bundled system depends. `unseeded` names libraries whose random numbers the seed does not control.
@@ -94,6 +94,10 @@ def again(test: Test, unseeded: Sequence[str] = ()) -> str:
         return "runs the same test again"
     if unseeded:
         return f"replays it, except for random numbers that native code draws (in {', '.join(unseeded)})"
+    if equal is None:
+        return "runs it again with the same seed"
+    if not equal:
+        return "runs it again, but a repeat differed, so the system depends on something that the seed does not decide"
     exact = test.system in SYSTEMS or not sys.flags.hash_randomization
     return "replays it exactly" if exact else "replays it, exactly if no node depends on the order of a set"
 

@@ -225,7 +225,7 @@ class Runner:
             crashes=tuple(self._crashes),
             waited=self._waited,
             started_at=self._begun,
-            left=frozenset(self._left - self._units.keys()),
+            left=frozenset({*self._left, *(unit for _, unit, _ in self._due)} - self._units.keys()),
         )
 
     def next(self, now: int) -> list[Action]:

@@ -72,6 +72,8 @@ class Inquiry:
         self._culprit: Operation | None = None
         self.steps: tuple[Step, ...] = ()
         """The steps of the observed run, once a repeat was equal to the run."""
+        self.equal: bool | None = None
+        """Whether the repeat was equal to the run; None until one has ended."""
 
     def story(self, *, tried: bool = True, minimal: bool = False) -> Story | None:
         """The steps that led to the first violation; None if nothing can be said of it.
@@ -87,7 +89,8 @@ class Inquiry:
             world, summary = observed(prepared, watch, self._wait, self._window(suspects))
         except OutOfTimeError:
             return Story(sentences=(), note="There was no time left to find out how it came about.")
-        if event_log_of(world) != self._record.event_log:
+        self.equal = event_log_of(world) == self._record.event_log
+        if not self.equal:
             return Story(
                 sentences=(),
                 note="The cause is not known, because a repeat of the run differed. `splitbrain replay` shows where.",

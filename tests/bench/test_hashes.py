@@ -51,11 +51,11 @@ def test_only_what_is_exact_is_called_so(monkeypatch: pytest.MonkeyPatch) -> Non
         hash_randomization = 1
 
     monkeypatch.setattr(sys, "flags", Flags)
-    assert again(Test(system="raft", workload="register", seed=1)) == "replays it exactly"
+    assert again(Test(system="raft", workload="register", seed=1), equal=True) == "replays it exactly"
     own = Test(system="mine:system", workload="register", seed=1, servers=3)
-    assert "exactly if no node depends on the order of a set" in again(own)
+    assert "exactly if no node depends on the order of a set" in again(own, equal=True)
     Flags.hash_randomization = 0
-    assert again(own) == "replays it exactly"
+    assert again(own, equal=True) == "replays it exactly"
 
 
 def test_the_handler_that_a_simulation_waits_for_is_found() -> None:
