@@ -4,19 +4,17 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from random import Random
-from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias
+from typing import Any, Final, Protocol, TypeAlias
 
 from ..errors import UsageError
 from ..histories.argument_errors import mistaken
 from ..histories.operation import Value
+from .cluster import RunningCluster
 from .database import Database
 from .node import ClientNode, Context, Message, Node
 
 TRANSACTIONAL: Final = ("append", "rw", "write_skew", "long_fork")
 """The workloads of a system that runs `txn` operations on lists and registers."""
-
-if TYPE_CHECKING:
-    from .running.cluster import RunningCluster
 
 Draw: TypeAlias = Callable[[Mapping[str, Any], Random], Value]
 """Draws the input of an administrative operation, given the servers that are up; None: there is nothing to do now."""
@@ -304,7 +302,7 @@ class System:
     processes: "System | None" = None
     isolation: str | Mapping[str, str] = "strict-serializable"
     adapters: Mapping[str, Database] = field(default_factory=dict)
-    cluster: "RunningCluster | None" = None
+    cluster: RunningCluster | None = None
 
     def __post_init__(self) -> None:
         """Take a single workload. Raises UsageError for a fault model or monitors that are none."""

@@ -9,6 +9,7 @@ from typing import Final, TypeVar
 from ...errors import UsageError
 from ...support.loading import resolve
 from ...support.tracebacks import line_of
+from ...systems.external.catalogue import DATABASES
 from ...systems.running.names import is_cluster
 from ...systems.system import Bug, System
 from .workload import Workload
@@ -49,16 +50,7 @@ SYSTEMS: Final[Mapping[str, str]] = {
 PROGRAMS: Final[Mapping[str, str]] = {
     "maelstrom": "splitbrain.systems.maelstrom:system",
     "maelstrom_restarts": "splitbrain.systems.maelstrom:restarting",
-    "etcd": "splitbrain.systems.external.watches.etcd:system",
-    "ovsdb": "splitbrain.systems.external.ovsdb:system",
-    "pysyncobj": "splitbrain.systems.external.pysyncobj:system",
-    "nats": "splitbrain.systems.external.watches.nats:system",
-    "redis": "splitbrain.systems.external.watches.redis:system",
-    "zookeeper": "splitbrain.systems.external.zookeeper:system",
-    "postgres": "splitbrain.systems.external.watches.postgres:system",
-    "patroni": "splitbrain.systems.external.patroni:system",
-    "rabbitmq": "splitbrain.systems.external.rabbitmq:system",
-    "galera": "splitbrain.systems.external.galera:system",
+    **{name: entry.system for name, entry in DATABASES.items()},
 }
 """Systems that are programs of others, or may be."""
 

@@ -10,8 +10,10 @@ from ...support.units import SECOND
 from ..database import Connection, Database, Program, Site
 from .commands import unprivileged
 from .declare import external
-from .etcd import CLIENTS, Etcd
-from .postgres import ISOLATION, PORT, TABLES, USER, Client, follows, primary, program, query
+from .etcd.connection import CLIENTS
+from .etcd.server import Etcd
+from .postgres.connection import ISOLATION, PORT, USER, Client, follows, primary, query
+from .postgres.server import TABLES, program
 
 REST = 8008
 LEASE: Mapping[str, Any] = {"ttl": 20, "loop_wait": 2, "retry_timeout": 3}

@@ -1,1 +1,1 @@
-"""Clusters that already run: their descriptions in URLs, cluster files and compose files, and their clients."""
+"""Clusters that already run: their descriptions in URLs, cluster files and compose files."""

@@ -15,55 +15,12 @@ import yaml
 from dotenv import dotenv_values
 
 from ...errors import UsageError
-from .clients import ALIASES, client_named
+from .clients import ALIASES, CLIENTS, client_named
 from .interpolation import interpolated
 from .settings import read_text
 
 EXTENSION: Final = "x-splitbrain"
 """The key under which a compose file may have anything that a cluster file has."""
-IMAGES: Final = {
-    "etcd": "etcd",
-    "redis": "(redis|valkey)(-sentinel|-stack|-stack-server)?",
-    "postgres": r"postgres(ql)?(-repmgr)?|postgis|pgvector|timescaledb(-ha)?|patroni|spilo-\d+",
-    "zookeeper": "(cp-)?zookeeper",
-    "nats": "nats",
-    "rabbitmq": "rabbitmq",
-    "mariadb": "mariadb(-galera)?",
-}
-LOGINS: Final[Mapping[str, Mapping[str, str]]] = {
-    "etcd": {"password": "ETCD_ROOT_PASSWORD"},
-    "redis": {
-        "password": "--requirepass REDIS_PASSWORD VALKEY_PASSWORD REDIS_MASTER_PASSWORD",
-        "sentinel_password": "REDIS_SENTINEL_PASSWORD VALKEY_SENTINEL_PASSWORD",
-    },
-    "postgres": {
-        "user": "POSTGRES_USER POSTGRESQL_USERNAME PATRONI_SUPERUSER_USERNAME",
-        "password": "POSTGRES_PASSWORD POSTGRESQL_PASSWORD PATRONI_SUPERUSER_PASSWORD PGPASSWORD_SUPERUSER",
-        "database": "POSTGRES_DB POSTGRESQL_DATABASE",
-    },
-    "nats": {"user": "--user NATS_USERNAME", "password": "--pass --auth NATS_PASSWORD NATS_TOKEN"},
-    "rabbitmq": {
-        "user": "RABBITMQ_DEFAULT_USER RABBITMQ_USERNAME",
-        "password": "RABBITMQ_DEFAULT_PASS RABBITMQ_PASSWORD",
-        "database": "RABBITMQ_DEFAULT_VHOST RABBITMQ_VHOST",
-    },
-    "mariadb": {
-        "user": "MARIADB_USER MYSQL_USER",
-        "password": "MARIADB_PASSWORD MYSQL_PASSWORD",
-        "database": "MARIADB_DATABASE MYSQL_DATABASE",
-    },
-}
-"""For each setting, the flags and variables by which the official and Bitnami's images take it."""
-PORTS: Final = {
-    "etcd": "--listen-client-urls ETCD_LISTEN_CLIENT_URLS",
-    "redis": "--port REDIS_SENTINEL_PORT_NUMBER VALKEY_SENTINEL_PORT_NUMBER REDIS_PORT_NUMBER VALKEY_PORT_NUMBER",
-    "postgres": "--port --p PGPORT POSTGRESQL_PORT_NUMBER",
-    "zookeeper": "ZOOKEEPER_CLIENT_PORT ZOO_PORT_NUMBER",
-    "nats": "--port --p NATS_CLIENT_PORT_NUMBER",
-    "rabbitmq": "RABBITMQ_NODE_PORT RABBITMQ_NODE_PORT_NUMBER",
-    "mariadb": "--port MYSQL_TCP_PORT MARIADB_PORT_NUMBER",
-}
-"""The flags and variables that end in the port for clients, if a server does not use the usual one."""
 SENTINEL_PORT: Final = 26379
 LOCAL: Final = {"": "127.0.0.1", "0.0.0.0": "127.0.0.1", "[::]": "[::1]"}
 
@@ -218,7 +175,7 @@ def _mapping(environment: Any) -> Any:
 
 def _kind(service: _Service) -> str:
     image = re.split("[:@]", service.image.rpartition("/")[2])[0]
-    return next((client for client, pattern in IMAGES.items() if re.fullmatch(pattern, image)), "")
+    return next((client for client in CLIENTS if re.fullmatch(client_named(client).images, image)), "")
 
 
 def _client(compose: _Compose, choice: str) -> str:
@@ -226,7 +183,7 @@ def _client(compose: _Compose, choice: str) -> str:
         return ALIASES.get(choice, choice)
     kinds = sorted({_kind(service) for service in compose.services.values()} - {""})
     if len(kinds) != 1:
-        problem = f"it has {' and '.join(kinds)}" if kinds else f"no image is one of {', '.join(IMAGES)}"
+        problem = f"it has {' and '.join(kinds)}" if kinds else f"no image is one of {', '.join(CLIENTS)}"
         raise UsageError(f"{problem}: add the client to the file's name, as in compose.yaml#{[*kinds, 'etcd'][0]}")
     return kinds[0]
 
@@ -256,7 +213,7 @@ def _nodes(
             ports.reverse()
         if _kind(service):
             values = values_of(name)
-            given = ",".join(values.get(each, "") for each in PORTS[client].split())
+            given = ",".join(values.get(each, "") for each in client_named(client).image_ports.split())
             ports = [*re.findall(r"(?:^|[:,])(\d+)/?(?=,|$)", given), *ports]
             if service.network_mode == "host":
                 published = {port: f"127.0.0.1:{port}" for port in ports}
@@ -316,9 +273,10 @@ def _values(service: _Service, compose: _Compose, directory: Path, variables: Ma
 
 
 def _login(client: str, values: Mapping[str, str]) -> dict[str, str]:
+    logins = client_named(client).image_logins if client in CLIENTS else {}
     login = {
         setting: values[name]
-        for setting, names in LOGINS.get(client, {}).items()
+        for setting, names in logins.items()
         for name in reversed(names.split())
         if values.get(name)
     }

@@ -12,23 +12,21 @@ import msgspec
 
 from ...errors import UsageError
 from ...support.units import SECOND, nanoseconds
+from ..cluster import Address, RunningCluster, address_of, is_secret
+from ..external.cluster_client import ClusterClient
 from ..node import ClientNode, Node
 from ..system import TRANSACTIONAL, Deployment, FaultModel, System, Tolerance, one_or_minority
-from .clients import ALIASES, CLIENTS, client_named
-from .clients.client import ClusterClient
-from .cluster import Address, RunningCluster, address_of
+from .clients import ALIASES, CLIENTS, client_named, client_of
 from .interpolation import interpolated
-from .names import is_secret, is_url, public, secrets_of
+from .names import is_url, public, secrets_of
 from .recipes import commands_of
 from .settings import COMMON, read_text, settings_of
 
 DEFAULTS: Final = {"time": 60 * SECOND, "rate": 100}
 WORKLOADS: Final = ("register", "readers", "set", "bank", "queue", *TRANSACTIONAL)
 """The workloads that touch nothing outside the run's own data. Compaction, for example, would."""
-ENCRYPTED: Final = ("rediss", "valkeys", "amqps", "etcds")
 OF_DRIVERS: Final = ("application_name", "connect_timeout", "target_session_attrs", "heartbeat", "charset")
 """Parameters that applications have in their URLs, and that a test does not need."""
-PORTS: Final = {"amqps": 5671, "sentinel": 26379}
 
 
 class _File(msgspec.Struct, kw_only=True):
@@ -47,7 +45,7 @@ class _File(msgspec.Struct, kw_only=True):
 def system_of(name: str) -> System:
     """The cluster of this URL or file as a system. Raises UsageError."""
     cluster = cluster_of(name)
-    client = cluster.new_client()
+    client = client_of(cluster)
 
     def deploy(servers: int, bug: str | None) -> Deployment:
         return Deployment(dict.fromkeys(cluster.nodes, Node), dict.fromkeys(cluster.nodes, "server"), ClientNode)
@@ -115,13 +113,13 @@ def _url(url: str) -> dict[str, Any]:
     user, _, rest = rest.rpartition("@")
     hosts, _, path = rest.partition("/")
     scheme, *extras = scheme.lower().replace("-", "+").split("+")
-    client = scheme.removesuffix("s") if scheme in ENCRYPTED else scheme
-    if ALIASES.get(client, client) not in CLIENTS:
+    client = scheme if scheme in ALIASES else scheme.removesuffix("s")
+    if client not in ALIASES or scheme not in (client, *client_named(client).tls_schemes):
         raise UsageError(f"it must begin with one of {'://, '.join(CLIENTS)}://")
     found = client_named(client)
-    port = next((PORTS[word] for word in (scheme, *extras) if word in PORTS), found.port)
+    port = next((found.scheme_ports[word] for word in (scheme, *extras) if word in found.scheme_ports), found.port)
     addresses = [str(address_of(host, port)) for host in hosts.split(",")]
-    given = {"user": user, "database": path, "tls": "on" if scheme in ENCRYPTED or "tls" in extras else ""}
+    given = {"user": user, "database": path, "tls": "on" if scheme != client or "tls" in extras else ""}
     if "master" in found.settings and not path.isdecimal():
         given["master"], _, given["database"] = path.partition("/")
     given |= dict(pair.partition("=")[::2] for pair in query.split("&") if pair)

@@ -5,6 +5,7 @@ from typing import Final
 from urllib.parse import unquote
 
 from ...errors import UsageError
+from ..cluster import is_secret
 
 _FILE: Final = re.compile(r"[^:]*\.(toml|ya?ml)(#[\w-]+)?")
 _URL: Final = re.compile(r"(?P<scheme>[^/]*)://(?:(?P<login>(?:(?!\?\w+=).)*)@)?(?P<rest>.*)", re.DOTALL)
@@ -45,8 +46,3 @@ def public(name: str) -> str:
 def secrets_of(name: str) -> dict[str, str]:
     """The passwords that `public` has taken out of this URL."""
     return _TAKEN.get(name, {})
-
-
-def is_secret(setting: str) -> bool:
-    """Whether the value of a setting must never be stored or shown."""
-    return setting.endswith("password")

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from ...errors import UsageError
-from .clients.client import ClusterClient
+from ..external.cluster_client import ClusterClient
 
 COMMON: Final = {
     "user": "name of the user",

@@ -7,9 +7,9 @@ from pathlib import Path
 import msgspec
 
 from ....errors import UsageError
-from ....systems.running.cluster import RunningCluster
+from ....systems.cluster import RunningCluster, is_secret
+from ....systems.running.clients import client_of
 from ....systems.running.description import cluster_of
-from ....systems.running.names import is_secret
 from ....systems.running.settings import settings_of
 from .guardian import Guardian
 from .ledger import Ledger
@@ -31,7 +31,7 @@ def restore(ledger: Ledger, say: Callable[[str], None]) -> bool:
         return not left
     done = [f"ran {shown(step.undo)}" for step in steps if step not in ledger.steps()]
     if not problems:
-        client = run.cluster.new_client()
+        client = client_of(run.cluster)
         verb = "removed" if client.removes else "the client cannot remove"
         done.append(f"{verb} the run's data ({client.data.format(prefix=run.prefix)})")
     for line in (*done, *problems):
@@ -45,6 +45,6 @@ def _secrets(cluster: RunningCluster) -> dict[str, str]:
         if "://" not in cluster.source and (now := cluster_of(cluster.source)).nodes.items() <= cluster.nodes.items():
             return now.secrets
     with suppress(UsageError):
-        settings = settings_of(cluster.new_client(), cluster.settings, Path(cluster.directory))
+        settings = settings_of(client_of(cluster), cluster.settings, Path(cluster.directory))
         return {name: value for name, value in settings.items() if is_secret(name)}
     return {}

@@ -16,8 +16,8 @@ from ....nemesis.fault import Effect, Fault, Moment, Trigger, Unit
 from ....nemesis.resolve import resolve
 from ....reports.record import Grade
 from ....support.units import SECOND
+from ....systems.cluster import RunningCluster
 from ....systems.random_streams import stream
-from ....systems.running.cluster import RunningCluster
 from ....systems.system import FaultModel
 from ...definition.probe import Probe
 from ...definition.test import Test

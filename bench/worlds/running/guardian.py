@@ -21,6 +21,7 @@ from typing import Final, Literal, TypeAlias
 import msgspec
 
 from ....systems.database import Site
+from ....systems.running.clients import client_of, sites_of
 from .ledger import Ledger, Step
 from .observers import reason_of
 from .shell import Result, execute, shown
@@ -150,8 +151,8 @@ class Guardian:
 
     def _remove_data(self, disturbed: bool) -> tuple[str, ...]:
         """A server that is away may still carry out a write when it returns, so that counts as a problem."""
-        client = self._cluster.new_client()
-        sites = self._cluster.sites(self._run.prefix, ANSWER, {}, self._ledger.keys())
+        client = client_of(self._cluster)
+        sites = sites_of(self._cluster, self._run.prefix, ANSWER, {}, self._ledger.keys())
 
         def wait_for(site: Site) -> str:
             def look() -> None:

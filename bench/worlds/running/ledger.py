@@ -17,7 +17,7 @@ from typing import Final
 
 import msgspec
 
-from ....systems.running.cluster import RunningCluster
+from ....systems.cluster import RunningCluster
 
 TARGETING: Final = (
     *("PATH", "PYTHONPATH", "DOCKER_HOST", "DOCKER_CONTEXT"),

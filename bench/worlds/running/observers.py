@@ -14,7 +14,7 @@ from ....histories.event import Invocation
 from ....histories.operation import Outcome
 from ....support.units import MILLISECOND, SECOND
 from ....systems.database import Site
-from ....systems.running.clients.client import LEADER, ClusterClient, Status
+from ....systems.external.cluster_client import LEADER, ClusterClient, Status
 
 LOOK: Final = 0.1
 """Seconds between two questions to a server."""

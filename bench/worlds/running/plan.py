@@ -10,8 +10,8 @@ from ....nemesis.fault import Fault, Trigger
 from ....nemesis.partitions import SHAPES
 from ....nemesis.selection import NONE, SWARM
 from ....support.units import SECOND
+from ....systems.cluster import RunningCluster
 from ....systems.random_streams import stream
-from ....systems.running.cluster import RunningCluster
 from ....systems.running.recipes import UNDO, names_link
 from ...definition.test import Test
 

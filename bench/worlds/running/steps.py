@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime
 
 from ....nemesis.fault import Unit
-from ....systems.running.cluster import RunningCluster
+from ....systems.cluster import RunningCluster
 from ....systems.running.recipes import UNDO, filled, names_link
 from ...definition.probe import Probe
 from ...definition.test import Test

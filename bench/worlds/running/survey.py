@@ -11,9 +11,10 @@ from typing import Final, TypeVar
 import msgspec
 
 from ....errors import UsageError
+from ....systems.cluster import Address, RunningCluster, address_of
 from ....systems.database import Refused, Site, Unknown, dial
-from ....systems.running.clients.client import LEADER, ClusterClient, Status
-from ....systems.running.cluster import Address, RunningCluster, address_of
+from ....systems.external.cluster_client import LEADER, ClusterClient, Status
+from ....systems.running.clients import sites_of
 from .ledger import abandoned
 from .observers import reason_of
 
@@ -37,7 +38,7 @@ def survey(cluster: RunningCluster, client: ClusterClient, prefix: str, problems
     """Raises UsageError with the given problems and those of the servers, if there are any."""
     leftovers = _leftovers(cluster)
     statuses = _statuses(cluster, client, prefix, problems, leftovers)
-    found = _at_once(lambda site: _announced(client, site), cluster.sites(prefix, PATIENCE, {}))
+    found = _at_once(lambda site: _announced(client, site), sites_of(cluster, prefix, PATIENCE, {}))
     others = sorted({address for some in found for address in some} - {*cluster.nodes.values()}, key=str)
     errors = dict(zip(others, _at_once(_unreachable, others), strict=True))
     warnings = [*cluster.notes, *leftovers]
@@ -84,7 +85,7 @@ def _statuses(
                     return explained(cluster, error)
             time.sleep(0.5)
 
-    found = dict(zip(cluster.nodes, _at_once(look, cluster.sites(prefix, PATIENCE, {})), strict=True))
+    found = dict(zip(cluster.nodes, _at_once(look, sites_of(cluster, prefix, PATIENCE, {})), strict=True))
     by_reason: dict[str, list[str]] = {}
     for name, status in found.items():
         if isinstance(status, str):

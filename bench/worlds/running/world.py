@@ -24,6 +24,7 @@ from ....reports.words import printable
 from ....support.interrupts import PRESSES
 from ....support.units import SECOND
 from ....systems.database import Connection, Site
+from ....systems.running.clients import client_of, sites_of
 from ....systems.running.names import secrets_of
 from ....systems.system import System
 from ...definition.test import Test
@@ -61,7 +62,7 @@ class RunningWorld(BaseWorld[Any]):
     def __init__(self, test: Test, system: System, logs: Path | None, say: Callable[[str], None]) -> None:
         assert system.cluster is not None
         self._test, self._system, self._cluster, self._logs = test, system, system.cluster, logs
-        self._client = self._cluster.new_client()
+        self._client = client_of(self._cluster)
         self._ledger = Ledger(f"splitbrain_{secrets.token_hex(6)}")
         self._prefix = self._cluster.settings.get("prefix", "") + self._ledger.name
         self._data = self._client.data.format(prefix=self._prefix)
@@ -70,7 +71,7 @@ class RunningWorld(BaseWorld[Any]):
         for warning in self._notes:
             say(f"warning: {warning}")
         options = {name: values[0] for name, values in system.options.items()} | dict(test.options)
-        self._sites = self._survey.cluster.sites(self._prefix, test.timeout / SECOND, options)
+        self._sites = sites_of(self._survey.cluster, self._prefix, test.timeout / SECOND, options)
         self._contacts = [site for site in self._sites if site.name in self._client.contacts(self._survey.statuses)]
         self._clock = MonotonicClock(time.monotonic_ns())
         self._recorder = Recorder(self._clock)

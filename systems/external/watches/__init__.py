@@ -1,1 +1,1 @@
-"""Adapters for the workload `watch`: the change streams of etcd, NATS, Redis and PostgreSQL."""
+"""The part of the workload `watch` that all databases share. Each has its own part in its `watch.py`."""

@@ -4,7 +4,7 @@ from splitbrain import Invocation
 from splitbrain.bench.worlds.running.observers import WINDOW, Observers
 from splitbrain.histories.operation import Outcome
 from splitbrain.support.units import MILLISECOND, SECOND
-from splitbrain.systems.running.clients.client import Status
+from splitbrain.systems.external.cluster_client import Status
 
 
 class Watched:

@@ -15,7 +15,7 @@ from splitbrain.bench.run import Progress
 from splitbrain.bench.worlds.databases.programs import find
 from splitbrain.bench.worlds.ssh.ssh import connect
 from splitbrain.support.units import SECOND
-from splitbrain.systems.external.etcd import Etcd
+from splitbrain.systems.external.etcd.server import Etcd
 
 pytestmark = pytest.mark.slow
 ALIASES = Remote(hosts=("db1", "db2", "db3"), python=sys.executable)

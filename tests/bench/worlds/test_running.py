@@ -20,7 +20,9 @@ from splitbrain.bench.worlds.databases.programs import find
 from splitbrain.bench.worlds.running.ledger import abandoned
 from splitbrain.reports.record import RunRecord
 from splitbrain.systems.database import Refused, Unknown
-from splitbrain.systems.external.etcd import Etcd, Gateway
+from splitbrain.systems.external.etcd.connection import Gateway
+from splitbrain.systems.external.etcd.server import Etcd
+from splitbrain.systems.running.clients import sites_of
 from splitbrain.systems.running.description import cluster_of
 
 pytestmark = pytest.mark.slow
@@ -30,7 +32,7 @@ LATEST = Path("runs/latest")
 def all_keys(made: Project, *, write: bool = False) -> object:
     """Every key with its value and revisions; None unless all members serve."""
     try:
-        for site in cluster_of(str(made.directory / "cluster.toml")).sites("", 2.0, {}):
+        for site in sites_of(cluster_of(str(made.directory / "cluster.toml")), "", 2.0, {}):
             with closing(Gateway(site)) as gateway:
                 if write:
                     gateway.invoke(Invocation(operation=0, process=0, f="write", key="x", input=42, time=0))
@@ -228,7 +230,7 @@ def test_clean_restores_the_cluster_if_both_are_killed(team: Project, monkeypatc
 
 OWN = """
 import base64, dataclasses
-from splitbrain.systems.external.etcd import Gateway
+from splitbrain.systems.external.etcd.connection import Gateway
 
 class Store:
     def connect(self, site):

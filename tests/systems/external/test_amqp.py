@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from splitbrain.systems.external import amqp
-from splitbrain.systems.external.amqp import Channel, Closed
+from splitbrain.systems.external.rabbitmq import wire as amqp
+from splitbrain.systems.external.rabbitmq.wire import Channel, Closed
 
 
 def method(name: tuple[int, int], arguments: bytes = b"") -> bytes:

@@ -13,7 +13,8 @@ import pytest
 
 from splitbrain import Invocation, Site
 from splitbrain.systems.database import Refused, Unknown
-from splitbrain.systems.external.etcd import Etcd, Gateway
+from splitbrain.systems.external.etcd.connection import Gateway
+from splitbrain.systems.external.etcd.server import Etcd
 
 WRITE = Invocation(operation=1, process=0, f="write", key="x", input=7, time=0)
 Answers = Mapping[str, object]

@@ -6,9 +6,9 @@ import pytest
 
 from splitbrain import Invocation, Site
 from splitbrain.systems.database import Refused, Unknown
-from splitbrain.systems.external import galera
-from splitbrain.systems.external.galera import Client
-from splitbrain.systems.external.mysqlwire import Failed, QueryResult
+from splitbrain.systems.external.galera import connection as galera
+from splitbrain.systems.external.galera.connection import Client
+from splitbrain.systems.external.galera.wire import Failed, QueryResult
 
 Found = QueryResult | Failed
 

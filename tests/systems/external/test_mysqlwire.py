@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from splitbrain.systems.database import Unknown
-from splitbrain.systems.external.mysqlwire import Failed, Session
+from splitbrain.systems.external.galera.wire import Failed, Session
 
 
 def packets(*bodies: bytes) -> bytes:

@@ -10,7 +10,7 @@ from canned import Canned
 
 from splitbrain import Invocation
 from splitbrain.systems.database import Refused, Unknown
-from splitbrain.systems.external.nats import CLIENTS, Session
+from splitbrain.systems.external.nats.connection import CLIENTS, Session
 
 
 def message(number: int, **said: object) -> str:

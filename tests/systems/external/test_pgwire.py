@@ -8,8 +8,8 @@ import pytest
 
 from splitbrain.histories.event import Invocation
 from splitbrain.systems.database import Refused, Unknown
-from splitbrain.systems.external.pgwire import Failed, Session
-from splitbrain.systems.external.postgres import Client
+from splitbrain.systems.external.postgres.connection import Client
+from splitbrain.systems.external.postgres.wire import Failed, Session
 
 
 def message(kind: bytes, body: bytes) -> bytes:

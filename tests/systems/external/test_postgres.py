@@ -12,7 +12,7 @@ from splitbrain.bench.worlds.databases.programs import find
 from splitbrain.bench.worlds.machine.workspace import marked
 from splitbrain.errors import UsageError
 from splitbrain.systems.external.commands import unprivileged
-from splitbrain.systems.external.postgres import Postgres
+from splitbrain.systems.external.postgres.server import Postgres
 from splitbrain.systems.temporary import root
 
 

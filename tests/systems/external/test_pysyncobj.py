@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 pytest.importorskip("pysyncobj")
-from splitbrain.systems.external.pysyncobj_server import Store, member
+from splitbrain.systems.external.pysyncobj.program import Store, member
 
 pytestmark = pytest.mark.filterwarnings("ignore::ResourceWarning")  # PySyncObj leaves files to the collector
 

@@ -11,7 +11,8 @@ from canned import Canned
 from splitbrain import Invocation, Test, UsageError, run
 from splitbrain.bench.worlds.databases.programs import find
 from splitbrain.systems.database import Refused, Unknown
-from splitbrain.systems.external.redis import Client, Redis, _id
+from splitbrain.systems.external.redis.connection import Client
+from splitbrain.systems.external.redis.server import Redis, _id
 
 Make = Callable[..., tuple[Client, Canned]]
 SECOND = 1_000_000_000

@@ -10,7 +10,8 @@ from canned import Canned
 
 from splitbrain import Invocation, Test, UsageError, run
 from splitbrain.bench.worlds.databases.programs import find
-from splitbrain.systems.external.zookeeper import Client, ZooKeeper
+from splitbrain.systems.external.zookeeper.connection import Client
+from splitbrain.systems.external.zookeeper.server import ZooKeeper
 
 Make = Callable[..., tuple[Client, Canned]]
 SECOND = 1_000_000_000

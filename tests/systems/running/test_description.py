@@ -9,7 +9,8 @@ from splitbrain import Test, UsageError
 from splitbrain.bench.cli.main import run
 from splitbrain.bench.driving.preparation import plan_of
 from splitbrain.bench.driving.replay_command import command
-from splitbrain.systems.running.cluster import RunningCluster
+from splitbrain.systems.cluster import RunningCluster
+from splitbrain.systems.running.clients import sites_of
 from splitbrain.systems.running.description import cluster_of, system_of
 
 NODES = '[nodes]\na = "127.0.0.1:1"\nb = "127.0.0.1:2"\n'
@@ -45,7 +46,7 @@ def test_a_test_has_the_url_without_its_password(url: str, nodes: str, settings:
     cluster = cluster_of(test.system)
     assert " ".join(cluster.nodes) == nodes
     assert settings.items() <= cluster.settings.items()
-    assert "xyzzy" not in f"{test!r} {command(test)} {cluster!r} {cluster.sites('p', 1, {})}"
+    assert "xyzzy" not in f"{test!r} {command(test)} {cluster!r} {sites_of(cluster, 'p', 1, {})}"
 
 
 @pytest.mark.parametrize(

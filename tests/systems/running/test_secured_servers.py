@@ -17,11 +17,16 @@ from splitbrain import Invocation, Site, Test, UsageError, Value, run
 from splitbrain.bench.worlds.databases.programs import find
 from splitbrain.bench.worlds.machine.server_processes import Processes
 from splitbrain.systems.database import Refused, Unknown, programs_of
-from splitbrain.systems.external import etcd, galera, nats, postgres, rabbitmq, zookeeper
-from splitbrain.systems.external.amqp import Closed
 from splitbrain.systems.external.commands import unprivileged
-from splitbrain.systems.external.resp import Link
-from splitbrain.systems.running.clients import client_named
+from splitbrain.systems.external.etcd import connection as etcd
+from splitbrain.systems.external.galera import connection as galera
+from splitbrain.systems.external.nats import connection as nats
+from splitbrain.systems.external.postgres import connection as postgres
+from splitbrain.systems.external.rabbitmq import connection as rabbitmq
+from splitbrain.systems.external.rabbitmq.wire import Closed
+from splitbrain.systems.external.redis.wire import Link
+from splitbrain.systems.external.zookeeper import connection as zookeeper
+from splitbrain.systems.running.clients import client_named, sites_of
 from splitbrain.systems.running.description import cluster_of
 
 pytestmark = pytest.mark.slow
@@ -161,7 +166,7 @@ def invoke(kind: str, site: Site, f: str, value: Value = None) -> Value:
 def test_a_run_leaves_neither_data_nor_the_password(kind: str, process: Processes) -> None:
     server = SERVERS[kind]
     url = server.url.format(f"{quote(PASSWORD, safe='')}@{HOST}:{PORT}") + "?ca=cert&cert=cert&key=key"
-    (team,) = cluster_of(url).sites("team", 30.0, {})
+    (team,) = sites_of(cluster_of(url), "team", 30.0, {})
 
     def is_set_up() -> bool:
         if process.ended is not None and "tls-port" in Path("log").read_text():

@@ -1,0 +1,60 @@
+"""The client for an etcd cluster that already runs."""
+
+from collections.abc import Sequence
+from contextlib import closing
+from urllib.parse import urlsplit
+
+from ...database import Site, Unknown
+from ..cluster_client import LEADER, ClusterClient, Status, Statuses
+from . import unwatched
+from .connection import CLIENTS, Gateway
+
+
+class EtcdClient(ClusterClient):
+    system = unwatched
+    options = ("reads",)
+    port = CLIENTS
+    tls_schemes = ("etcds",)
+    settings = {"prefix": "text before the run's own prefix, for a user who may write only certain keys"}
+    variables = {
+        "user": "ETCDCTL_USER",
+        "password": "ETCDCTL_PASSWORD",
+        "ca": "ETCDCTL_CACERT",
+        "cert": "ETCDCTL_CERT",
+        "key": "ETCDCTL_KEY",
+    }
+    images = "etcd"
+    image_logins = {"password": "ETCD_ROOT_PASSWORD"}
+    image_ports = "--listen-client-urls ETCD_LISTEN_CLIENT_URLS"
+
+    def watch(self, site: Site) -> Statuses:
+        with closing(Gateway(site, log_in=False)) as gateway:
+            while True:
+                try:
+                    status = gateway.status()
+                except Unknown as error:
+                    if not str(error).startswith("etcdserver:"):
+                        raise
+                    gateway.log_in()  # newer versions need a token for the status, and tokens expire
+                    status = gateway.status()
+                leader, header = status.get("leader", "0"), status["header"]
+                role = LEADER if leader == header["member_id"] else "follower"
+                yield Status(role, header["revision"], "had no leader" if leader == "0" else "")
+
+    def announced(self, site: Site) -> Sequence[str]:
+        with closing(Gateway(site)) as gateway:
+            members = gateway.ask("cluster/member/list", {})["members"]
+        return [urlsplit(url).netloc for member in members for url in member.get("clientURLs", ())]
+
+    def set_up(self, site: Site) -> None:
+        self.remove(site)  # the prefix is new, so this only checks the permission to write
+
+    def differences(self, sites: Sequence[Site]) -> str:
+        return self.database.differences(sites)
+
+    def remove(self, site: Site) -> None:
+        with closing(Gateway(site)) as gateway:
+            gateway.remove()
+
+
+CLIENT = EtcdClient()

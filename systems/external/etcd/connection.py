@@ -1,0 +1,138 @@
+"""Carries out operations on a server of etcd."""
+
+import base64
+import http.client
+import json
+import socket
+import zlib
+from collections.abc import Iterable
+from contextlib import suppress
+from typing import Any
+
+from ....histories.event import Invocation
+from ....histories.operation import Value
+from ...database import Refused, Site, Unknown, closed_on_error
+
+CLIENTS = 2379
+ELEMENTS = "element/"
+"""The beginning of the keys that are elements of the set."""
+NOT_DONE = ("etcdserver: too many requests", "etcdserver: no leader", "etcdserver: not capable")
+"""What etcd says when it has not proposed an operation at all. After anything else nobody knows: a server that stops
+says so of operations that it has proposed, too."""
+
+
+class Gateway:
+    """A connection to one member. With `log_in`, it logs in at once if the site has a user."""
+
+    def __init__(self, site: Site, *, log_in: bool = True) -> None:
+        self._settings = site.settings
+        self._prefix = site.prefix and f"{site.prefix}/"
+        self._headers: dict[str, str] = {}
+        self._serializable = site.options.get("reads") == "serializable"
+        self._guarded = site.options.get("adds") == "guarded"
+        self._http = http.client.HTTPConnection(site.address, CLIENTS)
+        self._http.auto_open = 0  # a connection that it made by itself would have another port, and no TLS
+        self._http.sock = self._end = site.connect(CLIENTS)
+        if log_in:
+            with closed_on_error(self):
+                self.log_in()
+
+    def log_in(self) -> None:
+        """Get a token for the user, if there is one. That takes a majority of the members."""
+        if "user" in self._settings:
+            user = {"name": self._settings["user"], "password": self._settings.get("password", "")}
+            self._headers = {"Authorization": self.ask("auth/authenticate", user)["token"]}
+
+    def close(self) -> None:
+        with suppress(OSError):  # it has ended already
+            self._end.shutdown(socket.SHUT_RDWR)  # or `close` would wait for a thread that reads
+        self._http.close()
+
+    def status(self) -> dict[str, Any]:
+        """What the member knows of itself."""
+        return self.ask("maintenance/status", {})
+
+    def hash(self, revision: int) -> int:
+        """A hash of the run's keys at that revision. Not every version of etcd computes one."""
+        everything = {**_under(self._prefix), "revision": revision, "serializable": True}
+        rows = self.ask("kv/range", everything).get("kvs", ())
+        return zlib.crc32(json.dumps(rows, sort_keys=True).encode())
+
+    def remove(self) -> None:
+        """Delete the keys under the run's prefix."""
+        if self._prefix:
+            self.ask("kv/deleterange", _under(self._prefix))
+
+    def invoke(self, op: Invocation) -> Value:
+        key = f"{self._prefix}{op.key}"
+        match op.f, op.input:
+            case "read", _ if op.key is None:
+                return self._elements()
+            case "read", _:
+                return self._read(key)
+            case "write", value:
+                self.ask("kv/put", {"key": encoded(key), "value": encoded(json.dumps(value))})
+                return None
+            case "cas", (old, new):
+                return self._compare_and_set(key, old, new)
+            case "add", element:
+                key = f"{self._prefix}{ELEMENTS}{element:012}"
+                self._add({"key": encoded(key), "value": encoded(str(element))})
+                return None
+            case _:
+                raise Refused(f"etcd does not know {op.f}")
+
+    def ask(self, method: str, body: dict[str, Any]) -> dict[str, Any]:
+        """Call a method of the API. Raises Refused, Unknown or OSError if it fails."""
+        try:
+            self._http.request("POST", f"/v3/{method}", json.dumps(body), self._headers)
+            response = self._http.getresponse()
+            data = response.read()
+        except (http.client.HTTPException, ValueError) as error:
+            raise Unknown(f"{type(error).__name__}: {error}") from None
+        try:
+            answer: dict[str, Any] = json.loads(data)
+        except ValueError:
+            raise Unknown(f"HTTP {response.status}: {data[:200].decode(errors='replace').strip()}") from None
+        if response.status != 200:
+            problem = str(answer.get("message") or answer.get("error") or response.status)
+            raise (Refused if problem.startswith(NOT_DONE) else Unknown)(problem)
+        return answer
+
+    def _read(self, key: str) -> Value:
+        answer = self.ask("kv/range", {"key": encoded(key), "serializable": self._serializable})
+        return next((json.loads(value) for value in _values(answer)), None)
+
+    def _add(self, put: dict[str, str]) -> None:
+        """A guarded put first compares every element, so that members take long to apply it, as under heavy load."""
+        unleased = {**_under(self._prefix + ELEMENTS), "target": "LEASE", "result": "EQUAL", "lease": 0}
+        if not self._guarded:
+            self.ask("kv/put", put)
+        elif not self.ask("kv/txn", {"compare": [unleased], "success": [{"requestPut": put}]}).get("succeeded"):
+            raise Refused("an element has a lease")
+
+    def _elements(self) -> Value:
+        ends = _under(self._prefix + ELEMENTS)
+        answer = self.ask("kv/range", {**ends, "serializable": self._serializable})
+        return tuple(int(value) for value in _values(answer))
+
+    def _compare_and_set(self, key: str, old: Value, new: Value) -> bool:
+        absent = {"target": "VERSION", "version": "0"}
+        equal = {"target": "VALUE", "value": encoded(json.dumps(old))}
+        compare = {"key": encoded(key), "result": "EQUAL", **(absent if old is None else equal)}
+        put = {"requestPut": {"key": encoded(key), "value": encoded(json.dumps(new))}}
+        return bool(self.ask("kv/txn", {"compare": [compare], "success": [put]}).get("succeeded", False))
+
+
+def _under(prefix: str) -> dict[str, str]:
+    """The range of the keys with a prefix that ends in a slash; of all keys if it is empty."""
+    first, after = (prefix, prefix[:-1] + "0") if prefix else ("\0", "\0")
+    return {"key": encoded(first), "range_end": encoded(after)}
+
+
+def encoded(text: str) -> str:
+    return base64.b64encode(text.encode()).decode()
+
+
+def _values(answer: dict[str, Any]) -> Iterable[str]:
+    return (base64.b64decode(row["value"]).decode() for row in answer.get("kvs", ()))

@@ -1,0 +1,61 @@
+"""Watches of etcd, through its JSON gateway."""
+
+import base64
+import http.client
+import json
+import socket
+from collections.abc import Iterator
+from contextlib import suppress
+
+from ....histories.operation import Value
+from ...database import Connection, Refused, Site, Unknown
+from ..watches.watcher import Change, Watcher
+from .connection import Gateway, encoded
+from .server import Etcd
+
+
+class WatchedEtcd(Etcd):
+    def connect(self, site: Site) -> Connection:
+        return Watcher(lambda: Keys(site))
+
+
+class Keys(Gateway):
+    """All keys of a member, as a `Feed`."""
+
+    def change(self, key: str, value: Value) -> int | None:
+        if value is None:
+            answer = self.ask("kv/deleterange", {"key": encoded(key)})
+            return int(answer["header"]["revision"]) if answer.get("deleted") else None
+        answer = self.ask("kv/put", {"key": encoded(key), "value": encoded(json.dumps(value))})
+        return int(answer["header"]["revision"])
+
+    def compact(self, revision: int) -> None:
+        self.ask("kv/compaction", {"revision": revision})
+
+    def changes(self, start: int) -> Iterator[Change | int]:
+        request = {"key": encoded("\0"), "range_end": encoded("\0"), "start_revision": start}
+        try:
+            self._http.request("POST", "/v3/watch", json.dumps({"create_request": request}))
+            with self._http.getresponse() as response:
+                for line in response:
+                    yield from _changes(line)
+        except (http.client.HTTPException, ValueError) as error:
+            raise Unknown(f"{type(error).__name__}: {error}") from None
+
+    def close(self) -> None:
+        """Close the socket only. The thread that reads a response must close that itself."""
+        with suppress(OSError):
+            self._end.shutdown(socket.SHUT_RDWR)
+        self._end.close()
+
+
+def _changes(line: bytes) -> Iterator[Change | int]:
+    result = json.loads(line).get("result", {"canceled": True})
+    for event in result.get("events", ()):
+        row = event["kv"]
+        value = None if event.get("type") == "DELETE" else json.loads(base64.b64decode(row["value"]))
+        yield int(row["mod_revision"]), base64.b64decode(row["key"]).decode(), value
+    if "compact_revision" in result:
+        yield int(result["compact_revision"])
+    if result.get("canceled"):
+        raise Refused(line.decode(errors="replace").strip())

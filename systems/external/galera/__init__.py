@@ -1,0 +1,34 @@
+"""MariaDB Galera Cluster: every node takes writes, which are certified everywhere before they are committed."""
+
+from ....support.units import SECOND
+from ...system import TRANSACTIONAL, Tolerance, one_or_minority
+from ..declare import external
+from .connection import ISOLATION
+from .server import FLUSH, Galera
+
+LEVELS = {"repeatable_read": "read-committed", "snapshot": "snapshot-isolation", "read_committed": "read-committed"}
+"""The isolation level of each setting. At InnoDB's repeatable read an update sees rows that are newer than the
+snapshot, unless `innodb_snapshot_isolation` is on."""
+
+
+system = external(
+    "galera",
+    "relational database, every node takes writes (MariaDB Galera Cluster)",
+    Galera(),
+    note="a majority of the last primary component must stay up and connected: after kills amid partitions nodes may "
+    "need pc.bootstrap by hand; with wsrep_sync_wait=0 reads may be stale, as Galera documents; transfers that do not "
+    "lock what they read lose updates, and with innodb_flush_log_at_trx_commit=0 a crash of all nodes loses "
+    "transactions",
+    tolerance=Tolerance(pause=one_or_minority, cut=True),
+    workloads=("register", "bank", "set", *TRANSACTIONAL),
+    isolation=LEVELS,
+    options={
+        "wsrep_sync_wait": ("7", "0"),
+        "transfer": ("locking", "plain"),
+        FLUSH: ("1", "0"),
+        "isolation": tuple(ISOLATION),
+    },
+    tempo=6.0,
+    liveness=60 * SECOND,
+    defaults={"timeout": 5 * SECOND},
+)

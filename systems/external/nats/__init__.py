@@ -1,0 +1,19 @@
+"""NATS JetStream: a key-value bucket with three replicas, asked in the text protocol of NATS."""
+
+from ..declare import external
+from ..watches.watcher import with_watches
+from .server import Nats
+from .watch import WatchedNats
+
+unwatched = external(
+    "nats",
+    "NATS JetStream: a key-value bucket on Raft",
+    Nats(),
+    note="a majority of servers must be up and connected; direct reads are answered by any replica, and may be stale; "
+    "without sync=always a power failure loses acknowledged writes",
+    workloads=("register", "set"),
+    options={"reads": ("leader", "direct"), "sync": ("default", "always")},
+    defaults={"rate": 200},
+)
+"""The system without the workload `watch`, which a running cluster must not get."""
+system = with_watches(unwatched, WatchedNats())

@@ -1,0 +1,27 @@
+"""PostgreSQL: a single server, which is killed and started again."""
+
+from ...system import TRANSACTIONAL
+from ..declare import external
+from ..watches.watcher import with_watches
+from .connection import ISOLATION
+from .server import Postgres
+from .watch import WatchedPostgres
+
+LEVELS = {"serializable": "serializable", "repeatable_read": "snapshot-isolation", "read_committed": "read-committed"}
+"""The isolation level that PostgreSQL documents for each setting."""
+
+
+unwatched = external(
+    "postgres",
+    "relational database, a single server (PostgreSQL 13 to 18)",
+    Postgres(),
+    note="one server, down while it restarts; without synchronous commit the last transactions may be lost, and weaker "
+    "isolation than serializable allows anomalies, as PostgreSQL documents",
+    workloads=("register", "bank", "set", *TRANSACTIONAL),
+    isolation=LEVELS,
+    options={"synchronous_commit": ("on", "off"), "isolation": tuple(ISOLATION)},
+    tempo=1.0,
+    servers=1,
+)
+"""The system without the workload `watch`, which a running cluster must not get."""
+system = with_watches(unwatched, WatchedPostgres())

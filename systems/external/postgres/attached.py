@@ -1,0 +1,64 @@
+"""The client for PostgreSQL servers that already run. Operations go to the primary."""
+
+from contextlib import closing
+from dataclasses import replace
+from typing import Final
+
+from ...database import Connection, Site, Unknown
+from ..cluster_client import LEADER, ClusterClient, Status, Statuses, primaries
+from . import unwatched
+from .connection import PORT, Client, follows, primary, query, session
+from .server import TABLES
+from .wire import Failed
+
+STATUS: Final = "select pg_is_in_recovery(), case when pg_is_in_recovery() then pg_last_wal_receive_lsn() end"
+LIMITS: Final = "a failover to an asynchronous replica may lose the last transactions, as PostgreSQL documents"
+
+
+class PostgresClient(ClusterClient):
+    system = replace(unwatched, fault_model=replace(unwatched.fault_model, note=LIMITS))
+    port = PORT
+    data = "schema {prefix}"
+    options = ("isolation",)
+    settings = {"database": "database in which the run creates its schema [default: the user's name]"}
+    variables = {
+        "user": "PGUSER",
+        "password": "PGPASSWORD",
+        "database": "PGDATABASE",
+        "tls": "PGSSLMODE",
+        "ca": "PGSSLROOTCERT",
+        "cert": "PGSSLCERT",
+        "key": "PGSSLKEY",
+    }
+    negotiates_tls = True
+    images = r"postgres(ql)?(-repmgr)?|postgis|pgvector|timescaledb(-ha)?|patroni|spilo-\d+"
+    image_logins = {
+        "user": "POSTGRES_USER POSTGRESQL_USERNAME PATRONI_SUPERUSER_USERNAME",
+        "password": "POSTGRES_PASSWORD POSTGRESQL_PASSWORD PATRONI_SUPERUSER_PASSWORD PGPASSWORD_SUPERUSER",
+        "database": "POSTGRES_DB POSTGRESQL_DATABASE",
+    }
+    image_ports = "--port --p PGPORT POSTGRESQL_PORT_NUMBER"
+
+    def watch(self, site: Site) -> Statuses:
+        with closing(session(site)) as opened:
+            while True:
+                try:
+                    replica, position = opened.ask(STATUS).rows[0]
+                except Failed as error:
+                    raise Unknown(str(error)) from None
+                yield Status("replica" if replica == "t" else LEADER, position)
+
+    def set_up(self, site: Site) -> None:
+        tables = TABLES.format(schema=site.prefix)
+        query(primary(site), f"create schema {site.prefix}; {tables}")
+
+    def connect(self, site: Site) -> Connection:
+        return Client(primary(site))
+
+    def remove(self, site: Site) -> None:
+        """Drop the schema at every primary, because a promoted replica may run beside the old one."""
+        for each in primaries(site, lambda each: not follows(each)):
+            query(each, f"drop schema if exists {site.prefix} cascade")
+
+
+CLIENT = PostgresClient()

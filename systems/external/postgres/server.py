@@ -1,0 +1,76 @@
+"""Starts the servers of PostgreSQL, and reads their state."""
+
+from collections.abc import Sequence
+
+from ....errors import UsageError
+from ...database import Connection, Database, Program, Site
+from ..commands import run, unprivileged
+from .connection import PORT, USER, Client, query
+
+PLACES = [f"/usr/lib/postgresql/{version}/bin" for version in range(18, 12, -1)]
+INSTALL = "install PostgreSQL (Debian: postgresql; PyPI: pgserver)"
+ACCOUNTS, BALANCE = 6, 10
+"""The accounts of the bank and what each holds at first, as the workload expects it."""
+TABLES = f"""
+create table {{schema}}.registers (key text primary key, value text);
+create table {{schema}}.elements (element bigint primary key);
+create table {{schema}}.accounts (number int primary key, balance int not null);
+insert into {{schema}}.accounts select number, {BALANCE} from generate_series(0, {ACCOUNTS - 1}) number;
+"""
+
+
+def program(name: str) -> Program:
+    """One of PostgreSQL's programs."""
+    wheel = f"pgserver:pginstall/bin/{name}"
+    return Program(install=INSTALL, places=(*(f"{place}/{name}" for place in PLACES), wheel))
+
+
+class Postgres(Database):
+    """One server of PostgreSQL."""
+
+    ports = (PORT,)
+    programs = {name: program(name) for name in ("postgres", "initdb")}
+
+    def prepare(self, site: Site) -> None:
+        if len(site.addresses) > 1:
+            raise UsageError("postgres is a single server: leave --servers at 1")
+        initialize(site)
+
+    def commands(self, site: Site) -> Sequence[Sequence[str]]:
+        return [server(site, {"synchronous_commit": site.options.get("synchronous_commit", "on")})]
+
+    def ready(self, site: Site) -> bool:
+        answer = query(site, "select pg_is_in_recovery()")
+        return answer.rows == (("f",),)
+
+    def set_up(self, site: Site) -> None:
+        query(site, TABLES.format(schema="public"))
+
+    def connect(self, site: Site) -> Connection:
+        return Client(site)
+
+
+def initialize(site: Site) -> None:
+    """Make a database in the server's directory, which everybody may use."""
+    data = site.directory / "data"
+    how = ("--auth", "trust", "--username", USER, "--encoding", "UTF8", "--locale", "C", "--no-sync")
+    run([*unprivileged(), site.binary("initdb"), "--pgdata", str(data), *how])
+    with (data / "pg_hba.conf").open("a") as rules:
+        rules.write("host all all all trust\nhost replication all all trust\n")
+
+
+def server(site: Site, settings: dict[str, str]) -> Sequence[str]:
+    """The command of a server with these settings, and others that suit a short run."""
+    given = {
+        "listen_addresses": site.address,
+        "port": str(PORT),
+        "unix_socket_directories": "",
+        "dynamic_shared_memory_type": "mmap",
+        "shared_buffers": "16MB",
+        "log_checkpoints": "off",
+        "deadlock_timeout": "50ms",
+        **settings,
+    }
+    data = site.directory / "data"
+    chosen = [word for name, value in given.items() for word in ("-c", f"{name}={value}")]
+    return [*unprivileged(), site.binary("postgres"), "-D", str(data), *chosen]

@@ -1,0 +1,16 @@
+"""PySyncObj: Raft as a Python library, in a small server of ours (program.py)."""
+
+from ...system import Tolerance, everyone, one_or_minority
+from ..declare import external
+from .server import PySyncObj
+
+system = external(
+    "pysyncobj",
+    "Raft as a Python library (PySyncObj)",
+    PySyncObj(),
+    note="with a journal all servers may be killed; without one a killed server forgets what it promised",
+    workloads=("register", "set"),
+    options={"journal": ("yes", "no"), "reads": ("replicated", "local")},
+    tolerance=Tolerance(kill=everyone, pause=one_or_minority),
+    defaults={"rate": 60},
+)

@@ -1,0 +1,47 @@
+"""Carries out operations on a server of PySyncObj."""
+
+import json
+import socket
+from contextlib import closing, suppress
+
+from ....histories.event import Invocation
+from ....histories.operation import Value
+from ....histories.value import to_value
+from ...database import Refused, Site, Unknown
+
+CLIENTS, PEERS = 7000, 7001
+
+
+def ask_once(site: Site, f: str) -> Value:
+    """What the server itself has, asked on a connection of its own."""
+    with closing(Client(site)) as client:
+        return client.ask(f, None, None, local=True)
+
+
+class Client:
+    """A connection to one server."""
+
+    def __init__(self, site: Site) -> None:
+        self._local = site.options.get("reads") == "local"
+        self._socket = site.connect(CLIENTS)
+        self._file = self._socket.makefile("rw")
+
+    def close(self) -> None:
+        with suppress(OSError):  # it has ended already
+            self._socket.shutdown(socket.SHUT_RDWR)
+        self._file.close()
+        self._socket.close()
+
+    def invoke(self, op: Invocation) -> Value:
+        return self.ask(op.f, op.key, op.input, local=self._local)
+
+    def ask(self, f: str, key: Value, given: Value, *, local: bool = False) -> Value:
+        """The answer of the server. Raises Refused or Unknown as the server says, OSError if it says nothing."""
+        print(json.dumps([f, key, given, local]), file=self._file, flush=True)
+        line = self._file.readline()
+        if not line:
+            raise Unknown("the connection has ended")
+        outcome, output = json.loads(line)
+        if outcome != "ok":
+            raise (Refused if outcome == "fail" else Unknown)(str(output))
+        return to_value(output)

@@ -1,0 +1,48 @@
+"""Starts the servers of PySyncObj, and reads their state."""
+
+import importlib.util
+import os
+import sys
+from collections.abc import Mapping, Sequence
+from types import MappingProxyType
+
+from ....errors import UsageError
+from ...database import Connection, Database, Program, Site
+from ..declare import unequal
+from .connection import CLIENTS, PEERS, Client, ask_once
+
+
+class PySyncObj(Database):
+    """Servers with a replicated state, which is lost with its process unless there is a journal."""
+
+    programs: Mapping[str, Program] = MappingProxyType({})
+
+    ports = (CLIENTS, PEERS)
+
+    def prepare(self, site: Site) -> None:
+        if importlib.util.find_spec("pysyncobj") is None:
+            raise UsageError("there is no pysyncobj here: pip install pysyncobj")
+
+    def commands(self, site: Site) -> Sequence[Sequence[str]]:
+        members = [f"{one.address}:{PEERS}" for one in (site, *site.others)]
+        journal = str(site.directory / "journal") if site.options.get("journal") == "yes" else ""
+        module = f"{__package__}.program"
+        return [[sys.executable, "-m", module, site.address, str(CLIENTS), journal, *members]]
+
+    def environment(self, site: Site) -> Mapping[str, str]:
+        return {"PYTHONPATH": os.pathsep.join(os.path.abspath(entry) for entry in sys.path)}
+
+    def ready(self, site: Site) -> bool:
+        return self.role(site) != ""
+
+    def role(self, site: Site) -> str:
+        return str(ask_once(site, "role"))
+
+    def reads_by_quorum(self, site: Site) -> bool:
+        return site.options.get("reads") != "local"
+
+    def connect(self, site: Site) -> Connection:
+        return Client(site)
+
+    def differences(self, sites: Sequence[Site]) -> str:
+        return unequal(sites, lambda site: ask_once(site, "read"))

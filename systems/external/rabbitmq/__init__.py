@@ -1,0 +1,18 @@
+"""RabbitMQ: a quorum queue, which is replicated by Raft."""
+
+from ....support.units import SECOND
+from ..declare import external
+from .server import RabbitMQ
+
+system = external(
+    "rabbitmq",
+    "message broker with a quorum queue on Raft (RabbitMQ 3.8 to 4)",
+    RabbitMQ(),
+    note="a majority of nodes must be up and connected; without publisher confirms messages may be lost; a message may "
+    "be handed out more than once, as RabbitMQ documents",
+    workloads=("queue",),
+    options={"confirms": ("on", "off")},
+    tempo=6.0,
+    liveness=60 * SECOND,
+    defaults={"rate": 100, "time": 60 * SECOND, "timeout": 5 * SECOND},
+)

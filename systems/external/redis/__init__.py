@@ -1,0 +1,20 @@
+"""Redis with Sentinel: a primary that replicates asynchronously, and sentinels that replace it when it seems down.
+
+A server is a redis-server and a sentinel. A client asks its server's sentinel who the primary is, and asks that one.
+"""
+
+from ..declare import external
+from ..watches.watcher import with_watches
+from .server import Redis
+from .watch import WatchedRedis
+
+unwatched = external(
+    "redis",
+    "Redis with Sentinel (6.2, 7.0), which replicates asynchronously",
+    Redis(),
+    note="what the primary has not replicated is lost with it; neither WAIT nor min-replicas makes Redis linearizable",
+    workloads=("register", "set"),
+    options={"guarantee": ("default", "wait", "min-replicas")},
+)
+"""The system without the workload `watch`, which a running cluster must not get."""
+system = with_watches(unwatched, WatchedRedis())

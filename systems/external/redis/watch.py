@@ -1,0 +1,55 @@
+"""A stream of Redis or Valkey, followed at the primary with XREAD."""
+
+import json
+from collections.abc import Iterator
+from typing import Any
+
+from ....histories.operation import Value
+from ...database import Connection, Site
+from ..watches.watcher import Change, Watcher
+from .connection import Client
+from .server import Redis
+
+STREAM, FIRST = "changes", "first"
+PER_MILLISECOND = 1000
+"""A revision is an entry's id as one number: its milliseconds times this, plus its sequence number."""
+TRIM = """
+if tonumber(call('GET', KEYS[2]) or 0) < tonumber(ARGV[2]) then call('SET', KEYS[2], ARGV[2]) end
+return call('XTRIM', KEYS[1], 'MINID', ARGV[1])
+"""
+"""XREAD skips trimmed entries silently, so the first revision that is left is stored beside the stream."""
+
+
+class WatchedRedis(Redis):
+    def connect(self, site: Site) -> Connection:
+        return Watcher(lambda: Stream(site))
+
+
+class Stream(Client):
+    """The stream as a `Feed`. A deletion is an entry."""
+
+    def change(self, key: str, value: Value) -> int:
+        return _revision(str(self._change("XADD", STREAM, "*", key, json.dumps(value))))
+
+    def compact(self, revision: int) -> None:
+        self._change("EVAL", TRIM, 2, STREAM, FIRST, _identity(revision), revision)
+
+    def changes(self, start: int) -> Iterator[Change | int]:
+        while True:
+            answer: Any = self._ask("XREAD", "BLOCK", 0, "STREAMS", STREAM, _identity(start - 1))
+            first = int(str(self._ask("GET", FIRST) or 0))
+            if first > start:
+                yield first
+                return
+            for identity, (key, value) in answer[0][1]:
+                yield _revision(identity), key, json.loads(value)
+                start = _revision(identity) + 1
+
+
+def _revision(identity: str) -> int:
+    milliseconds, sequence = map(int, identity.split("-"))
+    return milliseconds * PER_MILLISECOND + sequence
+
+
+def _identity(revision: int) -> str:
+    return "-".join(map(str, divmod(revision, PER_MILLISECOND)))

@@ -1,0 +1,13 @@
+"""ZooKeeper: a tree of nodes, replicated by atomic broadcast. Each server answers reads from what it has itself."""
+
+from ..declare import external
+from .server import ZooKeeper
+
+system = external(
+    "zookeeper",
+    "tree of nodes on atomic broadcast (ZooKeeper 3.8)",
+    ZooKeeper(),
+    note="a majority of servers must be up and connected; plain reads may be stale, as ZooKeeper documents",
+    workloads=("register", "readers", "set"),
+    options={"reads": ("plain", "sync")},
+)

@@ -1,0 +1,55 @@
+"""The client of a cluster that already runs, and the servers as this client sees them."""
+
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Final
+
+from ...errors import UsageError
+from ...support.loading import resolve
+from ..cluster import RunningCluster
+from ..database import Site, dial
+from ..external.catalogue import DATABASES
+from ..external.cluster_client import ClusterClient
+from .own_client import OwnClient
+from .settings import tls_context
+
+CLIENTS: Final = {entry.schemes[0]: entry.client for entry in DATABASES.values() if entry.client}
+"""The bundled clients by their usual names."""
+ALIASES: Final = {scheme: entry.schemes[0] for entry in DATABASES.values() for scheme in entry.schemes}
+"""The usual name for each name of a bundled client."""
+
+
+def client_named(name: str, directory: str = "") -> ClusterClient:
+    """A bundled client, or `module:Class`, whose module may be in `directory`. Raises UsageError if there is none."""
+    if ":" in name:
+        return OwnClient(name, directory)
+    if name not in ALIASES:
+        raise UsageError(f"there is no client {name!r}: choose one of {', '.join(CLIENTS)}, or give module:Class")
+    client: ClusterClient = resolve(CLIENTS[ALIASES[name]])
+    return client
+
+
+def client_of(cluster: RunningCluster) -> ClusterClient:
+    """The client that the cluster's description names."""
+    return client_named(cluster.client, cluster.directory)
+
+
+def sites_of(
+    cluster: RunningCluster, prefix: str, timeout: float, options: Mapping[str, str], keys: Sequence[str] = ()
+) -> list[Site]:
+    """The servers as a client sees them. Raises UsageError if the files for TLS cannot be used."""
+    first = Site(
+        name=next(iter(cluster.nodes)),
+        addresses={name: address.host for name, address in cluster.nodes.items()},
+        ports={name: address.port for name, address in cluster.nodes.items()},
+        directory=Path(cluster.directory),
+        options=options,
+        binaries={},
+        dial=dial,
+        timeout=timeout,
+        keys=keys,
+        prefix=prefix,
+        settings=cluster.settings,
+        tls=tls_context(cluster.settings),
+    )
+    return [first, *first.others]

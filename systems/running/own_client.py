@@ -1,0 +1,71 @@
+"""A user's class as the client of a cluster that already runs. The bench adds the run's prefix to every key."""
+
+import sys
+from contextlib import closing, suppress
+from dataclasses import replace
+from pkgutil import resolve_name
+
+import msgspec
+
+from ...errors import UsageError
+from ...histories.event import Invocation
+from ...histories.operation import Value
+from ..database import Connection, Database, Refused, Site, end
+from ..external.cluster_client import ClusterClient, Status, Statuses
+from ..external.declare import external
+
+
+class OwnClient(ClusterClient):
+    """The class at `module:Class`. It has `connect(site)`, and may have `role(site)` and `remove(site)`.
+
+    `set_up` and `differences` of a `Database` are not called, because they were written for servers without other data.
+    """
+
+    data = "keys {prefix}_*"
+    settings = {"database": "passed to the class", "prefix": "text before the run's own prefix"}
+
+    def __init__(self, name: str, directory: str) -> None:
+        if directory not in sys.path:
+            sys.path.insert(0, directory)
+        try:
+            self._own = resolve_name(name)()
+        except Exception as error:
+            raise UsageError(f"client {name} cannot be made: {type(error).__name__}: {error}") from error
+        if not hasattr(self._own, "connect"):
+            raise UsageError(f"client {name} has no method connect(site): see docs/your-cluster.md")
+        self.removes = hasattr(self._own, "remove")
+        self.system = external(name, name, Database(), note="", workloads=("register",))
+
+    def watch(self, site: Site) -> Statuses:
+        """A read shows whether the server answers, because a paused server still accepts connections."""
+        read = Invocation(operation=0, process=0, f="read", key="watched", time=0)
+        with closing(self.connect(site)) as connection:
+            while True:
+                with suppress(Refused):
+                    connection.invoke(read)
+                yield Status(self._own.role(site) if hasattr(self._own, "role") else "")
+
+    def connect(self, site: Site) -> Connection:
+        return _Prefixed(self._own.connect(site), site.prefix)
+
+    def remove(self, site: Site) -> None:
+        if self.removes:
+            self._own.remove(replace(site, keys=[f"{site.prefix}_{key}" for key in site.keys]))
+
+
+class _Prefixed:
+    def __init__(self, connection: Connection, prefix: str) -> None:
+        self._connection = connection
+        self._prefix = prefix
+
+    @property
+    def answered_by(self) -> str:
+        return getattr(self._connection, "answered_by", "")
+
+    def invoke(self, op: Invocation) -> Value:
+        if op.key is None:
+            raise UsageError(f"{op.f} has no key, so it could touch your data: use a workload with keys")
+        return self._connection.invoke(msgspec.structs.replace(op, key=f"{self._prefix}_{op.key}"))
+
+    def close(self) -> None:
+        end(self._connection)
