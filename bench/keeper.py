@@ -128,7 +128,7 @@ class Keeper:
             self._complete_journal(played.history)
             from ..reports.page import render  # Most runs of a series are not kept, and do without Jinja.
 
-            compressed = world.compressed_trace
+            compressed = world.trace.compressed
             self._write(lambda place: place.write(REPORT, render(record, played.history, judged.verdicts, servers)))
             self._write(lambda place: place.write_lines(FAULTS, rows))
             if servers is not None:
@@ -137,7 +137,7 @@ class Keeper:
             if compressed:
                 self._write(lambda place: place.write_bytes(COMPRESSED_EVENTS, compressed))
             else:
-                self._write(lambda place: place.write_lines(EVENTS, world.trace))
+                self._write(lambda place: place.write_lines(EVENTS, world.trace.events()))
         except KeyboardInterrupt:
             self.interrupted = True
             self.unwritten += ("interrupted before all files were written",)

@@ -29,7 +29,7 @@ from .definition.test import Test
 from .definition.workload import Workload
 from .definition.world_names import RUNNING
 from .directories.directory import CAPTURE, DATA
-from .driving.driver import Played, Record, drive, event_log_of
+from .driving.driver import Played, Record, drive
 from .driving.driver import Progress as Progress
 from .driving.preparation import Prepared, prepare, recorded_now
 from .driving.replay_command import again
@@ -205,16 +205,15 @@ def _drive(
                     say=lambda waits: say(Progress("starting", 0, 0, waits)),
                 ) as world,
             ):
-                interrupted = drive(runner, world, watch, progress, test)
-                findings = world.findings() if runner.done and not interrupted else ()
+                ending = drive(runner, world, watch, progress, test)
         except SystemExit:
             raise ContractError(f"the code of {test.system} called sys.exit") from None
     with PRESSES.held():
         history = History.from_events(events.events)
-        summary = replace_data(runner.summary, findings=(*runner.summary.findings, *findings))
+        summary = replace_data(runner.summary, findings=(*runner.summary.findings, *ending.findings))
         scripted = tuple(unit.fault for unit in summary.units)
-        faults = scripted if workload.script else _come_to(prepared.faults, summary, test, bool(interrupted))
-        played = Played(history, summary, faults, world, event_log_of(world), interrupted)
+        faults = scripted if workload.script else _come_to(prepared.faults, summary, test, bool(ending.interrupted))
+        played = Played(history, summary, faults, world.record(), ending.interrupted)
         warnings = (
             *unpromised(system, prepared.deployment),
             *warnings_of(test, system, played, watch, watched),
@@ -266,22 +265,20 @@ class _Analysis:
     def explain(self, seconds: float | None, *, tried: bool) -> ServerRecord | None:
         """Find out how a violation came about. Returns what is known of the servers."""
         prepared, played, verdicts = self._prepared, self._driven.played, self.judged.verdicts
-        world = played.world
-        story = servers = None
+        trace, servers = played.world.trace, played.world.servers
+        story = None
         try:
-            servers = world.server_record()
             if self.judged.interrupted or played.interrupted:
                 return servers
             PRESSES.hear()
             if prepared.test.world == "simulated":
                 story, steps = self._inquire(seconds, tried) if self.result.found_by else (None, ())
-                events = () if world.compressed_trace else world.trace
+                events = () if trace.compressed else trace.events()
                 servers = servers_of(tuple(prepared.deployment.servers), events, steps)
             elif prepared.system.program:
                 from .inquiry.messages import story_of
-                from .worlds.maelstrom.requests import keys_in_messages
 
-                story = story_of(played, self._driven.events, verdicts, keys_in_messages(prepared.test))
+                story = story_of(played, self._driven.events, verdicts)
             story = story or outline(played.history, verdicts, servers)
         except KeyboardInterrupt:
             self.result = replace_data(self.result, interrupted=True)
@@ -297,7 +294,7 @@ class _Analysis:
         history, verdicts = self._driven.played.history, self.judged.verdicts
         inquiry = Inquiry(self._prepared, self.result.record, history, verdicts, seconds)
         story = inquiry.story(tried=tried, minimal=self._recording is not None and self._recording.minimal)
-        promise = again(self._prepared.test, self._driven.played.world.unseeded, inquiry.equal)
+        promise = again(self._prepared.test, self._driven.played.world.trace.unseeded, inquiry.equal)
         with PRESSES.held():
             self._keep(msgspec.structs.replace(self.result.record, again=promise), self.judged)
         return story, inquiry.steps
@@ -316,7 +313,7 @@ class _Analysis:
             unwritten=keeper.unwritten,
             next=judged.next,
             interrupted=judged.interrupted,
-            events=played.world.events,
+            events=played.world.trace.count,
         )
 
 

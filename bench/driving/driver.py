@@ -10,11 +10,12 @@ from ...histories.event import Event
 from ...histories.history import History
 from ...histories.journal import Journal, MemoryJournal
 from ...nemesis.fault import Effect, Fault
+from ...reports.record import Finding
 from ..definition.test import Test
 from ..judging.live_check import Watch
 from ..worlds.actions import Crashed
 from ..worlds.crash import OUT_OF_FILES, out_of_files, sentence_of
-from ..worlds.world import World
+from ..worlds.world import World, WorldRecord
 from .runner import Runner, Summary
 
 
@@ -33,16 +34,12 @@ class Progress(Struct, frozen=True):
 
 @dataclass(frozen=True)
 class Played:
-    """What happened. `interrupted` says why it is not all, "" if it is; `world` is over, but tells what was in it.
-
-    `event_log` is the hash of all events, "" where there is none.
-    """
+    """What happened. `interrupted` says why it is not all, "" if it is."""
 
     history: History
     summary: Summary
     faults: Sequence[Fault]
-    world: World
-    event_log: str
+    world: WorldRecord
     interrupted: str = ""
 
     @property
@@ -50,6 +47,15 @@ class Played:
         """What each fault of the plan did, those that never fired included."""
         by_unit = {effect.unit: effect for effect in self.world.effects}
         return tuple(by_unit.get(fault.unit) or Effect(unit=fault.unit, family=fault.family) for fault in self.faults)
+
+
+class Ending(Struct, frozen=True):
+    """How a run ended."""
+
+    interrupted: str = ""
+    """Why it did not go on to its end; "" if it did."""
+    findings: Sequence[Finding] = ()
+    """What the world found wrong after the last operation."""
 
 
 class Record:
@@ -76,18 +82,10 @@ class Record:
             self._journal.close()
 
 
-def event_log_of(world: World) -> str:
-    """The hash of all events, "" if there is none, or if the system sent what has no encoding."""
-    try:
-        return world.event_log_hash()
-    except ContractError:
-        return ""
-
-
 def drive(
     runner: Runner, world: World, watch: Watch | None, progress: Callable[[Progress], None] | None, test: Test
-) -> str:
-    """Drive the run to its end, or to the first violation. Returns what interrupted it, "" if nothing did.
+) -> Ending:
+    """Drive the run to its end, or to the first violation.
 
     Where the code of the system goes wrong the run ends, and the runner knows of a crash. Raises ContractError if that
     happens while the nodes start. (When the first operation comes depends on the seed, and must not decide.)
@@ -107,17 +105,17 @@ def drive(
                     watch.report(report, world.now)
             if progress is not None:
                 progress(Progress(runner.phase, world.now, runner.operations))
-        world.event_log_hash()  # which looks at what the nodes have sent last
+        return Ending(findings=world.findings() if runner.done else ())
     except KeyboardInterrupt:
-        return "the run was interrupted"
+        return Ending("the run was interrupted")
     except WorldError as error:
-        return f"the run could not go on: {error}"
+        return Ending(f"the run could not go on: {error}")
     except OSError as error:
         if not (runner.operations and out_of_files(error)):
             raise
-        return f"the run could not go on: {OUT_OF_FILES}"
+        return Ending(f"the run could not go on: {OUT_OF_FILES}")
     except (ContractError, SystemExit) as error:
         if world.now == started:
             raise
         runner.handle(Crashed("", sentence_of(error)), world.now)
-    return ""
+    return Ending()

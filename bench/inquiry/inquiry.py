@@ -28,7 +28,6 @@ from ...reports.story.trace import Trace
 from ...reports.story.walk import back_from
 from ...reports.words import TimeFormat, plain, show
 from ...support.units import MILLISECOND, SECOND
-from ..driving.driver import event_log_of
 from ..driving.preparation import Prepared
 from ..judging.live_check import Watch
 from ..worlds.simulated.world import Simulation
@@ -89,7 +88,7 @@ class Inquiry:
             world, summary = observed(prepared, watch, self._wait, self._window(suspects))
         except OutOfTimeError:
             return Story(sentences=(), note="There was no time left to find out how it came about.")
-        self.equal = event_log_of(world) == self._record.event_log
+        self.equal = world.record().trace.hash == self._record.event_log
         if not self.equal:
             return Story(
                 sentences=(),

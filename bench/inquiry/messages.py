@@ -1,6 +1,6 @@
 """Explains the failure of a Maelstrom program from the messages that its nodes sent."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from itertools import chain
 from typing import Final
 
@@ -24,18 +24,16 @@ FORGETFUL: Final = ("seq-kv", "lww-kv")
 """Services that may answer with what was there before, as Maelstrom's do."""
 
 
-def story_of(
-    played: Played, events: Sequence[Event], verdicts: Sequence[Verdict], keys: Mapping[str, Value]
-) -> Story | None:
+def story_of(played: Played, events: Sequence[Event], verdicts: Sequence[Verdict]) -> Story | None:
     """What led to the first violation that can be told of; None if there is none, or there were too many messages.
 
-    `events` are those of the history. `keys` are its keys, by what stands for them in messages.
+    `events` are those of the history.
     """
     invalid = [verdict for verdict in verdicts if verdict.validity is Validity.INVALID]
-    messages = list(played.world.trace) if invalid else []
+    messages = list(played.world.trace.events()) if invalid else []
     if not messages or len(messages) > MOST:
         return None
-    heard = overheard(messages, events, {**_in_transactions(events), **keys})
+    heard = overheard(messages, events, {**_in_transactions(events), **played.world.trace.keys})
     begun = {each.node for each in heard.steps if each.kind == "invoke"}
     trace = Trace(heard.steps, sorted({each.node for each in heard.steps} - begun))
     for whole in chain(proven(invalid, played.history), named_operations(invalid, played.history)):

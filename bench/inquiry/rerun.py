@@ -34,7 +34,7 @@ def observed(
     with closing(Record(None, watch)) as events, own_loop(), _world(prepared, observed=True) as world:
         world.observe_states(*window)
         runner = Runner(prepared.test, prepared.system, prepared.workload, prepared.faults, events)
-        if drive(runner, world, watch, lambda _: waited(), prepared.test):
+        if drive(runner, world, watch, lambda _: waited(), prepared.test).interrupted:
             raise KeyboardInterrupt  # which alone ends a simulation early
         return world, runner.summary
 

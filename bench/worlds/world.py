@@ -1,47 +1,74 @@
-"""The interface through which the driver uses a world."""
+"""The contract of a world: what is known of it before it starts, how it is driven, and what it has seen in the end."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Protocol
 
+from msgspec import Struct
+
+from ...histories.operation import Value
 from ...nemesis.fault import Effect
 from ...reports.record import Finding, Grade
 from ...reports.server_record import ServerRecord
 from .actions import Action, Report
 
 
-class World(Protocol):
-    """Where nodes run. See `Simulation` and `LocalWorld` for what the methods do, and what they raise.
+class Trace(Struct, frozen=True, kw_only=True):
+    """The messages and other events of a run, as far as the world sees them."""
 
-    `trace` and `event_log_hash` are empty, and `events` is 0, where the world has no log of all events. A long trace is
-    there as `compressed_trace` too, parts of a gzip file of JSON Lines. `facts` are figures of the run in display
-    order, `warnings` say what happened that nobody asked for, `findings` what is wrong in the end, when nothing is
-    asked any more.
+    events: Callable[[], Iterable[dict[str, Any]]] = tuple
+    """Reads the events in order. There are none unless the world was opened to keep them."""
+    compressed: Sequence[bytes] = ()
+    """A long trace as the parts of a gzip file of JSON Lines."""
+    count: int = 0
+    """The number of simulated events, kept or not."""
+    hash: str = ""
+    """Equal for equal runs; "" in real time, and if the system sent what has no encoding."""
+    unseeded: Sequence[str] = ()
+    """The libraries whose random numbers the seed does not control."""
+    keys: Mapping[str, Value] = {}
+    """The keys of the history, by what stands for them in messages."""
+
+
+class WorldRecord(Struct, frozen=True, kw_only=True):
+    """What a world has seen of a run, as data."""
+
+    effects: tuple[Effect, ...]
+    """What each unit that was injected did, by unit."""
+    facts: tuple[tuple[str, str], ...] = ()
+    """Figures of the run with their names, in display order."""
+    warnings: tuple[str, ...] = ()
+    """What happened that nobody asked for."""
+    objection: tuple[Grade, str] | None = None
+    """The grade and its reason if the run cannot pass although its answers are correct, as when a command fails."""
+    logs: Mapping[str, Sequence[str]] = {}
+    """The lines that nodes logged, where they do not write them to files themselves."""
+    servers: ServerRecord | None = None
+    """The server of each operation, and the servers' roles and logs."""
+    trace: Trace = Trace()
+
+
+class World(Protocol):
+    """Where servers and clients run. Entering starts them, and leaving ends all that was started.
+
+    `perform`, `advance` and `findings` raise ContractError where the code of the system goes wrong.
     """
 
     @property
-    def now(self) -> int: ...
-    def perform(self, action: Action) -> None: ...
-    def advance(self, until: int | None) -> list[Report]: ...
+    def now(self) -> int:
+        """The time since the start of the run, nanoseconds."""
+
     @property
-    def restart(self) -> int: ...
-    @property
-    def effects(self) -> tuple[Effect, ...]: ...
-    @property
-    def trace(self) -> Iterable[dict[str, Any]]: ...
-    @property
-    def compressed_trace(self) -> Sequence[bytes]: ...
-    @property
-    def events(self) -> int: ...
-    @property
-    def logs(self) -> Mapping[str, list[str]]: ...
-    @property
-    def facts(self) -> Sequence[tuple[str, str]]: ...
-    @property
-    def warnings(self) -> Sequence[str]: ...
-    @property
-    def objection(self) -> tuple[Grade, str] | None: ...
-    def server_record(self) -> ServerRecord | None: ...
-    @property
-    def unseeded(self) -> Sequence[str]: ...
-    def event_log_hash(self) -> str: ...
-    def findings(self) -> Sequence[Finding]: ...
+    def restart(self) -> int:
+        """How long a server takes to start again, nanoseconds; 0 if that is not known."""
+
+    def perform(self, action: Action) -> None:
+        """Do what the runner decided, now. Its reports come with the next `advance`."""
+
+    def advance(self, until: int | None) -> list[Report]:
+        """Let time pass up to the first event that is to be reported, and to `until` at most (nanoseconds)."""
+
+    def findings(self) -> Sequence[Finding]:
+        """What is wrong now that nothing is asked any more. The servers are still up."""
+
+    def record(self) -> WorldRecord:
+        """What the world has seen. Called once, after leaving."""

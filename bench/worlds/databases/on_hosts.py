@@ -58,11 +58,8 @@ class RemoteDatabaseWorld(ExternalWorld):
             require_none(problems)
             super().__init__(test, deployment, system, logs, say=say)
             self._stack = stack.pop_all()
-
-    @property
-    def facts(self) -> tuple[tuple[str, str], ...]:
-        hosts = ((name, f"{agent.host}  {self._versions[name]}".strip()) for name, agent in self._agents.items())
-        return (*hosts, *super().facts)
+        where = ((name, f"{agent.host}  {self._versions[name]}".strip()) for name, agent in self._agents.items())
+        self._facts = (*where, *self._facts)
 
     @PRESSES.held()
     def close(self) -> None:

@@ -15,7 +15,6 @@ from urllib.parse import quote
 from ....errors import ContractError, UsageError
 from ....nemesis.family import CLOCKS, DISKS, Family
 from ....reports.record import Finding
-from ....reports.server_record import ServerRecord
 from ....support.interrupts import PRESSES
 from ....support.units import SECOND
 from ....systems.database import Refused, Site, Unknown, programs_of
@@ -36,6 +35,7 @@ from ..machine.shims.preload import objection
 from ..machine.thread_client import Client
 from ..machine.workspace import Workspace, clean, start_of
 from ..nodes.clock import MonotonicClock
+from ..world import WorldRecord
 from .commands import commands_of
 from .controls import DatabaseControls
 from .faults import DatabaseFaults
@@ -59,6 +59,8 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
     To be used in a `with` statement, at whose end all processes have ended. Raises UsageError if a program is missing
     and ContractError if servers do not start.
     """
+
+    restart = 0
 
     def __init__(
         self,
@@ -156,21 +158,18 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
         controls.wait(until)
         return self._taken()
 
-    @property
-    def facts(self) -> tuple[tuple[str, str], ...]:
-        return self._facts
-
-    @property
-    def warnings(self) -> tuple[str, ...]:
-        """What happened that nobody asked for."""
+    def record(self) -> WorldRecord:
         problem = self._workspace.problem
         old = " ".join(name for name, server in self._servers.items() if server.newer)
         unfinished = old and f"the run ended before the upgrade of {old}: give it more --time, or fewer faults"
-        return (*self._controls.round_trips.warnings, *self._controls.notes, *filter(None, (problem, unfinished)))
-
-    def server_record(self) -> ServerRecord:
+        notes = (*self._controls.notes, *filter(None, (problem, unfinished)))
         logs = {name: server.log for name, server in self._servers.items()}
-        return self._controls.recorder.record(logs, self._ended or self.now)
+        return WorldRecord(
+            effects=self.effects,
+            facts=self._facts,
+            warnings=(*self._controls.round_trips.warnings, *notes),
+            servers=self._controls.recorder.record(logs, self._ended or self.now),
+        )
 
     def findings(self) -> tuple[Finding, ...]:
         """What is wrong with the servers now that nothing is asked any more."""

@@ -15,6 +15,7 @@ from typing import Any
 
 from ....errors import ContractError, UsageError
 from ....nemesis.injector import ADMIN, Faults
+from ....reports.record import Finding
 from ....reports.server_record import ServerRecord, role_spans
 from ....support.interrupts import PRESSES
 from ....support.units import SECOND
@@ -28,6 +29,7 @@ from ..base import BaseWorld
 from ..machine.workspace import start_of
 from ..nodes.clock import MonotonicClock
 from ..nodes.host import Host
+from ..world import WorldRecord
 from .boot import Boot, codec_of
 from .controls import Client, Handle, LocalControls
 from .machines import Machines, ThisMachine
@@ -146,20 +148,19 @@ class LocalWorld(BaseWorld[LocalControls]):
         """As long as all of them took to start at first, on this machine, as busy as it is."""
         return self._restart
 
-    @property
-    def logs(self) -> dict[str, list[str]]:
-        """The lines that each client logged. Servers write theirs themselves."""
-        return {client.name: client.local.host.lines for client in self._clients}
+    def findings(self) -> tuple[Finding, ...]:
+        """None, because the bench does not look into servers that are processes."""
+        return ()
 
-    @property
-    def warnings(self) -> tuple[str, ...]:
-        """A warning if the fault model could not ask about the memory of servers."""
-        return (WARNING,) if self._blind else ()
-
-    def server_record(self) -> ServerRecord:
-        """The server that answered each operation, and the roles that servers reported."""
-        roles = role_spans(self._controls.roles, self._ended)
-        return ServerRecord(names=tuple(self._deployment.servers), asked=self._controls.answerers, roles=roles, logs=())
+    def record(self) -> WorldRecord:
+        """The logs are those of clients. Servers write theirs themselves."""
+        roles, asked = role_spans(self._controls.roles, self._ended), self._controls.answerers
+        return WorldRecord(
+            effects=self.effects,
+            warnings=(WARNING,) if self._blind else (),
+            logs={client.name: client.local.host.lines for client in self._clients},
+            servers=ServerRecord(names=tuple(self._deployment.servers), asked=asked, roles=roles, logs=()),
+        )
 
     def pids(self) -> dict[str, int]:
         """The numbers of the servers' processes, by name."""

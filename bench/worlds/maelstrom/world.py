@@ -24,11 +24,12 @@ from ..crash import cause_of
 from ..machine.launch import dying_with_us
 from ..machine.workspace import Workspace, clean, start_of
 from ..nodes.clock import MonotonicClock
+from ..world import Trace, WorldRecord
 from .clients import Answers, clients_of
 from .command import command_of, folders_of
 from .controls import MaelstromControls
 from .node import Node
-from .requests import Body
+from .requests import Body, keys_in_messages
 from .services import NAMES, services
 from .topology import TOPOLOGIES
 
@@ -43,6 +44,8 @@ class MaelstromWorld(BaseWorld[MaelstromControls]):
     To be used in a `with` statement, at whose end all processes have ended. Raises UsageError if there is no such
     program and ContractError if it breaks the protocol.
     """
+
+    restart = 0
 
     def __init__(
         self,
@@ -73,6 +76,7 @@ class MaelstromWorld(BaseWorld[MaelstromControls]):
         self._nodes = {name: self._node(name, command, logs or self._workspace.path) for name in self._names}
         self._clients = clients_of(test.clients, self._names)
         self._answers = Answers(test.workload)
+        self._keys = keys_in_messages(test)
         by_name = {client.name: client for client in self._clients}
         self._controls = MaelstromControls(
             self._nodes,
@@ -135,13 +139,18 @@ class MaelstromWorld(BaseWorld[MaelstromControls]):
         controls.wait(until)
         return self._taken()
 
-    @property
-    def trace(self) -> Sequence[dict[str, object]]:
-        """The messages in the order in which they were delivered, dropped or kept back."""
-        return self._controls.trace or ()
+    def record(self) -> WorldRecord:
+        """The trace has the messages in the order in which they were delivered, dropped or kept back."""
+        asked, messages = self._answers.servers, self._controls.trace or ()
+        return WorldRecord(
+            effects=self.effects,
+            facts=self._facts(),
+            warnings=(*self._answers.warnings.values(), *self._silent),
+            servers=ServerRecord(names=tuple(sorted(set(asked.values()))), asked=asked, roles=(), logs=()),
+            trace=Trace(events=lambda: messages, keys=self._keys),
+        )
 
-    @property
-    def facts(self) -> tuple[tuple[str, str], ...]:
+    def _facts(self) -> tuple[tuple[str, str], ...]:
         """When it began, how many messages there were, how many operations were ok, and how soon all knew."""
         controls, answers = self._controls, self._answers
         each = controls.between / answers.invoked if answers.invoked else 0.0
@@ -159,11 +168,6 @@ class MaelstromWorld(BaseWorld[MaelstromControls]):
             *((("spread", everywhere),) if everywhere else ()),
         )
 
-    @property
-    def warnings(self) -> tuple[str, ...]:
-        """What is odd about answers, and who gives none any more."""
-        return (*self._answers.warnings.values(), *self._silent)
-
     def findings(self) -> tuple[Finding, ...]:
         """A finding if fewer operations were ok than the option `availability` asks for."""
         wanted = 1.0 if self._availability == "total" else float(self._availability)
@@ -173,11 +177,6 @@ class MaelstromWorld(BaseWorld[MaelstromControls]):
         return (Finding(monitor="availability", sentence=missing, node="the clients", time=self.now),)
 
     @PRESSES.held()
-    def server_record(self) -> ServerRecord:
-        """The node that answered each operation. The protocol has no roles."""
-        asked = self._answers.servers
-        return ServerRecord(names=tuple(sorted(set(asked.values()))), asked=asked, roles=(), logs=())
-
     def close(self) -> None:
         """End all processes, and remove what was on disk. Nothing happens the second time."""
         self._controls.close()

@@ -9,7 +9,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from queue import Empty, Queue
-from typing import Any, Final
+from typing import Final
 from urllib.parse import quote
 
 import msgspec
@@ -17,9 +17,7 @@ import msgspec
 from ....errors import UsageError, WorldError
 from ....histories.event import Invocation
 from ....histories.operation import Outcome
-from ....nemesis.fault import Effect
-from ....reports.record import Finding, Grade
-from ....reports.server_record import ServerRecord
+from ....reports.record import Finding
 from ....reports.words import printable
 from ....support.interrupts import PRESSES
 from ....support.units import SECOND
@@ -29,12 +27,12 @@ from ....systems.running.names import secrets_of
 from ....systems.system import System
 from ...definition.test import Test
 from ..actions import Action, Arm, Completed, Discard, Heal, Healed, Inject, Invoke, Lost, Report, Undo, Undone
-from ..base import BaseWorld
 from ..machine.facts import settings_and_limits
 from ..machine.namespace_sockets import Inside
 from ..machine.recorder import Recorder
 from ..machine.thread_client import Client
 from ..nodes.clock import MonotonicClock
+from ..world import WorldRecord
 from .faults import CommandFaults, Surroundings
 from .guardian import Guardian
 from .guardian_connection import GONE, GuardianLine
@@ -52,12 +50,14 @@ show what the former primary still answers."""
 HERE: Final = Inside(partial(socket.socket, socket.AF_INET), ())
 
 
-class RunningWorld(BaseWorld[Any]):
+class RunningWorld:
     """Clients c0, c1, … on this machine, and servers that are only reached through their ports and through commands.
 
     Fetched logs are written to the directory `logs`. To be used in a `with` statement, at whose end the faults are
     undone and the run's data is removed. Raises UsageError if the cluster cannot be tested.
     """
+
+    restart = 0
 
     def __init__(self, test: Test, system: System, logs: Path | None, say: Callable[[str], None]) -> None:
         assert system.cluster is not None
@@ -165,31 +165,27 @@ class RunningWorld(BaseWorld[Any]):
             report = msgspec.structs.replace(report, error=report.error and self._cluster.masked(report.error))
         return [report]
 
-    @property
-    def effects(self) -> tuple[Effect, ...]:
-        return tuple(msgspec.structs.replace(effect) for _, effect in sorted(self._commands.effects.items()))
+    def record(self) -> WorldRecord:
+        return WorldRecord(
+            effects=tuple(msgspec.structs.replace(effect) for _, effect in sorted(self._commands.effects.items())),
+            facts=self._facts(),
+            warnings=self._warnings(),
+            objection=self._commands.objection,
+            servers=self._recorder.record({site.name: self._log(site.name) for site in self._sites}, self._ended),
+        )
 
-    @property
-    def objection(self) -> tuple[Grade, str] | None:
-        return self._commands.objection
-
-    @property
-    def facts(self) -> tuple[tuple[str, str], ...]:
+    def _facts(self) -> tuple[tuple[str, str], ...]:
         facts = [("data", f"{self._data}, {'removed' if self._removed else 'may still be there'}")]
         if variables := " and ".join(f"SPLITBRAIN_{name.upper()}" for name in secrets_of(self._test.system)):
             facts.append(("password", f"not stored; set {variables} to run the test again"))
         return (*facts, *settings_and_limits(self._system, self._test))
 
-    @property
-    def warnings(self) -> tuple[str, ...]:
-        injected = {effect.family for effect in self.effects}
+    def _warnings(self) -> tuple[str, ...]:
+        injected = {effect.family for effect in self._commands.effects.values()}
         left = " and no ".join(family for family in families_of(self._test, self._cluster) if family not in injected)
         short = left and self._ended > self._test.time - SECOND
         unreached = (f"there was time for no {left}: give a longer --time",) if short else ()
         return (*self._commands.notes, *self._commands.restarts, *unreached, *self._notes)
-
-    def server_record(self) -> ServerRecord:
-        return self._recorder.record({site.name: self._log(site.name) for site in self._sites}, self._ended)
 
     def findings(self) -> tuple[Finding, ...]:
         """Differences in the run's data between the servers, which are compared only if all have recovered."""

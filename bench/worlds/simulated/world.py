@@ -6,8 +6,10 @@ from functools import partial
 from math import inf
 from typing import Any, Self
 
+from ....errors import ContractError
 from ....nemesis.fault import Unit
 from ....nemesis.injector import ADMIN, Faults
+from ....reports.record import Finding
 from ....reports.story.steps import MOST, Step
 from ....support.garbage_collection import rare_collections
 from ....support.units import MILLISECOND
@@ -21,6 +23,7 @@ from ..base import BaseWorld
 from ..nodes.guard import Guard, hold, release
 from ..nodes.host import Host, nested
 from ..nodes.links import Link, NetworkProfile
+from ..world import Trace, WorldRecord
 from .changes import frozen
 from .log import EventLog
 from .observer import ObservedSimulator, steps_of
@@ -50,6 +53,8 @@ class Simulation(BaseWorld[Simulator]):
     `perform` acts at once, `advance` lets time pass. Both raise ContractError, naming node, handler and time, for
     what a handler does or raises that it may not.
     """
+
+    restart = 0
 
     def __init__(
         self,
@@ -167,22 +172,33 @@ class Simulation(BaseWorld[Simulator]):
         for host in self._hosts.values():
             host.random.seed(derive(seed, "node", host.name))
 
-    @property
-    def unseeded(self) -> Sequence[str]:
-        return self._remarks.unseeded
+    def findings(self) -> tuple[Finding, ...]:
+        """None, because monitors report at once. Raises ContractError if one of the last messages has no encoding."""
+        self.event_log_hash()
+        return ()
+
+    def record(self) -> WorldRecord:
+        """The warnings are the platform's, and one if the nodes could not follow the trace."""
+        skipped = self._controls.skipped if isinstance(self._controls, Steering) else ()
+        reason = "because the nodes now send other messages or set other timers"
+        lost = [f"step {step} of the trace could not be taken, {reason}" for step in skipped[:1]]
+        try:
+            digest = self.event_log_hash()
+        except ContractError:
+            digest = ""
+        trace = Trace(
+            events=self._log.records,
+            compressed=self._log.compressed,
+            count=self.events,
+            hash=digest,
+            unseeded=self._remarks.unseeded,
+        )
+        return WorldRecord(effects=self.effects, warnings=(*self._remarks.warnings, *lost), logs=self.logs, trace=trace)
 
     @property
     def logs(self) -> dict[str, list[str]]:
         """The lines that each node logged."""
         return {name: host.lines for name, host in self._hosts.items()}
-
-    @property
-    def warnings(self) -> Sequence[str]:
-        """The platform's warnings, and one if the nodes could not follow the trace."""
-        skipped = self._controls.skipped if isinstance(self._controls, Steering) else ()
-        reason = "because the nodes now send other messages or set other timers"
-        lost = [f"step {step} of the trace could not be taken, {reason}" for step in skipped[:1]]
-        return (*self._remarks.warnings, *lost)
 
     @property
     def nodes(self) -> dict[str, Node]:
@@ -198,11 +214,6 @@ class Simulation(BaseWorld[Simulator]):
     def trace(self) -> Iterator[dict[str, Any]]:
         """The events in order, as JSON-like records."""
         return self._log.records()
-
-    @property
-    def compressed_trace(self) -> Sequence[bytes]:
-        """The events as parts of a gzip file of JSON Lines, once there are more than a page tells of."""
-        return self._log.compressed
 
     def observe_states(self, since: float, until: float) -> None:
         """Limit the time (nanoseconds) in which an observed run records state changes."""

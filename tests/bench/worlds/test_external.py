@@ -366,7 +366,7 @@ def test_a_report_names_settings_left_alone_and_what_is_not_promised() -> None:
     system = replace(example(), fault_model=model, options=options)
     test = changed(TEST, options=(("flush", "off"),))
     with ExternalWorld(test, system.deploy(test.servers, None), system) as opened:
-        assert opened.facts == (
+        assert opened.record().facts == (
             ("by default", "reads=plain"),
             ("limits", "reads may be stale"),
             ("", "writes may be lost"),

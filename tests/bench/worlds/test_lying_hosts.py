@@ -121,11 +121,11 @@ def test_a_whole_node_is_asked_for_on_this_machine_only() -> None:
     model = replace(system.fault_model, spare=any_can_be_spared)
     with world(model, ThisMachine) as here:
         assert Driver(here).begin("kill", "s1").fault.family == "kill"
-        assert here.warnings == ()
+        assert here.record().warnings == ()
     with world(model, Elsewhere) as there:
         unit = Driver(there).begin("kill", "s1")
         assert (unit.fault.family, unit.downgraded) == (
             "pause",
             "instead of kill, since the memory of s1 cannot be spared now",
         )
-        assert "remote hosts do not send" in there.warnings[0]
+        assert "remote hosts do not send" in there.record().warnings[0]

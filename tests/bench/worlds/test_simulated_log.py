@@ -29,8 +29,8 @@ def test_a_long_simulation_tells_all_its_events(monkeypatch: pytest.MonkeyPatch)
     whole = seeded.simulate("primary_backup", 1)
     monkeypatch.setattr(MOST, 1_000)
     compressed = seeded.simulate("primary_backup", 1)
-    assert compressed.compressed_trace
-    assert not whole.compressed_trace
+    assert compressed.record().trace.compressed
+    assert not whole.record().trace.compressed
     assert list(compressed.trace) == list(whole.trace)
     assert compressed.event_log_hash() == whole.event_log_hash()
 
