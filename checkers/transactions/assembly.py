@@ -29,8 +29,6 @@ class Assembly:
     def __init__(self, registers: Collection[Hashable] = frozenset()) -> None:
         """`registers` are the keys that are written whole. All others are lists."""
         self.registers = registers
-        self.written_whole = False
-        """Whether a key that is not among the registers was used as a register."""
         self.process = array("q")
         self.outcome = bytearray()
         self.call = array("i")
@@ -80,7 +78,6 @@ class Assembly:
                 if key in registers:
                     places.append(self._slot(k, value))
                 else:
-                    self.written_whole = self.written_whole or f != "append"
                     written.append((t, len(kinds), value))
                     places.append(0)
                 kinds.append(WRITE)
@@ -90,8 +87,6 @@ class Assembly:
                 place = 0
                 if key in registers:
                     place = 0 if value is None else self._slot(k, value)
-                elif type(value) is not list:
-                    self.written_whole = self.written_whole or value is not None
                 elif value:
                     place, order = len(value), found[k]
                     if place <= len(order):

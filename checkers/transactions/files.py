@@ -6,7 +6,6 @@ from collections import Counter
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import cached_property
-from typing import TYPE_CHECKING
 
 from ...errors import HistoryError
 from ...histories import files, store
@@ -18,9 +17,6 @@ from ...histories.operation import Operation, Outcome
 from ...histories.reading import NO_OPTIONS, Options, Reading
 from .columns import Transactions
 from .steps import history_with
-
-if TYPE_CHECKING:
-    from .outline import Outline
 
 BEGINNING = 1 << 16
 """How many bytes of a file show whether it may hold transactions."""
@@ -135,18 +131,14 @@ class TransactionFile(InColumns):
         return self.whole.columns
 
     @cached_property
-    def _outline(self) -> "Outline | None":
-        """What the file says of single operations, if it can be looked up there."""
-        outline = self.transactions.outline
-        return None if outline is None else outline()
-
-    @cached_property
     def outline(self) -> Columns:
-        return self.columns if self._outline is None else self._outline.columns(self.transactions)
+        found = self.transactions.outline
+        return found.columns(self.transactions) if found and found.has_times else self.columns
 
     @cached_property
     def nemesis(self) -> tuple[NemesisEvent, ...]:
-        return self.whole.nemesis if self._outline is None else self._outline.nemesis()
+        found = self.transactions.outline
+        return found.nemesis if found and found.has_times else self.whole.nemesis
 
     @cached_property
     def counts(self) -> Mapping[tuple[str, Outcome], int]:

@@ -1,4 +1,4 @@
-"""The times, nodes, errors and values of transactions that were read from a file, decoded only on demand."""
+"""The times, nodes, errors and values of transactions that native code has read. Values are decoded on demand."""
 
 from array import array
 from collections.abc import Callable, Sequence
@@ -6,10 +6,10 @@ from typing import Final, overload
 
 import msgspec
 
+from ...errors import HistoryError
 from ...histories.columns import Columns
 from ...histories.event import NemesisEvent
 from ...histories.formats.jepsen.forms import text_of, value_of
-from ...histories.formats.jsonl import to_header
 from ...histories.formats.notations import edn
 from ...histories.operation import Value
 from ...histories.store import read
@@ -26,7 +26,8 @@ FORMATS: Final = {"ours": "splitbrain", "edn": "jepsen", "json": "elle"}
 class Outline(msgspec.Struct, frozen=True):
     """What is said of each operation: times in nanoseconds; `node` and `error` as numbers of `texts`, 0 for none.
 
-    `asked(t)` and `answered(t)` give the input and the output of a transaction, `others` the lines of the nemesis.
+    `asked(t)` and `answered(t)` give the input and the output of a transaction. Unless the file `has_times`, positions
+    stand in for them.
     """
 
     invoked: "array[int]"
@@ -36,8 +37,8 @@ class Outline(msgspec.Struct, frozen=True):
     texts: Sequence[Value]
     asked: Callable[[int], Value]
     answered: Callable[[int], Value]
-    others: Sequence[bytes]
-    notation: str
+    nemesis: tuple[NemesisEvent, ...]
+    has_times: bool
 
     def columns(self, given: Transactions) -> Columns:
         """The operations in columns."""
@@ -58,16 +59,12 @@ class Outline(msgspec.Struct, frozen=True):
             values=_Values(self),
         )
 
-    def nemesis(self) -> tuple[NemesisEvent, ...]:
-        """What the nemesis did."""
-        if not self.others:
-            return ()
-        header = [to_header().strip()] if self.notation == "ours" else []
-        return read("", b"\n".join((*header, *self.others)), FORMATS[self.notation], {}).nemesis
 
+def outline_in_text(notation: str, data: bytes, columns: Sequence[bytes], *, has_times: bool) -> Outline:
+    """The outline from the columns of native code, and from the places in the text where values stand.
 
-def outline_in_text(notation: str, data: bytes, columns: Sequence[bytes]) -> Outline:
-    """What native code has found in a text: columns, and places where values stand."""
+    Native code has not checked errors, nodes and the events of the nemesis. Raises one of `NOT_PLAIN` for a bad one.
+    """
     invoked, completed, node, error, *spans = columns
     inputs, outputs, texts, others = (array("q", each) for each in spans)
 
@@ -75,20 +72,36 @@ def outline_in_text(notation: str, data: bytes, columns: Sequence[bytes]) -> Out
         text = data[span[2 * place] : span[2 * place + 1]]
         if notation != "edn":
             return to_value(msgspec.json.decode(text)) if text else None
-        (form,) = edn.read("", 1, text.decode()) or (None,)
+        form, *more = edn.read("", 1, text.decode()) or (None,)
+        if more:
+            raise HistoryError("several values stand in the place of one")
         return to_value(value_of(form))
+
+    named = [value(texts, number) for number in range(1, len(texts) // 2)]
+    if notation == "ours" and not all(type(each) is str for each in named):
+        raise HistoryError("errors and nodes are texts")
+    lines = [data[begin:end] for begin, end in zip(others[::2], others[1::2], strict=True)]
 
     return Outline(
         invoked=array("q", invoked),
         completed=array("q", completed),
         node=array("i", node),
         error=array("i", error),
-        texts=[None, *(text_of(value(texts, number)) for number in range(1, len(texts) // 2))],
+        texts=[None, *map(text_of, named)],
         asked=lambda t: value(inputs, t),
         answered=lambda t: value(outputs, t),
-        others=[data[begin:end] for begin, end in zip(others[::2], others[1::2], strict=True)],
-        notation=notation,
+        nemesis=_nemesis(notation, lines) if lines else (),
+        has_times=has_times,
     )
+
+
+def _nemesis(notation: str, lines: Sequence[bytes]) -> tuple[NemesisEvent, ...]:
+    """The events in the lines of the nemesis. Raises HistoryError unless each line is one."""
+    header = [b'{"format":"splitbrain","version":1}'] if notation == "ours" else []
+    found = read("", b"\n".join((*header, *lines, b"")), FORMATS[notation], {})
+    if found.warnings or len(found):
+        raise HistoryError("a line of the nemesis is damaged")
+    return found.nemesis
 
 
 def _after_txn(column: "array[int]") -> "array[int]":

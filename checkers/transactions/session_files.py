@@ -7,7 +7,7 @@ r KEY VALUE                          AWDIT's tests; a line of `-` ends a transac
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import count
+from itertools import accumulate, count
 from typing import Any, Final, TypeAlias
 
 import msgspec
@@ -70,7 +70,8 @@ def read_events(path: str, data: bytes) -> History | None:
         return history_of((each.get("process", -1 - n), each["type"], each["value"]) for n, each in enumerate(events))
     if len({"process" in event for event in events}) > 1:
         return None
-    lines = (msgspec.json.encode({"process": 0, "f": "txn", **event}) for event in events)
+    begun = accumulate(event["type"] == "invoke" for event in events)  # without processes, each has one of its own
+    lines = (msgspec.json.encode({"process": n - 1, "f": "txn", **each}) for n, each in zip(begun, events, strict=True))
     return store.read(path, b"\n".join(lines), "elle", {})
 
 

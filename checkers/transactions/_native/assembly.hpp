@@ -166,9 +166,8 @@ private:
         // How many elements end where a text ends; -1 if none does.
         int32_t length_at(size_t end) const {
             if (!end) return 0;
-            for (size_t i = ends.size(); i-- > 0 && ends[i] >= end;)
-                if (ends[i] == end) return static_cast<int32_t>(i) + 1;
-            return -1;
+            const auto found = std::lower_bound(ends.begin(), ends.end(), end);
+            return found != ends.end() && *found == end ? static_cast<int32_t>(found - ends.begin()) + 1 : -1;
         }
     };
 

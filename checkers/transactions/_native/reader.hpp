@@ -1,5 +1,6 @@
 // Reads transactions from the text of a file. Plain is what Splitbrain, Jepsen and elle-cli write; all else is left to
-// others, who know what is wrong with it.
+// the general readers, which report what is wrong with it. Every byte is checked here, except those of errors, of nodes and
+// of the nemesis' events: reader.py decodes these.
 //
 //     {"type":"ok","operation":7,"process":3,"time":12,"output":[["r","x",[1,2]],["append","x",3]]}
 //     {:type :ok, :process 3, :f :txn, :value [[:r x [1 2]] [:append x 3]], :time 12, :index 15}
@@ -8,6 +9,7 @@
 
 #include <functional>
 #include <unordered_map>
+#include <utility>
 
 #include "assembly.hpp"
 
@@ -39,17 +41,19 @@ public:
     void read(size_t begin, const std::function<void()>& pause) {
         at_ += begin;
         next();
-        const bool listed = notation != Notation::ours && at_ < end_ && (*at_ == '[' || (is_edn && *at_ == '('));
-        const char closing = listed ? (*at_++ == '[' ? ']' : ')') : '\0';
+        listed_ = notation != Notation::ours && at_ < end_ && (*at_ == '[' || (is_edn && *at_ == '('));
+        const char closing = listed_ ? (*at_++ == '[' ? ']' : ')') : '\0';
         for (next(); at_ < end_ && *at_ != closing; next()) {
-            if (is_edn && *at_ == '#')
-                while (at_ < end_ && *at_ != '{') ++at_;
+            if (is_edn && *at_ == '#') {
+                require(++at_ < end_ && is_letter(*at_));
+                while (at_ < end_ && is_of_name(*at_)) ++at_;
+            }
             read_event();
             if (++position_ % 100000 == 0) pause();
             if (is_edn) continue;
             // JSON has a comma between two of a list, else the end of a line.
             while (at_ < end_ && (*at_ == ' ' || *at_ == '\r')) ++at_;
-            if (!listed) {
+            if (!listed_) {
                 require(at_ == end_ || *at_ == '\n');
             } else {
                 next();
@@ -68,7 +72,7 @@ public:
             ++at_;
             next();
         }
-        require(at_ == end_ && !assembly.outcome.empty());
+        require(at_ == end_ && std::any_of(requested_.begin(), requested_.end(), [](int32_t steps) { return steps > 0; }));
         // Of all others nobody knows what they have read.
         for (int32_t t = 0; t < static_cast<int32_t>(assembly.outcome.size()); ++t)
             if (assembly.outcome[t] != ok) read_steps(t, assembly.steps[t].begin);
@@ -80,13 +84,22 @@ private:
 
     enum class Type { none, invoke, completed };
 
+    // A bit for each field that an event of a client may have.
+    enum Field { of_type = 1, of_process = 2, of_number = 4, of_time = 8, of_f = 16, of_input = 32, of_output = 64, of_error = 128, of_node = 256, of_key = 512, of_other = 1024 };
+
     struct Event {
+        int fields = 0;
+        // The number of steps in the request, once they are checked.
+        int32_t steps = -1;
         Type type = Type::none;
         Outcome outcome = info;
         int64_t process = 0, operation = -1, index = -1, time = no_time_;
         const char *input = nullptr, *output = nullptr;
-        bool has_process = false, by_nemesis = false, has_more = false;
+        bool by_nemesis = false;
         Text asked, answered, error, node;
+
+        bool has(int some) const { return fields & some; }
+        void add(Field field) { fields |= has(field) ? of_other : field; }
     };
 
     Span span_of(Text text) const {
@@ -94,14 +107,35 @@ private:
         return text.empty() ? Span{} : Span{begin, begin + static_cast<int64_t>(text.size())};
     }
 
-    bool same_text(Span span, Text text) const { return Text(data_.data() + span.begin, static_cast<size_t>(span.end - span.begin)) == text; }
-
     // Skips any value, and returns its text: none for nothing.
     Text form() {
         if (is_nothing()) return {};
         const char* begin = at_;
         skip();
         return {begin, static_cast<size_t>(at_ - begin)};
+    }
+
+    // Skips the steps of a request. Returns how many there are.
+    int32_t skip_steps() {
+        int32_t count = 0;
+        take('[');
+        for (bool first = true; more(']', first); ++count) {
+            take('[');
+            const Text f = name();
+            const bool reads = f == "r" || f == "read";
+            require(reads || f == "append" || f == "w" || f == "write");
+            if (!is_edn) take(',');
+            atom();
+            if (!is_edn) take(',');
+            if (reads && peek() == '[') {
+                ++at_;
+                for (bool begins = true; more(']', begins);) atom();
+            } else if (!reads || !is_nothing()) {
+                atom();
+            }
+            take(']');
+        }
+        return count;
     }
 
     void next() {
@@ -133,6 +167,7 @@ private:
             while (at_ < end_ && is_of_name(*at_)) ++at_;
         }
         const Text found(begin, static_cast<size_t>(at_ - begin));
+        require(quoted || (at_ < end_ && is_end(*at_)));
         require(!found.empty() && is_letter(found[0]) && found != "null" && found != "nil" && found != "true" && found != "false");
         at_ += quoted;
         return found;
@@ -169,7 +204,7 @@ private:
         return integer(text);
     }
 
-    // Skips any value.
+    // Finds the end of any value. It does not check the value.
     void skip() {
         int depth = 0;
         do {
@@ -193,6 +228,9 @@ private:
         } while (depth > 0);
     }
 
+    // Whether a keyword follows, or in JSON a string.
+    bool is_word() { return peek() == (is_edn ? ':' : '"'); }
+
     // Whether one more follows in a list or map that `closing` ends, which is skipped then.
     bool more(char closing, bool& first) {
         if (peek() == closing) {
@@ -211,64 +249,87 @@ private:
         Event event;
         int32_t begun = -1;
         for (bool first = true; more('}', first);) {
-            require(peek() == (is_edn ? ':' : '"'));
+            require(is_word());
             const Text field = name();
             if (!is_edn) take(':');
             if (field == "type") {
+                event.add(of_type);
+                require(is_word());
                 const Text type = name();
                 event.type = type == "invoke" ? Type::invoke : Type::completed;
                 event.outcome = type == "ok" ? ok : type == "fail" ? fail : info;
                 if (is_ours && type == "nemesis") event.by_nemesis = true;
                 require(event.type == Type::invoke || event.outcome != info || type == "info" || event.by_nemesis);
             } else if (field == "process") {
-                event.has_process = true;
+                event.add(of_process);
                 if (peek() == '-' || (*at_ >= '0' && *at_ <= '9'))
                     event.process = number();
                 else
-                    require(name() == "nemesis"), event.by_nemesis = true;
+                    require(!is_ours && is_word() && name() == "nemesis"), event.by_nemesis = true;
             } else if (field == "operation" && is_ours) {
-                event.operation = number();
+                event.add(of_number), event.operation = number();
             } else if (field == "index" && !is_ours) {
-                event.index = number();
+                event.add(of_number), event.index = number();
+                require(event.index >= 0);
             } else if (field == "time") {
-                event.time = number();
+                event.add(of_time), event.time = number();
             } else if (field == (is_ours ? "output" : "value")) {
-                peek();
+                event.add(of_output), peek();
                 event.output = at_;
                 // Read at once what certainly is an answer, and skip all else.
-                if (event.type == Type::completed && event.outcome == ok && event.has_process && *at_ == '[' && !event.by_nemesis && begun < 0)
+                if (event.type == Type::completed && event.outcome == ok && event.has(of_process) && *at_ == '[' && !event.by_nemesis && begun < 0)
                     begun = complete(event), read_steps(begun, at_ - data_.data());
+                else if (!is_ours && event.type == Type::invoke && event.has(of_process) && !event.by_nemesis)
+                    event.steps = skip_steps();
                 else
                     skip();
                 event.answered = Text(event.output, static_cast<size_t>(at_ - event.output));
             } else if (field == "input" && is_ours) {
-                peek();
+                event.add(of_input), peek();
                 event.input = at_;
-                skip();
+                event.steps = skip_steps();
                 event.asked = Text(event.input, static_cast<size_t>(at_ - event.input));
             } else if (field == "error") {
-                event.error = form();
+                event.add(of_error), event.error = form();
             } else if (field == "node") {
-                event.node = form();
-            } else if (field != "key" || !is_nothing()) {
-                // What may change what the rest means is for others.
-                event.has_more = event.has_more || field != "f";
-                skip();
+                event.add(of_node), event.node = form();
+            } else if (field == "f") {
+                event.add(form() == (is_edn ? ":txn" : "\"txn\"") ? of_f : of_other);
+            } else {
+                // Any other field may change what the rest means.
+                event.add(form().empty() && field == "key" ? of_key : of_other);
             }
         }
+        const Text whole(begin, static_cast<size_t>(at_ - begin));
+        require(is_edn || listed_ || whole.find('\n') == Text::npos);
         if (event.by_nemesis) {
-            others.push_back(span_of({begin, static_cast<size_t>(at_ - begin)}));
+            require(begun < 0);
+            others.push_back(span_of(whole));
             return;
         }
-        require(!event.has_more);
-        require(event.type != Type::none);
+        require(has_its_fields(event));
         settle(event, begun);
+    }
+
+    static bool has_its_fields(const Event& event) {
+        const bool invokes = event.type == Type::invoke;
+        const int needed = of_type | (is_ours ? of_process | of_number | of_time | (invokes ? of_f : 0) : 0);
+        const int foreign = of_other | (!is_ours ? 0 : invokes ? of_output | of_error : of_f | of_key | of_input | of_node);
+        return (event.fields & needed) == needed && !event.has(foreign);
+    }
+
+    // Checks the steps that stand at a place which was skipped. Returns how many there are.
+    int32_t steps_at(const char* steps) {
+        const char* here = std::exchange(at_, steps);
+        const int32_t count = skip_steps();
+        at_ = here;
+        return count;
     }
 
     void settle(const Event& event, int32_t begun) {
         if (!is_ours) {
-            require(has_processes_ == (event.has_process ? 1 : 0) || has_processes_ < 0);
-            has_processes_ = event.has_process;
+            require(has_processes_ == int{event.has(of_process)} || has_processes_ < 0);
+            has_processes_ = event.has(of_process);
             require(has_indices_ == (event.index >= 0 ? 1 : 0) || has_indices_ < 0);
             has_indices_ = event.index >= 0;
             require(!has_indices_ || event.index > index_);
@@ -279,9 +340,10 @@ private:
         if (event.type == Type::invoke) {
             const char* input = is_ours ? event.input : event.output;
             require(input && *input == '[');
+            requested_.push_back(event.steps >= 0 ? event.steps : steps_at(input));
             const int64_t place = input - data_.data();
             // Where nobody names processes, nobody knows what one did after the other.
-            const int64_t by = event.has_process ? event.process : static_cast<int64_t>(assembly.process.size());
+            const int64_t by = event.has(of_process) ? event.process : static_cast<int64_t>(assembly.process.size());
             const int32_t t = assembly.begin(by, position_of_event(), {place, place});
             if (is_ours) require(event.operation == t);
             int32_t& open = open_of(event.process);
@@ -291,6 +353,7 @@ private:
             completed.push_back(no_time_);
             node.push_back(texts_.number(event.node));
             error.push_back(0);
+            texts_.number(event.error);
             inputs.push_back(span_of(is_ours ? event.asked : event.answered));
             outputs.emplace_back();
             return;
@@ -302,21 +365,33 @@ private:
                 if (event.output && *event.output == '[') {
                     read_later(begun, event.output);
                 } else {
+                    require(!event.output || event.answered == (is_edn ? "nil" : "null"));
                     read_later(begun, data_.data() + assembly.steps[begun].begin);
                     for (int32_t step = assembly.first[begun]; step < assembly.last[begun]; ++step) require(assembly.kind[step] == write);
                 }
             }
         }
+        if (is_ours) require(event.operation == begun);
+        require(!event.has(of_process) || event.process == assembly.process[begun]);
         completed[begun] = time_of(event);
+        require(completed[begun] >= invoked[begun]);
         if (event.outcome == ok) {
             outputs[begun] = span_of(event.answered);
             // The answer must have every step of the request.
-            const auto brackets = std::count(data_.data() + inputs[begun].begin, data_.data() + inputs[begun].end, '[');
-            require(brackets == assembly.last[begun] - assembly.first[begun] + 1 || same_text(inputs[begun], event.answered));
+            require(requested_[begun] == assembly.last[begun] - assembly.first[begun]);
         }
-        // Jepsen may say why in place of a value.
-        const bool is_error = event.outcome != ok && event.error.empty() && !event.answered.empty() && event.answered[0] == ':';
-        error[begun] = texts_.number(is_error ? event.answered : event.error);
+        // Jepsen repeats the request, or may say why in its place.
+        Text why = event.error;
+        if (event.outcome != ok && event.output && event.answered != (is_edn ? "nil" : "null")) {
+            if (*event.output == '[') {
+                steps_at(event.output);
+            } else {
+                require(is_edn && *event.output == ':' && why.empty());
+                why = event.answered;
+            }
+        }
+        error[begun] = texts_.number(why);
+        texts_.number(event.node);
     }
 
     // Without times, places in the file stand in for them. All have one, or none has.
@@ -334,7 +409,6 @@ private:
         int32_t& open = open_of(event.process);
         require(open >= 0);
         const int32_t t = open;
-        if (is_ours) require(event.operation == t);
         assembly.outcome[t] = event.outcome;
         const int32_t position = position_of_event();
         if (event.outcome != info) assembly.ret[t] = position;
@@ -406,7 +480,11 @@ private:
     std::vector<int32_t> open_;
     std::unordered_map<int64_t, int32_t> others_;
 
+    // The number of steps in the request of each transaction.
+    std::vector<int32_t> requested_;
+
     Text data_;
+    bool listed_ = false;
     const char *at_, *end_;
     int64_t position_ = 0, index_ = -1, time_ = no_time_;
     int32_t position_of_events_ = 0, has_processes_ = -1, has_indices_ = -1;
