@@ -5,14 +5,15 @@ G-nonadjacent (several, but never two in a row), G2-item (two in a row). The suf
 that the cycle needs the order of a process, or of real time.
 """
 
-from collections.abc import Iterator, Sequence
-from itertools import pairwise
+from collections.abc import Iterator, Mapping, Sequence, Set
+from itertools import compress, count, pairwise
+from math import inf
 from typing import Final
 
 from msgspec import Struct
 
 from ...histories.operation import Value
-from ..models.values import same
+from ..models.values import canonical, same
 from .analysis import Violation
 from .columns import FAIL, LIST, OK, READ, READS, UNORDERED, UNWRITTEN, WRITE, Transactions
 from .problems import COMMON_NAMES, NAMES, Problem
@@ -91,8 +92,9 @@ def anomaly_of(given: Transactions, found: Violation) -> Anomaly:
         return _problem(given, *found.problem)
     if found.tangle:
         used = {given.key[step] for t in found.tangle for step in range(given.first[t], given.last[t])}
-        lists = [(k, given.versions[k + 1] - given.versions[k]) for k in sorted(used) if given.ordered[k] == LIST]
-        readers = tuple(_reader(given, k, size) for k, size in lists if size)
+        sizes = {k: given.versions[k + 1] - given.versions[k] for k in sorted(used) if given.ordered[k] == LIST}
+        first = _readers(given, {k: {size} for k, size in sizes.items() if size})
+        readers = tuple(dict.fromkeys(first[k] for k in sorted(first)))
         return Anomaly(NO_ORDER, tangle=found.tangle, level=found.level, others=readers)
     cycle = found.cycle
     missed = found.missed or (None,) * len(cycle)
@@ -195,19 +197,21 @@ def reason_between(
                 for version in range(base + at - 1, base - 1 if given.ordered[k] == LIST else base + at - 2, -1):
                     if given.writers[version] == before:
                         return _of_key(given, before, after, WR, k, version - base + 1, 0)
-    written = _last_writes(given, after)
+    written, replaced = _last_writes(given, after), _first_reads(given, after)
+    newest = {k: inf if 0 in places else max(places) for k, places in written.items()}  # 0: nobody has read it
     for step in range(given.first[before], given.last[before]):
         k, at = given.key[step], given.place[step]
         if at < 0 or k not in written:
             continue
         kind = RW if given.kind[step] == READ else WW
         if given.ordered[k] != UNORDERED:
-            later = next((place for place in written[k] if not place or place > at), None)
+            wanted = newest[k] > at and missed in (None, kind == RW) and (kind == RW or at)
+            later = next((place for place in written[k] if not place or place > at), None) if wanted else None
         elif missed in (None, kind == RW) and (versions := _reported(given, k, at, written[k][-1])):
             old, new = (given.elements_of(k)[place - 1] for place in (at, written[k][-1]))
             return Reason(before, after, kind, given.key_named(k), old, new, versions=versions)
         else:  # Only the first version is known to come before others, and what their own transactions had read.
-            known = kind == RW and (not at or (k, at) in _first_reads(given, after))
+            known = kind == RW and (not at or (k, at) in replaced)
             later = written[k][-1] if known else None
         if later is not None and (kind == RW or at) and missed in (None, kind == RW):
             return _of_key(given, before, after, kind, k, at, later)
@@ -275,33 +279,42 @@ def _of_key(given: Transactions, before: int, after: int, kind: str, k: int, at:
 def _unread(given: Transactions, t: int, key: Value, elements: Sequence[Value]) -> Value:
     """What the transaction appended and nobody has read."""
     written = (value for f, on, value, *_ in given.steps_of(t) if f not in READS and same(on, key))
-    return next(value for value in written if not any(same(value, each) for each in elements))
+    seen = {*map(canonical, elements)}
+    return next(value for value in written if canonical(value) not in seen)
 
 
 def _reader(given: Transactions, k: int, at: int) -> int:
     """The first transaction that has read this version of the key, or a longer list; -1 if there is none."""
-    step = -1
-    while True:
-        try:
-            step = given.key.index(k, step + 1)
-        except ValueError:
-            return -1
-        place = given.place[step]
-        if given.kind[step] == READ and (place == at or (place > at and given.ordered[k] == LIST)):
-            return given.owner(step)
+    return _readers(given, {k: {at}}).get(k, -1)
+
+
+def _readers(given: Transactions, versions: Mapping[int, Set[int]]) -> dict[int, int]:
+    """For each key, the first transaction that has read one of its versions, or a longer list."""
+    shortest = {k: min(places) for k, places in versions.items() if places}
+    found: dict[int, int] = {}
+    for step in compress(count(), map(shortest.__contains__, given.key)):
+        k, place = given.key[step], given.place[step]
+        if given.kind[step] == READ and (place >= shortest[k] if given.ordered[k] == LIST else place in versions[k]):
+            found[k] = given.owner(step)
+            del shortest[k]
+            if not shortest:
+                break
+    return found
 
 
 def _seen(given: Transactions, t: int) -> int:
     """Who has read something that the transaction wrote."""
-    written = ((k, at) for k, places in _last_writes(given, t).items() for at in places if at)
-    return next(reader for k, at in written if (reader := _reader(given, k, at)) >= 0)
+    written = {k: {*places} - {0} for k, places in _last_writes(given, t).items()}
+    readers = _readers(given, written)
+    return next(readers[k] for k in written if k in readers)
 
 
 def _problem(given: Transactions, problem: Problem, t: int, step: int) -> Anomaly:
     """The anomaly that one read shows, or the writes of one transaction."""
     if problem == Problem.DUPLICATE:
         elements = given.elements_of(step)
-        twice = next(value for at, value in enumerate(elements) if any(same(value, each) for each in elements[:at]))
+        first = {canonical(value): at for at, value in reversed([*enumerate(elements)])}
+        twice = next(value for at, value in enumerate(elements) if first[canonical(value)] < at)
         reader = _reader(given, step, len(elements))
         return Anomaly(
             NAMES[problem], problem=problem, reader=reader, key=given.key_named(step), value=twice, others=(t,)

@@ -4,7 +4,7 @@ Two rules put the write of A to a key before that of B: A started before B commi
 of B's value started. They are applied until the graph has a cycle.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from itertools import pairwise, permutations
 from typing import TypeAlias
 
@@ -15,10 +15,15 @@ from .graphs import Graph, successors
 from .registers import Registers, WriteOrder
 
 
-def inferred_cycle(registers: Registers, graph: Graph, some: Sequence[int], *, sessions: bool) -> tuple[Reason, ...]:
-    """A cycle among these transactions; none if the rules do not suffice. `sessions`: processes keep their order."""
+def inferred_cycle(
+    registers: Registers, graph: Graph, some: Sequence[int], spent: Callable[[], bool], *, sessions: bool
+) -> tuple[Reason, ...]:
+    """A cycle among these transactions; none if the rules do not suffice, or once `spent()` is true.
+
+    With `sessions`, processes keep their order.
+    """
     inference = _Inference(registers, graph, some, sessions=sessions)
-    while True:
+    while not spent():
         trees = {node: inference.tree(node) for node in inference.after}
         cycles = [_path(tree, node, node) for node, tree in trees.items() if node in tree]
         if cycles:
@@ -28,6 +33,7 @@ def inferred_cycle(registers: Registers, graph: Graph, some: Sequence[int], *, s
             return ()
         for rule in sorted(rules, key=lambda each: len(each.path)):
             inference.apply(rule)
+    return ()
 
 
 class _Rule(Struct, frozen=True):

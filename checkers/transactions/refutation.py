@@ -1,6 +1,6 @@
 """Proves by cases that a small polygraph has no order. It shares no code with `polygraph`, whose results it checks."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Final, TypeAlias
 
 Edges: TypeAlias = Sequence[tuple[int, int]]
@@ -11,8 +11,10 @@ STEPS: Final = 300_000
 """The number of choices that may be examined before the proof is given up."""
 
 
-def is_refuted(nodes: int, certain: Edges, choices: Sequence[Choice]) -> bool:
-    """Whether every way to make the choices is shown to close a cycle."""
+def is_refuted(
+    nodes: int, certain: Edges, choices: Sequence[Choice], spent: Callable[[], bool] = lambda: False
+) -> bool:
+    """Whether every way to make the choices is shown to close a cycle before `spent()` is true."""
     steps = 0
 
     def refutes(reach: list[int] | None, left: Sequence[Choice], depth: int) -> bool:
@@ -20,7 +22,7 @@ def is_refuted(nodes: int, certain: Edges, choices: Sequence[Choice]) -> bool:
         nonlocal steps
         if reach is None:
             return True
-        while depth and steps < STEPS:
+        while depth and steps < STEPS and not spent():
             known = reach
             left = [each for each in left if not any(all(known[a] >> b & 1 for a, b in side) for side in each)]
             steps += len(left) + 1

@@ -12,6 +12,9 @@ from .problems import Problem
 SHOWN: Final = 6
 """How many steps of a cycle are told."""
 
+LONGEST: Final = 20
+"""How many steps of one transaction are told."""
+
 FEW: Final = 4
 """How many transactions are named where a cycle is summed up."""
 
@@ -107,6 +110,8 @@ class Explanation:
                 told.append(f"{_wrote(f)} {value} to {named(key)}")
             elif self.given.outcome[t] == OK:
                 told.append(f"read {value} from {named(key)}")
+        if len(told) > LONGEST:
+            told[LONGEST // 2 : -LONGEST // 2] = [f"took {len(told) - LONGEST:,} more steps"]
         return f"{self.names[t]} {', then '.join(told)}."
 
     def _because(self, reason: Reason) -> str:

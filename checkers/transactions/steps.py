@@ -183,7 +183,8 @@ class _Reader:
         # The answer lacks steps. If it has all reads, the request has the rest.
         asked, reads = self._normal(given), [step for step in found if known and step[0] in READS]
         if [step[1] for step in reads] == [step[1] for step in asked if step[0] in READS]:
-            return [reads.pop(0) if step[0] in READS else step for step in asked]
+            answers = iter(reads)
+            return [next(answers) if step[0] in READS else step for step in asked]
         self.omitted = self.omitted or f"operation {row} is ok, but lacks the results of its reads"
         return [step for step in asked if step[0] not in READS]
 

@@ -14,7 +14,7 @@ from .problems import Problem
 from .steps import orders_only
 
 if TYPE_CHECKING:
-    from .anomalies import Anomaly
+    from .anomalies import Anomaly, Reason
 
 
 class LevelVerdict(Struct, frozen=True):
@@ -122,10 +122,12 @@ def _judge(given: Transactions, levels: Sequence[str], needed: str, spent: Calla
             return LevelVerdict(level, Validity.UNKNOWN if given.omitted else Validity.VALID, given.omitted)
         if found := next(filter(None, map(anomaly, judgement.causes(level))), None):
             return LevelVerdict(level, Validity.INVALID, anomaly=found)
-        return LevelVerdict(level, Validity.UNKNOWN, "a second check could not confirm the violation that was found")
+        how = "ran out of time before it confirmed" if spent() else "could not confirm"
+        return LevelVerdict(level, Validity.UNKNOWN, f"a second check {how} the violation that was found")
 
-    further = (_confirmed(judgement, *each) for each in judgement.further(needed or levels[-1]))
-    return IsolationVerdict(given, {level: verdict(level) for level in levels}, tuple(filter(None, further)))
+    verdicts = {level: verdict(level) for level in levels}
+    further = (_confirmed(judgement, *each) for each in judgement.further(needed or levels[-1]) if not spent())
+    return IsolationVerdict(given, verdicts, tuple(filter(None, further)))
 
 
 def _confirmed(judgement: IsolationAnalysis, level: str, violation: Violation) -> "Anomaly | None":
@@ -133,8 +135,9 @@ def _confirmed(judgement: IsolationAnalysis, level: str, violation: Violation) -
     from .inference import inferred_cycle
     from .verification import is_confirmed
 
-    given, some = judgement.given, violation.tangle
-    sessions = keeps_sessions(level)
-    cycle = inferred_cycle(judgement.registers, judgement.graph(level), some, sessions=sessions) if some else ()
+    given, some, spent = judgement.given, violation.tangle, judgement.spent
+    cycle: tuple[Reason, ...] = ()
+    if some:
+        cycle = inferred_cycle(judgement.registers, judgement.graph(level), some, spent, sessions=keeps_sessions(level))
     anomaly = anomaly_in(given, cycle) if cycle else anomaly_of(given, violation)
-    return anomaly if is_confirmed(given, anomaly, level) else None
+    return anomaly if is_confirmed(given, anomaly, level, spent) else None

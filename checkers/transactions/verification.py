@@ -1,25 +1,29 @@
 """Confirms anomalies from the recorded steps alone, without the columns and graphs that found them."""
 
-from collections.abc import Iterator, Sequence
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
 from functools import cached_property
-from itertools import combinations, permutations
+from itertools import chain, combinations, permutations
 
 from ...histories.operation import Value
 from ..models.values import canonical
 from .anomalies import PROCESS, REALTIME, RW, WR, WW, Anomaly, Reason, flattened, has_adjacent_misses, shapes
-from .columns import FAIL, OK, READS, UNORDERED, Transactions
+from .columns import FAIL, OK, READS, UNORDERED, Step, Transactions
 from .levels import VISIBILITY, keeps_sessions, keeps_time
 from .problems import Problem
 from .refutation import Choice, Edges, is_refuted
 from .versions import rank
 
 
-def is_confirmed(given: Transactions, anomaly: Anomaly, level: str) -> bool:
-    """Whether the recorded steps show every part of the anomaly, and the level forbids such a cycle."""
+def is_confirmed(given: Transactions, anomaly: Anomaly, level: str, spent: Callable[[], bool] = lambda: False) -> bool:
+    """Whether the recorded steps show every part of the anomaly, and the level forbids such a cycle.
+
+    Only a tangle needs a search. That search gives up once `spent()` is true.
+    """
     if anomaly.problem is not None:
         return _Steps(given).shows_problem(anomaly)
     if anomaly.tangle:
-        return _Tangle(given, anomaly).has_no_order()
+        return _Tangle(given, anomaly).has_no_order(spent)
     reasons, steps = anomaly.reasons, _Steps(given)
     ends = [each.after for each in reasons[-1:] + reasons[:-1]]
     seen = dict(anomaly.seen)
@@ -45,6 +49,15 @@ def _forbids(level: str, kinds: Sequence[str]) -> bool:
 class _Steps:
     def __init__(self, given: Transactions) -> None:
         self.given = given
+        self._by_key: dict[int, dict[object, list[Step]]] = {}
+
+    def on(self, t: int, key: Value) -> Sequence[Step]:
+        """The steps of a transaction on one key. Its text is decoded once, however many keys are asked for."""
+        if t not in self._by_key:
+            self._by_key[t] = {}
+            for step in self.given.steps_of(t):
+                self._by_key[t].setdefault(canonical(step[1]), []).append(step)
+        return self._by_key[t].get(canonical(key), ())
 
     @cached_property
     def registers(self) -> set[object]:
@@ -74,13 +87,13 @@ class _Steps:
 
     def written(self, t: int, key: Value) -> list[object]:
         """What a transaction wrote to a key, in its order."""
-        return [canonical(value) for f, on, value, *_ in self.given.steps_of(t) if f not in READS and _same(on, key)]
+        return [canonical(value) for f, _, value, *_ in self.on(t, key) if f not in READS]
 
     def found(self, t: int, key: Value) -> list[list[object]]:
         """What each of its reads of a key found: the elements of a list, or the one value of a register."""
         if self.given.outcome[t] != OK:
             return []
-        reads = [rest[0] if rest else None for f, on, *rest in self.given.steps_of(t) if f in READS and _same(on, key)]
+        reads = [rest[0] if rest else None for f, _, *rest in self.on(t, key) if f in READS]
         return [self.elements(key, each) for each in reads]
 
     def happened(self, t: int, seen: dict[int, int]) -> bool:
@@ -89,10 +102,8 @@ class _Steps:
             return True
         if self.given.outcome[t] == FAIL or t not in seen:
             return False
-        keys = [key for f, key, *_ in self.given.steps_of(t) if f not in READS]
-        return any(
-            value in found for key in keys for value in self.written(t, key) for found in self.found(seen[t], key)
-        )
+        keys = {canonical(key): key for f, key, *_ in self.given.steps_of(t) if f not in READS}.values()
+        return any(not {*self.written(t, key)}.isdisjoint(chain(*self.found(seen[t], key))) for key in keys)
 
     def shows(self, reason: Reason) -> bool:
         """Whether one transaction has to come before the other for this reason."""
@@ -126,7 +137,7 @@ class _Steps:
         value = [] if reason.value is None else [canonical(reason.value)]
         if value not in self.found(reason.before, reason.key):
             return False
-        first = next((f for f, key, *_ in self.given.steps_of(reason.after) if _same(key, reason.key)), "")
+        first = next((f for f, *_ in self.on(reason.after, reason.key)), "")
         if not value or (first in READS and value in self.found(reason.after, reason.key)):
             return True  # It was there at first, or the other one has replaced it itself.
         writer = reason.via[0].before if reason.via else -1
@@ -153,8 +164,8 @@ class _Steps:
         if anomaly.problem == Problem.DUPLICATE:
             return any(found.count(value) > 1 for found in reads)
         if anomaly.problem == Problem.INCOMPATIBLE:
-            others = self.found(anomaly.others[0], key)
-            return any(a[: len(b)] != b[: len(a)] for a in reads for b in others)
+            others = {*map(tuple, self.found(anomaly.others[0], key))}
+            return any(a[: len(b)] != b[: len(a)] for a in {*map(tuple, reads)} for b in others)
         if anomaly.problem == Problem.ABORTED:
             writer = anomaly.others[0]
             seen = any(value in found for found in reads)
@@ -164,25 +175,26 @@ class _Steps:
             return value in own[:-1] and any(found and found[-1] == value for found in reads)
         if anomaly.problem == Problem.MISPLACED:
             own = self.written(reader, key)
-            shown = [[each for each in found if each in own] for found in self.found(anomaly.others[0], key)]
+            is_own = {*own}.__contains__
+            shown = [[*filter(is_own, found)] for found in self.found(anomaly.others[0], key)]
             return any(mine != own[: len(mine)] for mine in shown)
         return self._contradicts_itself(reader, key)
 
     def _contradicts_itself(self, t: int, key: Value) -> bool:
         """Whether a read misses what the same transaction had read or written before, or finds what it wrote later."""
-        later = self.written(t, key)
-        steps: Sequence[Sequence[Value]] = [each for each in self.given.steps_of(t) if _same(each[1], key)]
+        later = Counter(self.written(t, key))
         known: list[object] | None = None
         own: list[object] = []
         reads = iter(self.found(t, key))
-        for f, _, *rest in steps:
+        for f, _, value, *_ in self.on(t, key):
             if f not in READS:
-                own = [*own, canonical(rest[0])] if f == "append" else [canonical(rest[0])]
-                later = later[1:]
+                own = own if f == "append" else []
+                own.append(canonical(value))
+                later[own[-1]] -= 1
                 known = known if f == "append" else []
                 continue
             found = next(reads)
-            if any(value in found for value in later):
+            if any(later[each] for each in found):
                 return True
             outside = found[: len(found) - len(own)] if own else found
             if found[len(outside) :] != own or (known is not None and outside != known):
@@ -193,10 +205,6 @@ class _Steps:
 
 def _in_order(found: Sequence[object], value: object, later: object) -> bool:
     return value in found and (later not in found or found.index(value) < found.index(later))
-
-
-def _same(one: Value, other: Value) -> bool:
-    return canonical(one) == canonical(other)
 
 
 class _Tangle:
@@ -210,7 +218,7 @@ class _Tangle:
         self.certain = [(node, node + offset) for node in range(offset)]
         self.choices: list[Choice] = []
 
-    def has_no_order(self) -> bool:
+    def has_no_order(self, spent: Callable[[], bool]) -> bool:
         """Whether the constraints contradict each other."""
         given, level = self.steps.given, self.anomaly.level
         for a, b in permutations(self.start, 2):
@@ -218,7 +226,8 @@ class _Tangle:
                 self.certain.append((self.commit[a], self.start[b]))
         for key in {canonical(key): key for t in self.start for _, key, *_ in given.steps_of(t)}.values():
             self._constrain(key)
-        return is_refuted(max(self.commit.values()) + 1, self.certain, self.choices)
+        choices = dict.fromkeys((tuple(one), tuple(other)) for one, other in self.choices)  # keys often repeat them
+        return is_refuted(max(self.commit.values()) + 1, self.certain, [*choices], spent)
 
     def _constrain(self, key: Value) -> None:
         steps, start, commit = self.steps, self.start, self.commit
