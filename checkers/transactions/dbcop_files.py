@@ -16,7 +16,7 @@ from ...errors import HistoryError
 from ...histories.history import History
 from .session_files import Listed, history_of, without_zeros
 
-_STEP: Final = r"([A-Za-z_]\w*)(:=(?=\d)|==)(\d+|\?)"
+_STEP: Final = r"([A-Za-z_]\w*)(:=(?=\d)|==)(\d{1,40}|\?)"
 _TRANSACTION: Final = re.compile(rf"\[(?P<steps>(?:\s*{_STEP})+)\s*\](?P<aborted>!?)\s*")
 _NUMBER: Final = struct.Struct("<Q")
 _EVENT: Final = struct.Struct("<?QQ?")

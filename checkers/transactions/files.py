@@ -16,7 +16,6 @@ from ...histories.history import History, InColumns
 from ...histories.operation import Operation, Outcome
 from ...histories.reading import NO_OPTIONS, Options, Reading
 from .columns import Transactions
-from .steps import history_with
 
 BEGINNING = 1 << 16
 """How many bytes of a file show whether it may hold transactions."""
@@ -117,10 +116,7 @@ class TransactionFile(InColumns):
     @cached_property
     def whole(self) -> History:
         """The same history, read as any other."""
-        try:
-            return store.read(self.path, self.data, None, {})
-        except HistoryError:  # without processes, which only transactions can do without
-            return history_with(self.transactions, self.transactions.steps_of)
+        return store.read(self.path, self.data, None, {})
 
     @cached_property
     def operations(self) -> tuple[Operation, ...]:

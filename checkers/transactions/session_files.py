@@ -7,7 +7,7 @@ r KEY VALUE                          AWDIT's tests; a line of `-` ends a transac
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import accumulate, count
+from itertools import count
 from typing import Any, Final, TypeAlias
 
 import msgspec
@@ -23,8 +23,8 @@ from .columns import READS
 from .step_objects import EVENTS, json_records
 from .steps import STEPS, are_steps
 
-_PLUME: Final = re.compile(r"([rw])\((-?\d+), ?(-?\d+), ?(\d+), ?(-?\d+)\)")
-_AWDIT: Final = re.compile(r"([rw]) +(\d+) +(\d+)")
+_PLUME: Final = re.compile(r"([rw])\((-?\d{1,40}), ?(-?\d{1,40}), ?(\d{1,18}), ?(-?\d{1,40})\)")
+_AWDIT: Final = re.compile(r"([rw]) +(\d{1,40}) +(\d{1,40})")
 _NO_TIMES: Final = "the file has no times of calls, so real time orders only the transactions within each session"
 
 Listed: TypeAlias = tuple[int, Outcome, Any]
@@ -61,7 +61,8 @@ def read_events(path: str, data: bytes) -> History | None:
         fields = {value_of(name): value_of(value) for name, value in record.items()} if isinstance(record, dict) else {}
         event: dict[str, Any] = {name: fields[name] for name in ("type", "process", "time") if name in fields}
         event["value"] = to_value(fields.get("value"))
-        if type(event.get("process", 0)) is not int or event.get("type") not in EVENTS or not are_steps(event["value"]):
+        is_numbered = type(process := event.get("process", 0)) is int and abs(process) < 2**62
+        if not is_numbered or event.get("type") not in EVENTS or not are_steps(event["value"]):
             return None
         events.append(event)
     if not any(event["value"] for event in events):
@@ -70,8 +71,7 @@ def read_events(path: str, data: bytes) -> History | None:
         return history_of((each.get("process", -1 - n), each["type"], each["value"]) for n, each in enumerate(events))
     if len({"process" in event for event in events}) > 1:
         return None
-    begun = accumulate(event["type"] == "invoke" for event in events)  # without processes, each has one of its own
-    lines = (msgspec.json.encode({"process": n - 1, "f": "txn", **each}) for n, each in zip(begun, events, strict=True))
+    lines = (msgspec.json.encode({"process": 0, "f": "txn", **event}) for event in events)
     return store.read(path, b"\n".join(lines), "elle", {})
 
 

@@ -153,14 +153,14 @@ private:
         ++at_;
     }
 
-    // A keyword, a string without escapes, or a symbol: the name in it. Never one that could be a number.
+    // A keyword, a symbol, or a string without escapes and separators: the name in it. Never one that could be a number.
     Text name() {
         const char first = peek();
         const bool quoted = first == '"';
         if (quoted || (is_edn && first == ':')) ++at_;
         const char* begin = at_;
         if (quoted) {
-            while (at_ < end_ && *at_ != '"' && *at_ != '\\' && *at_ >= ' ' && *at_ <= '~') ++at_;
+            while (at_ < end_ && *at_ != '"' && *at_ != '\\' && *at_ > ' ' && *at_ <= '~' && *at_ != '[' && !is_end(*at_)) ++at_;
             require(at_ < end_ && *at_ == '"');
         } else {
             require(is_edn);
@@ -302,6 +302,8 @@ private:
         }
         const Text whole(begin, static_cast<size_t>(at_ - begin));
         require(is_edn || listed_ || whole.find('\n') == Text::npos);
+        if (position_ == 0) has_times = event.has(of_time);
+        require(event.has(of_time) == has_times);
         if (event.by_nemesis) {
             require(begun < 0);
             others.push_back(span_of(whole));
@@ -313,7 +315,7 @@ private:
 
     static bool has_its_fields(const Event& event) {
         const bool invokes = event.type == Type::invoke;
-        const int needed = of_type | (is_ours ? of_process | of_number | of_time | (invokes ? of_f : 0) : 0);
+        const int needed = of_type | of_process | (is_ours ? of_number | of_time | (invokes ? of_f : 0) : 0);
         const int foreign = of_other | (!is_ours ? 0 : invokes ? of_output | of_error : of_f | of_key | of_input | of_node);
         return (event.fields & needed) == needed && !event.has(foreign);
     }
@@ -328,8 +330,6 @@ private:
 
     void settle(const Event& event, int32_t begun) {
         if (!is_ours) {
-            require(has_processes_ == int{event.has(of_process)} || has_processes_ < 0);
-            has_processes_ = event.has(of_process);
             require(has_indices_ == (event.index >= 0 ? 1 : 0) || has_indices_ < 0);
             has_indices_ = event.index >= 0;
             require(!has_indices_ || event.index > index_);
@@ -342,9 +342,7 @@ private:
             require(input && *input == '[');
             requested_.push_back(event.steps >= 0 ? event.steps : steps_at(input));
             const int64_t place = input - data_.data();
-            // Where nobody names processes, nobody knows what one did after the other.
-            const int64_t by = event.has(of_process) ? event.process : static_cast<int64_t>(assembly.process.size());
-            const int32_t t = assembly.begin(by, position_of_event(), {place, place});
+            const int32_t t = assembly.begin(event.process, position_of_event(), {place, place});
             if (is_ours) require(event.operation == t);
             int32_t& open = open_of(event.process);
             require(open == free_);
@@ -372,7 +370,6 @@ private:
             }
         }
         if (is_ours) require(event.operation == begun);
-        require(!event.has(of_process) || event.process == assembly.process[begun]);
         completed[begun] = time_of(event);
         require(completed[begun] >= invoked[begun]);
         if (event.outcome == ok) {
@@ -395,12 +392,7 @@ private:
     }
 
     // Without times, places in the file stand in for them. All have one, or none has.
-    int64_t time_of(const Event& event) {
-        const bool timed = event.time != no_time_;
-        if (invoked.empty()) has_times = timed;
-        require(timed == has_times);
-        return timed ? event.time : position_;
-    }
+    int64_t time_of(const Event& event) const { return has_times ? event.time : position_; }
 
     int32_t position_of_event() { return position_of_events_++; }
 
@@ -487,7 +479,7 @@ private:
     bool listed_ = false;
     const char *at_, *end_;
     int64_t position_ = 0, index_ = -1, time_ = no_time_;
-    int32_t position_of_events_ = 0, has_processes_ = -1, has_indices_ = -1;
+    int32_t position_of_events_ = 0, has_indices_ = -1;
 };
 
 }  // namespace splitbrain

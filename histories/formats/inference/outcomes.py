@@ -29,7 +29,9 @@ def infer_outcomes(draft: Draft, table: Table) -> None:
             said, found = word(value), draft.outcomes.setdefault(f, {})
             if said not in found:
                 own = f if known_meaning(value) else ""
-                found[said] = draft.given_meaning(f, said) or draft.meaning(said, column.meanings(f, value), own)
+                is_fixed = (meaning, value) == ("type", "ok")  # an option for `ok` is about an answer with this text
+                given = None if is_fixed else draft.given_meaning(f, said)
+                found[said] = given or draft.meaning(said, column.meanings(f, value), own)
         is_queue = meaning == "error" and any("empty" in str(w).lower() and known_meaning(w) for _, w in column.seen)
         if is_queue and {*draft.names.values()} == {"put", "get"} and not draft.having("key"):  # as in Python
             draft.names = {f: "enqueue" if kind == "put" else "dequeue" for f, kind in draft.names.items()}

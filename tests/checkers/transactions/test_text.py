@@ -11,7 +11,7 @@ from splitbrain.checkers.transactions.reader import read
 from splitbrain.histories.history import History
 from splitbrain.histories.store import load, save
 
-NATIVE = [True, False] if kernel.NATIVE else [False]
+pytestmark = pytest.mark.skipif(not kernel.NATIVE, reason="there is no native code here")
 
 
 def same(one: Transactions, other: Transactions) -> None:
@@ -31,9 +31,7 @@ def written(history: History, path: Path) -> bytes:
     return path.read_bytes()
 
 
-@pytest.mark.parametrize("native", NATIVE)
-def test_our_own_format(native: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(kernel, "NATIVE", native)
+def test_our_own_format(tmp_path: Path) -> None:
     random = Random(3)
     for _ in range(60):
         history = history_of(tiny(random, most=20))
@@ -42,7 +40,6 @@ def test_our_own_format(native: bool, tmp_path: Path, monkeypatch: pytest.Monkey
         same(found, transactions_of(history))
 
 
-@pytest.mark.skipif(not kernel.NATIVE, reason="others go through operations")
 @pytest.mark.parametrize("lists", [True, False])
 def test_edn_and_registers(lists: bool, tmp_path: Path) -> None:
     random = Random(4)
@@ -58,7 +55,6 @@ def test_edn_and_registers(lists: bool, tmp_path: Path) -> None:
     assert plain > 100
 
 
-@pytest.mark.parametrize("native", NATIVE)
 @pytest.mark.parametrize(
     "line",
     [
@@ -68,10 +64,19 @@ def test_edn_and_registers(lists: bool, tmp_path: Path) -> None:
         '{"type":"ok","operation":0,"process":0,"time":2,"output":[["pop","x",1]]}',
         '{"type":"ok","operation":0,"process":0,"time":2,"output":[["r","x",[1 2]]]}',
         '{"type":"ok","operation":0,"process":0,"time":2,"output":[["r","x",[1',
+        '{"type":"invoke","operation":1,"process":1,"time":2,"f":"txn","input":[["r","x",@@ oops]]}',
+        '{"type":"invoke","operation":1,"process":1,"time":2,"f":"txn","input":[["append",,1]]}',
+        '{"type":"invoke","operation":1,"process":1,"time":2,"f":"cas","input":[["r","x",null]]}',
+        '{"type":"invoke","operation":1,"process":1,"f":"txn","input":[["r","x",null]]}',
+        '{"type":"ok","operation":0,"process":0,"time":0,"output":[["r","x",null]]}',  # before its call
+        '{"type":"ok","operation":0,"process":0,"time":2,"output":[["r","x y",null]]}',
+        '{"type":"ok","operation":0,"process":0,"time":2,"output":[["r","x",null]],"process":1}',
+        '{"type":"fail","operation":0,"process":0,"time":2,"error":oops}',
+        '{"type":"fail","operation":0,"process":0,"time":2,"error":7}',
+        '{"type":"nemesis","what":"start","time":2,"targets":[1 2]}',
     ],
 )
-def test_what_is_not_plain_is_left_to_others(line: str, native: bool, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(kernel, "NATIVE", native)
+def test_what_is_not_plain_is_left_to_others(line: str) -> None:
     begin = '{"format":"splitbrain","version":1}\n'
     begin += '{"type":"invoke","operation":0,"process":0,"time":1,"f":"txn","input":[["r","x",null]]}\n'
     assert read(begin.encode()) is not None
@@ -91,9 +96,8 @@ def test_spaces_commas_and_longer_lists(tmp_path: Path) -> None:
         "{:process 0 :type :ok :f :txn :value [[:append x 1] [:append x 2] [:append x 3]] :index 7}\n"
     )
     found = transactions_of(load(path))
-    if kernel.NATIVE:
-        plain = read(path.read_bytes())
-        assert plain is not None
-        same(plain, found)
+    plain = read(path.read_bytes())
+    assert plain is not None
+    same(plain, found)
     assert list(found.place) == [1, 3, 2, 1, 2, 3]
     assert "G1b" in judge(found).anomalies

@@ -54,11 +54,13 @@ def same(path: Path) -> None:
     assert "whole" not in vars(found)
 
 
-@pytest.mark.parametrize("native", [True, False] if kernel.NATIVE else [False])
-def test_operations_are_those_of_the_history(native: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(kernel, "NATIVE", native)
+needs_native = pytest.mark.skipif(not kernel.NATIVE, reason="there is no native code here")
+
+
+@needs_native
+def test_operations_are_those_of_the_history(tmp_path: Path) -> None:
     random = Random(5)
-    for name in ("history.jsonl", "history.edn") if native else ("history.jsonl",):
+    for name in ("history.jsonl", "history.edn"):
         for _ in range(20):
             history = history_of(tiny(random, most=9))
             events = (NemesisEvent(what="heal", time=3),) if random.random() < 0.5 else ()
@@ -66,14 +68,12 @@ def test_operations_are_those_of_the_history(native: bool, tmp_path: Path, monke
             same(tmp_path / name)
 
 
-@pytest.mark.parametrize("native", [True, False] if kernel.NATIVE else [False])
-def test_faults_nodes_and_errors(native: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(kernel, "NATIVE", native)
+@needs_native
+def test_faults_nodes_and_errors(tmp_path: Path) -> None:
     (tmp_path / "ours.jsonl").write_text(OURS)
     same(tmp_path / "ours.jsonl")
-    if native:
-        (tmp_path / "jepsen.edn").write_text(JEPSEN)
-        same(tmp_path / "jepsen.edn")
+    (tmp_path / "jepsen.edn").write_text(JEPSEN)
+    same(tmp_path / "jepsen.edn")
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,35 @@
+"""A damaged file of any kind gives no internal error, and the same outcome with and without native code."""
+
+import json
+import os
+import subprocess
+import sys
+from collections import Counter
+
+import mutants
+import pytest
+
+
+@pytest.mark.parametrize("name", mutants.SAMPLES)
+def test_each_sample_is_judged(name, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    code, error, *_ = mutants.outcome(name, mutants.SAMPLES[name])
+    assert (code in (0, 1), error) == (True, "")
+
+
+def outcomes(kernel, count):
+    command = [sys.executable, mutants.__file__, "0", str(count)]
+    done = subprocess.run(command, env={**os.environ, "SPLITBRAIN_KERNEL": kernel}, capture_output=True, check=True)
+    return [*map(json.loads, done.stdout.splitlines())]
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(300)
+def test_native_code_and_python_agree_on_mutants():
+    count = 60 * len(mutants.SAMPLES)
+    native, python = outcomes("", count), outcomes("python", count)
+    codes = Counter(code for _, _, code, *_ in native)
+    assert codes.total() == count
+    assert codes.keys() == {0, 1, 2, 254}, [each for each in native if each[2] == 255]
+    assert min(codes[0], codes[1], codes[254]) > count // 20
+    assert [pair for pair in zip(native, python, strict=True) if pair[0] != pair[1]] == []
