@@ -39,7 +39,7 @@ from .exits import of_grade
 from .inquiry.servers import servers_of
 from .judging.guarded_checker import Guarded
 from .judging.live_check import Watch
-from .judging.stages import Verdicts, judging
+from .judging.stages import CHECK_INTERRUPTED, Verdicts, judging
 from .keeper import Keeper
 from .worlds.choice import world_of
 from .worlds.loops import own_loop
@@ -326,13 +326,13 @@ def _stages(played: Played, workload: Workload, budget: Budget) -> Iterator[tupl
     checkers = [Guarded(checker) for checker in workload.checkers]
     try:
         PRESSES.hear()
-        for judged in judging(played.history, checkers, budget, answers_are_judged=True):
+        for judged in judging(played.history, checkers, budget, requested=True):
             decided = True
             yield judged, ""
     except KeyboardInterrupt:
         if decided:
             raise
-        yield Verdicts(()), "the check was interrupted; the history is complete"
+        yield Verdicts(()), CHECK_INTERRUPTED
 
 
 def _come_to(faults: tuple[Fault, ...], summary: Summary, test: Test, interrupted: bool) -> tuple[Fault, ...]:

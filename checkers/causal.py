@@ -22,6 +22,7 @@ from ..histories.operation import Operation, Value
 from .checker import Budget, Checker
 from .findings import ValueAnomaly, verdict
 from .models.values import canonical, show
+from .signatures import Signature, Signatures
 from .verdict import Verdict
 
 
@@ -29,6 +30,9 @@ from .verdict import Verdict
 class _Causal:
     name: str
     together: bool
+
+    def signatures(self, history: History) -> Signatures:
+        return dict.fromkeys(("read", "write", "delete"), Signature())
 
     def check(self, history: History, budget: Budget) -> Verdict:
         wrong: list[ValueAnomaly] = []

@@ -12,11 +12,16 @@ from ..histories.operation import Operation
 from .checker import Budget, Checker
 from .findings import ValueAnomaly, verdict
 from .models.values import canonical
+from .sets import SIGNATURES
+from .signatures import Signatures
 from .verdict import Verdict
 
 
 class _CausalOrder:
     name = "causal-order"
+
+    def signatures(self, history: History) -> Signatures:
+        return SIGNATURES
 
     def check(self, history: History, budget: Budget) -> Verdict:
         wrong, count = [], 0

@@ -91,7 +91,10 @@ class Stream(Protocol):
 
 
 class Checker(Protocol):
-    """Judges a whole history. Knows nothing of the system that produced it."""
+    """Judges a whole history. Knows nothing of the system that produced it.
+
+    It may declare its operations with a method `signatures(history)` (signatures.py). The gate then refuses others.
+    """
 
     @property
     def name(self) -> str: ...

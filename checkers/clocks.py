@@ -10,6 +10,7 @@ from ..histories.history import History
 from ..histories.operation import Operation
 from .checker import Budget, Checker
 from .findings import ValueAnomaly, verdict
+from .signatures import Shape, Signature, Signatures
 from .verdict import Verdict
 
 ACCURACY = 1_000_000_000
@@ -18,9 +19,15 @@ ACCURACY = 1_000_000_000
 DRIFT = 0.01
 """How much faster or slower than time clocks may run."""
 
+TIME_IN_ROUND = Shape("[time, error, round] in numbers", tuple[float, float, float])
+TIME = Shape("[time, error] in numbers", tuple[float, float], tuple[float, float, float])
+
 
 class _Bounds:
     name = "clock-bounds"
+
+    def signatures(self, history: History) -> Signatures:
+        return {"time": Signature(output=TIME)}
 
     def check(self, history: History, budget: Budget) -> Verdict:
         """`time` gives (time, error): the time was within `error` of that when it was read."""
@@ -35,6 +42,9 @@ class _Bounds:
 
 class _Together:
     name = "clocks-together"
+
+    def signatures(self, history: History) -> Signatures:
+        return {"time": Signature(output=TIME_IN_ROUND)}
 
     def check(self, history: History, budget: Budget) -> Verdict:
         """`time` gives (time, error, round): the clock was within `error` of those that were set in the same round."""

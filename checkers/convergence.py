@@ -1,7 +1,7 @@
 """Checks that every server has every acknowledged update once the faults are over.
 
 The checker uses the reads that name a server as their input, the last one for each server and key. Reads without input
-only have to return elements that were added.
+only have to return values that were written, or a sum within the range of the additions that had begun.
 """
 
 from collections.abc import Callable, Sequence
@@ -9,18 +9,22 @@ from dataclasses import dataclass
 
 from ..histories.history import History
 from ..histories.operation import Operation, Value
+from . import counters, sets
 from .checker import Budget, Checker
-from .counters import bounded
 from .findings import ValueAnomaly, verdict
 from .models.values import canonical, show
-from .sets import impossible
+from .signatures import Signature, Signatures
 from .verdict import Verdict
 
 
 @dataclass(frozen=True)
 class _Converged:
     name: str
+    operations: Signatures
     wrong: Callable[[Sequence[Operation], Sequence[Operation]], list[ValueAnomaly]]
+
+    def signatures(self, history: History) -> Signatures:
+        return self.operations
 
     def check(self, history: History, budget: Budget) -> Verdict:
         last: dict[tuple[Value, Value], Operation] = {}
@@ -37,7 +41,7 @@ class _Converged:
 
 
 def _set_wrong(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[ValueAnomaly]:
-    wrong = impossible(operations)
+    wrong = sets.impossible(operations)
     added = [each for each in operations if each.f == "add" and each.outcome == "ok"]
     for read in finals:
         found = {canonical(value) for value in read.output} if isinstance(read.output, tuple) else set()
@@ -50,12 +54,17 @@ def _set_wrong(operations: Sequence[Operation], finals: Sequence[Operation]) -> 
 
 
 def _counter_wrong(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[ValueAnomaly]:
-    wrong = []
     last = {each.index for each in finals}
-    for read, bounds in bounded(operations):
-        if read.index in last and (missed := bounds.missed(read.output)):
-            wrong.append(ValueAnomaly(f"{missed} at {show(read.input)}", read.output, (read,)))
-    return wrong
+    wrong = [
+        ValueAnomaly(f"{missed} at {show(read.input)}", read.output, (read,))
+        for read, bounds in counters.bounded(operations)
+        if read.index in last and (missed := bounds.missed(read.output))
+    ]
+    return wrong or [
+        ValueAnomaly(f"{missed} of any additions so far", read.output, (read,))
+        for read, bounds in counters.bounded(operations, lagging=True)
+        if (missed := bounds.missed(0 if read.output is None else read.output))
+    ]
 
 
 def _register_wrong(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[ValueAnomaly]:
@@ -84,11 +93,13 @@ def _register_wrong(operations: Sequence[Operation], finals: Sequence[Operation]
     return wrong
 
 
-converged_register: Checker = _Converged("converged-register", _register_wrong)
+converged_register: Checker = _Converged(
+    "converged-register", dict.fromkeys(("read", "write", "delete"), Signature()), _register_wrong
+)
 """The checker of registers that all servers have: `write` and `read`, the last read of each server and key counts."""
 
-converged_set: Checker = _Converged("converged-set", _set_wrong)
+converged_set: Checker = _Converged("converged-set", sets.SIGNATURES, _set_wrong)
 """The checker of sets that grow everywhere: `add` and `read` as in sets.py."""
 
-converged_counter: Checker = _Converged("converged-counter", _counter_wrong)
+converged_counter: Checker = _Converged("converged-counter", counters.SIGNATURES, _counter_wrong)
 """The checker of counters that are counted everywhere: `add` and `read` as in counters.py."""

@@ -1,5 +1,5 @@
 """Counters: `add` (input: a whole number, which may be negative), `inc`, `decr` (by 1 if nothing is given) and `read`
-(output: the sum of all so far).
+(output: the sum of all so far). A change may answer the sum before or after it.
 
 Like Jepsen's `counter`, this checks that each read lies between the sum of the certain additions before it and the sum
 of the possible ones. The check is quick, and necessary for linearizability; the model `counter` is exact. Each key is a
@@ -17,13 +17,23 @@ from ..histories.history import History
 from ..histories.operation import Operation, Value
 from .checker import Budget, Checker
 from .findings import ValueAnomaly, verdict
+from .signatures import INTEGER, INTEGER_OR_NIL, Signature, Signatures
 from .verdict import Verdict
 
 CHANGES: Final = frozenset({"add", "inc", "decr"})
+SIGNATURES: Final = {
+    "add": Signature(INTEGER),
+    "inc": Signature(INTEGER_OR_NIL),
+    "decr": Signature(INTEGER_OR_NIL),
+    "read": Signature(output=INTEGER_OR_NIL),
+}
 
 
 class _Counter(Struct, frozen=True):
     name: str = "counter"
+
+    def signatures(self, history: History) -> Signatures:
+        return SIGNATURES
 
     def check(self, history: History, budget: Budget) -> Verdict:
         by_key: dict[Value, list[Operation]] = {}
@@ -63,10 +73,13 @@ def out_of_bounds(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     return wrong
 
 
-def bounded(operations: Sequence[Operation]) -> list[tuple[Operation, Bounds]]:
-    """The reads that were answered, with their bounds; in time n log n."""
+def bounded(operations: Sequence[Operation], *, lagging: bool = False) -> list[tuple[Operation, Bounds]]:
+    """The operations that answered a sum, with its bounds; in time n log n.
+
+    With `lagging`, a server need not have received any change yet.
+    """
     changes = [each for each in operations if each.f in CHANGES and each.outcome != "fail"]
-    done = [each for each in changes if each.outcome == "ok"]
+    done = [each for each in changes if each.outcome == "ok" and not lagging]
     ups, downs = (
         _Sums((each.call, max(0, _amount(each))) for each in changes),
         _Sums((each.call, min(0, _amount(each))) for each in changes),
@@ -75,13 +88,24 @@ def bounded(operations: Sequence[Operation]) -> list[tuple[Operation, Bounds]]:
         _Sums((each.return_, max(0, _amount(each))) for each in done),
         _Sums((each.return_, min(0, _amount(each))) for each in done),
     )
-    found = []
+    found, sums = [], {"read", *_answering_sums(changes)}
     for read in operations:
-        if read.f == "read" and read.outcome == "ok" and read.return_ is not None:
+        if read.f in sums and read.outcome == "ok" and read.return_ is not None:
+            if read.f != "read" and read.output is None:
+                continue
             lower = sure_ups.before(read.call) + downs.before(read.return_)
             upper = ups.before(read.return_) + sure_downs.before(read.call)
             found.append((read, Bounds(lower, upper)))
     return found
+
+
+def _answering_sums(changes: Sequence[Operation]) -> set[str]:
+    """The names of the changes, if they answer the sum. They do not if each answers the same, or its own input."""
+    answered = [each for each in changes if each.outcome == "ok" and each.output is not None]
+    answers = {each.output for each in answered}
+    if len(answers) < 2 or int not in map(type, answers) or all(each.output == each.input for each in answered):
+        return set()
+    return {each.f for each in answered}
 
 
 def _amount(operation: Operation) -> int:

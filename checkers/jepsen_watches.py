@@ -5,14 +5,17 @@ its process received since its last watch. So the values of each process must be
 """
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 from ..histories.operation import Operation, Value
 from .findings import ValueAnomaly
 from .models.values import show
+from .signatures import Signature
 
 Log: TypeAlias = list[tuple[Value, Operation]]
 """The values that one process received, each with its watch."""
+
+SIGNATURES: Final = dict.fromkeys(("write", "watch", "final-watch"), Signature())
 
 
 def fits(operations: Sequence[Operation]) -> bool:

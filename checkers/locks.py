@@ -16,7 +16,9 @@ from ..histories.history import History
 from ..histories.operation import Operation, Value
 from .checker import Budget, Checker
 from .findings import ValueAnomaly, verdict
+from .models.locks import require_tokens, token
 from .models.refusals import without_refusals
+from .signatures import Signature, Signatures
 from .verdict import Verdict
 
 
@@ -30,8 +32,12 @@ class _Lock:
     leases: bool
     name: str = "lock"
 
+    def signatures(self, history: History) -> Signatures:
+        return {"acquire": Signature(), "release": Signature()}
+
     def check(self, history: History, budget: Budget) -> Verdict:
         history, _ = without_refusals(history)
+        require_tokens(history)
         by_key: dict[Value, list[Operation]] = {}
         for operation in history.operations:
             if operation.f in ("acquire", "release"):
@@ -42,9 +48,10 @@ class _Lock:
             wrong += [] if self.leases else held_by_two(key, operations)
         acquired = sum(each.f == "acquire" and each.outcome == "ok" for each in history.operations)
         unknown = "" if acquired else "the lock was never acquired"
-        return verdict(
-            self.name, wrong, f"the lock was acquired {acquired} times, by one process at a time", unknown=unknown
-        )
+        if acquired and self.leases and not any(token(each) is not None for each in history):
+            unknown = "no acquire answered a fencing token, and with leases nothing else can be judged"
+        how = "with tokens that grow" if self.leases else "by one process at a time"
+        return verdict(self.name, wrong, f"the lock was acquired {acquired} times, {how}", unknown=unknown)
 
 
 def held_by_two(key: Value, operations: Sequence[Operation]) -> list[ValueAnomaly]:
@@ -97,7 +104,7 @@ def _by_process(operations: Sequence[Operation]) -> dict[int, list[Operation]]:
 
 def unfenced(key: Value, operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Acquires whose token is not greater than that of one which had returned before they were called."""
-    granted = [each for each in operations if each.f == "acquire" and each.outcome == "ok" and _token(each) is not None]
+    granted = [each for each in operations if each.f == "acquire" and each.outcome == "ok" and token(each) is not None]
     by_return = sorted(granted, key=lambda each: each.return_ or 0)
     wrong: list[ValueAnomaly] = []
     greatest: Operation | None = None
@@ -112,19 +119,14 @@ def unfenced(key: Value, operations: Sequence[Operation]) -> list[ValueAnomaly]:
     seen: dict[int, Operation] = {}
     told = {each.operations[1].index for each in wrong}
     for operation in by_return:
-        token = _order(operation)
-        if token in seen and operation.index not in told:
-            wrong.append(ValueAnomaly("token given out twice", key, (seen[token], operation)))
-        seen.setdefault(token, operation)
+        given = _order(operation)
+        if given in seen and operation.index not in told:
+            wrong.append(ValueAnomaly("token given out twice", key, (seen[given], operation)))
+        seen.setdefault(given, operation)
     return wrong
 
 
-def _token(operation: Operation) -> int | None:
-    token = operation.output
-    return token if isinstance(token, int) and not isinstance(token, bool) else None
-
-
 def _order(operation: Operation) -> int:
-    token = _token(operation)
-    assert token is not None
-    return token
+    given = token(operation)
+    assert given is not None
+    return given

@@ -7,20 +7,33 @@ The checks are those of Jepsen's Kafka workload and of part 5 of the Gossip Glom
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import Any, Final, TypeAlias
 
 from ..histories.history import History
 from ..histories.operation import Operation, Value
 from .checker import Budget, Checker
 from .findings import ValueAnomaly, verdict
 from .models.values import canonical
+from .signatures import INTEGER, INTEGER_OR_NIL, Shape, Signature, Signatures
 from .verdict import Verdict
 
-FUNCTIONS = frozenset({"send", "poll", "commit", "committed"})
+Entries: TypeAlias = tuple[tuple[int, Any], ...] | None
+
+SIGNATURES: Final = {
+    "send": Signature(output=INTEGER),
+    "poll": Signature(INTEGER_OR_NIL, Shape("a list of [offset, message]", Entries)),
+    "commit": Signature(INTEGER),
+    "committed": Signature(output=INTEGER_OR_NIL),
+}
+FUNCTIONS: Final = frozenset(SIGNATURES)
 
 
 @dataclass(frozen=True)
 class _Log:
     name: str = "log"
+
+    def signatures(self, history: History) -> Signatures:
+        return SIGNATURES
 
     def check(self, history: History, budget: Budget) -> Verdict:
         by_key: dict[Value, list[Operation]] = {}

@@ -5,9 +5,10 @@ client must have received each message. The operations are those of logs.py. An 
 logs, and its input and output have an entry for each log.
 """
 
+from bisect import bisect_left
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from typing import Final
+from typing import Any, Final
 
 from msgspec.structs import replace
 
@@ -15,16 +16,30 @@ from ..histories.history import History
 from ..histories.operation import Operation, Value
 from .checker import Budget, Checker
 from .findings import ValueAnomaly, verdict
-from .logs import FUNCTIONS, entries, offsets_given_twice, placed, polled
+from .logs import FUNCTIONS, SIGNATURES, Entries, entries, offsets_given_twice, placed, polled
+from .models.values import show
+from .signatures import Shape, Signature, Signatures
 from .verdict import Verdict
 
 IN_VAIN: Final = 2
 """How many polls must have nothing until a message counts as never shown: one may have come too early."""
 
+OFFSETS: Final = Shape("a list of [log, offset]", tuple[tuple[Any, int | None], ...])
+MESSAGES: Final = Shape("a list of [log, [[offset, message], …]]", tuple[tuple[Any, Entries], ...])
+
 
 @dataclass(frozen=True)
 class _LogInParts:
     name: str = "log"
+
+    def signatures(self, history: History) -> Signatures:
+        several = {each.f for each in history if each.key is None and isinstance(each.input, tuple)}
+        on_several = {
+            "poll": Signature(OFFSETS, MESSAGES, mismatch=_other_log),
+            "commit": Signature(OFFSETS),
+            "committed": Signature(Shape("a list of logs", tuple), OFFSETS, mismatch=_other_log),
+        }
+        return SIGNATURES | {f: on_several[f] for f in several & on_several.keys()}
 
     def check(self, history: History, budget: Budget) -> Verdict:
         by_key: dict[Value, list[Operation]] = {}
@@ -63,17 +78,25 @@ def _pairs(logs: Value) -> Iterator[tuple[Value, Value]]:
         yield (each[0], each[1]) if isinstance(each, tuple) and len(each) == 2 else (each, None)
 
 
+def _other_log(request: Value, answer: Value) -> str:
+    asked = dict(_pairs(request))
+    others = (key for key, _ in _pairs(answer) if key not in asked)
+    return next((f"the answer names the log {show(key)}, which was not requested" for key in others), "")
+
+
 def skipped(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Messages that a poll leaves out, although it has later ones. Who goes on from there never sees them.
 
     So it is, too, if the message was given its offset only after that poll.
     """
     known = {offset: (operation, value) for operation, offset, value in reversed(placed(operations))}
+    offsets = sorted(known)
     wrong: dict[int, ValueAnomaly] = {}
     for poll in filter(polled, operations):
         found = {offset for offset, _ in entries(poll)}
         start = poll.input if isinstance(poll.input, int) else 0
-        for offset in known.keys() & set(range(start, max(found, default=start))) - found:
+        between = offsets[bisect_left(offsets, start) : bisect_left(offsets, max(found, default=start))]
+        for offset in set(between) - found:
             operation, value = known[offset]
             wrong.setdefault(offset, ValueAnomaly("lost", value, (operation, poll)))
     return [wrong[offset] for offset in sorted(wrong)]

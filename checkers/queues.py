@@ -14,6 +14,7 @@ from ..histories.operation import Operation, Value
 from .checker import Budget, Checker
 from .findings import ValueAnomaly, no_lists, verdict
 from .models.values import canonical
+from .signatures import LIST_OR_NIL, Signature, Signatures
 from .verdict import Verdict
 
 
@@ -26,6 +27,9 @@ def total_queue(*, at_most_once: bool = True) -> Checker:
 class _TotalQueue:
     at_most_once: bool
     name: str = "total-queue"
+
+    def signatures(self, history: History) -> Signatures:
+        return {"enqueue": Signature(), "dequeue": Signature(), "drain": Signature(output=LIST_OR_NIL)}
 
     def check(self, history: History, budget: Budget) -> Verdict:
         by_key: dict[Value, list[Operation]] = {}
@@ -46,7 +50,7 @@ class _TotalQueue:
             fine += f"; {undrained} of {len(by_key)} queues were not emptied at the end, so nothing is known to be lost"
         elif counts["dequeued"] < counts["acknowledged"]:
             fine += "; the others may have gone to clients that got no answer"
-        unknown = "" if counts["dequeued"] or not counts["acknowledged"] else "no element was dequeued"
+        unknown = "" if counts["dequeued"] or counts["recovered"] else "no element was dequeued"
         return verdict(self.name, wrong, fine, unknown=unknown, details=dict(counts))
 
     def _wrong(self, operations: Sequence[Operation], counts: Counter[str]) -> list[ValueAnomaly]:

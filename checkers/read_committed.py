@@ -9,15 +9,17 @@ The last reads of the run name a server instead of a value in their input.
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TypeAlias, cast
+from typing import Any, Literal, TypeAlias, cast
 
 from msgspec.structs import replace
 
 from ..histories.history import History
 from ..histories.operation import Operation, Value
 from .checker import Budget, Checker
+from .echoes import invented
 from .findings import ValueAnomaly, verdict
 from .models.values import canonical, show
+from .signatures import Shape, Signature, Signatures
 from .transactions.analysis import IsolationAnalysis
 from .transactions.checker import isolation
 from .transactions.columns import Transactions
@@ -32,11 +34,18 @@ Finals: TypeAlias = Mapping[tuple[Value, Value], tuple[Operation, Value]]
 """By server and key: the read that the server answered last, and what it found."""
 
 LEVEL = "read-committed"
+REQUEST = Shape(
+    'a list of steps such as ["read", key, nil]', tuple[tuple[Literal["read", "write", "abort"], Any, Any], ...]
+)
+ANSWER = Shape('a list of steps such as ["read", key, value]', tuple[tuple[Literal["read", "write"], Any, Any], ...])
 
 
 @dataclass(frozen=True)
 class _ReadCommitted:
     name: str = LEVEL
+
+    def signatures(self, history: History) -> Signatures:
+        return {"txn": Signature(REQUEST, ANSWER, mismatch=invented)}
 
     def check(self, history: History, budget: Budget) -> Verdict:
         transactions = [each for each in history.operations if each.f == "txn"]

@@ -29,6 +29,7 @@ from .orders.sequential_orders import guess, is_sequential
 from .orders.version_graph import ALL, ALWAYS, VersionGraph, version_graph
 from .orders.versions import Versions, versions
 from .sessions import find_broken, sentence
+from .signatures import Signature, Signatures
 from .verdict import Validity, Verdict
 
 CONFIGURATIONS: Final = 20_000
@@ -204,6 +205,9 @@ def _indexes(operations: Sequence[Operation]) -> tuple[int, ...]:
 class _Sequential:
     model: Model
     name: str = "sequential"
+
+    def signatures(self, history: History) -> Signatures:
+        return dict.fromkeys(self.model.functions, Signature())
 
     def check(self, history: History, budget: Budget) -> Verdict:
         registers = {}

@@ -37,6 +37,7 @@ from .models.values import show
 from .orders.graphs import shortest_path
 from .orders.version_graph import ALL, ALWAYS, INITIAL, REAL_TIME, SWAPPED, Guarantee, VersionGraph, version_graph
 from .orders.versions import Versions, versions
+from .signatures import Signature, Signatures
 from .verdict import Validity, Verdict
 
 Order = Literal["any", "real-time"]
@@ -161,6 +162,9 @@ def _because(why: int) -> str:
 class _Sessions(Struct, frozen=True):
     model: Model
     name: str = "session-guarantees"
+
+    def signatures(self, history: History) -> Signatures:
+        return dict.fromkeys(self.model.functions, Signature())
 
     def check(self, history: History, budget: Budget) -> Verdict:
         registers = versions(self.model, history)

@@ -19,7 +19,10 @@ from ..histories.operation import Operation, Value
 from .checker import Budget, Checker
 from .findings import ValueAnomaly, no_lists, verdict
 from .models.values import canonical
+from .signatures import LIST_OR_NIL, Signature, Signatures
 from .verdict import Verdict
+
+SIGNATURES: Final = {"add": Signature(), "read": Signature(output=LIST_OR_NIL)}
 
 
 def set_full(*, linearizable: bool = False) -> Checker:
@@ -53,6 +56,9 @@ class _SetFull:
     linearizable: bool
     name: str = "set-full"
 
+    def signatures(self, history: History) -> Signatures:
+        return SIGNATURES
+
     def check(self, history: History, budget: Budget) -> Verdict:
         by_key: dict[Value, list[Operation]] = {}
         for operation in history.operations:
@@ -77,11 +83,14 @@ class _SetFull:
             **counts,
             "stable_latencies_ns": {str(share): _quantile(latencies, share) for share in QUANTILES if latencies},
         }
+        unknown = "" if counts["stable"] else "no read came after an element was added, so nothing is known of the set"
+        if not reads:
+            unknown = "no read was ok, so nothing is known of the set"
         return verdict(
             self.name,
             wrong,
             f"none of {counts['stable'] + counts['never read']} known elements is lost ({counts['stale']} were stale)",
-            unknown="" if reads else "no read was ok, so nothing is known of the set",
+            unknown=unknown,
             details=details,
         )
 

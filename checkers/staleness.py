@@ -32,6 +32,7 @@ from .models.model import ANY, Model
 from .models.values import show
 from .orders.versions import Versions, versions
 from .orders.write_orders import Write, age, by_end, by_need, by_zone, no_older_than_one
+from .signatures import Signature, Signatures
 from .verdict import Validity, Verdict
 
 
@@ -169,6 +170,9 @@ class _Staleness(Struct, frozen=True):
     model: Model
     allowed: int
     name: str = "staleness"
+
+    def signatures(self, history: History) -> Signatures:
+        return dict.fromkeys(self.model.functions, Signature())
 
     def check(self, history: History, budget: Budget) -> Verdict:
         measured = measure(self.model, history)

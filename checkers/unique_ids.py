@@ -7,12 +7,16 @@ from ..histories.operation import Operation
 from .checker import Budget, Checker
 from .findings import ValueAnomaly, verdict
 from .models.values import canonical
+from .signatures import SOMETHING, Signature, Signatures
 from .verdict import Verdict
 
 
 @dataclass(frozen=True)
 class _UniqueIds:
     name: str = "unique-ids"
+
+    def signatures(self, history: History) -> Signatures:
+        return {"generate": Signature(output=SOMETHING)}
 
     def check(self, history: History, budget: Budget) -> Verdict:
         answered: dict[object, list[Operation]] = {}

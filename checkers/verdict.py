@@ -103,7 +103,8 @@ class Violation:
 class Verdict:
     """The judgement of one checker on one history.
 
-    `reason` is one sentence for people. `details` is JSON-like data for `results.json`.
+    `reason` is one sentence for people. `details` is JSON-like data for `results.json`. `judged` is the number of
+    answered operations that the checker judged. A checker may leave it out, and the gate (gate.py) then counts them.
     """
 
     checker: str
@@ -111,6 +112,7 @@ class Verdict:
     reason: str
     evidence: tuple[Evidence, ...] = ()
     details: Mapping[str, object] = field(default_factory=dict)
+    judged: int | None = None
 
     def __post_init__(self) -> None:
         """Take the words "valid", "invalid" and "unknown" too. Raises UsageError for any other."""

@@ -22,9 +22,17 @@ from . import jepsen_watches
 from .checker import Budget, Checker
 from .findings import ValueAnomaly, verdict
 from .models.values import show
+from .signatures import INTEGER, INTEGER_OR_NIL, Shape, Signature, Signatures
 from .verdict import Verdict
 
 READS: Final = ("watch", "follow", "drain")
+CHANGES: Final = Shape("a list of [revision, key, value], or a revision", tuple[tuple[int, Any, Any], ...], int)
+SIGNATURES: Final = {
+    "put": Signature(output=INTEGER),
+    "delete": Signature(output=INTEGER_OR_NIL),
+    "compact": Signature(INTEGER),
+    **dict.fromkeys(READS, Signature(INTEGER, CHANGES)),
+}
 
 
 def watches() -> Checker:
@@ -45,6 +53,9 @@ class Change(NamedTuple):
 @dataclass(frozen=True)
 class _Watches:
     name: str = "watch"
+
+    def signatures(self, history: History) -> Signatures:
+        return jepsen_watches.SIGNATURES if jepsen_watches.fits(history.operations) else SIGNATURES
 
     def check(self, history: History, budget: Budget) -> Verdict:
         operations = history.operations
@@ -104,8 +115,12 @@ class _Log:
         assert isinstance(start, int)
         if isinstance(read.output, int):
             allowed = (each.input for each in self._compactions if not read.precedes(each))
-            if not any(isinstance(revision, int) and start < revision for revision in allowed):
-                yield ValueAnomaly("false compaction", f"{who} was told that revision {start} was compacted", (read,))
+            kept = max((revision for revision in allowed if isinstance(revision, int)), default=start)
+            later = self._revisions[bisect_right(self._revisions, kept) : bisect_left(self._revisions, read.output)]
+            for revision in [start] if kept <= start else later[:1]:
+                yield ValueAnomaly(
+                    "false compaction", f"{who} was told that revision {revision} was compacted", (read,)
+                )
             return
         for before, change in pairwise((Change(start - 1, None, None), *changes)):
             writer = self._writers.get(change)
@@ -159,13 +174,7 @@ def _changes(read: Operation) -> list[Change]:
 
 
 def _well_formed(operation: Operation) -> bool:
-    output = operation.output
-    if operation.f in ("put", "delete"):
-        needed = operation.f == "put" and operation.outcome == "ok"
-        return type(output) is int or (output is None and not needed)
-    if operation.f not in READS or operation.outcome != "ok":
+    signature = SIGNATURES.get(operation.f)
+    if signature is None or operation.outcome != "ok":
         return True
-    rows = isinstance(output, tuple) and all(
-        isinstance(row, tuple) and len(row) == 3 and type(row[0]) is int for row in output
-    )
-    return type(operation.input) is int and (rows or type(output) is int)
+    return signature.input.fits(operation.input) and signature.output.fits(operation.output)

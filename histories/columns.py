@@ -45,6 +45,8 @@ class Columns(Struct, frozen=True, dict=True):
     node: "array[int]"
     error: "array[int]"
     values: Sequence[Value]
+    lines: "tuple[array[int], array[int]] | None" = None
+    """The lines of the invocations and of the completions (0 for none) in the file, if the reader kept them."""
 
     @classmethod
     def of(cls, operations: Sequence[Operation]) -> "Columns":

@@ -35,7 +35,19 @@ class HistoryError(SplitbrainError):
         super().__init__(where + reason)
 
 
-class AnswerError(HistoryError):
+class OperationError(HistoryError):
+    """An operation does not fit a model or a checker. `operation` is its index, by which its line can be found."""
+
+    def __init__(self, reason: str, operation: int = 0, path: str | None = None, line: int | None = None) -> None:
+        super().__init__(reason, path, line)
+        self.operation = operation
+
+    def at(self, path: str, line: int) -> "OperationError":
+        """The same error, with the file and the line of the operation."""
+        return type(self)(self.reason, self.operation, path, line)
+
+
+class AnswerError(OperationError):
     """An operation has an output that its kind can never return.
 
     Either the system or the recorder is wrong; only the caller can know which.

@@ -37,7 +37,7 @@ _GIBIBYTE: Final = 2**30
     "renames",
     multiple=True,
     metavar="SAID=MEANT",
-    help="Read an operation of the file as an operation of the model, for example put=write.",
+    help="Read an operation of the file as an operation of the model, for example put=write; sync=none leaves it out.",
 )
 @click.option(
     "--workload",

@@ -112,6 +112,7 @@ def to_json(checked: CheckResult) -> str:
             "model": model_of(first),
             "engines": engines(first),
             "operations": len(checked.history),
+            "judged": checked.operations_judged,
             "evidence": [each for verdict in verdicts for each in verdict.evidence],
             "explanation": [line for each in verdicts for line in explain(each, checked.history, checked.began)],
             "valid_instead": checked.instead,
@@ -121,7 +122,13 @@ def to_json(checked: CheckResult) -> str:
             "warnings": checked.warnings,
             "details": first.details,
             "checkers": [
-                {"name": verdict.checker, "verdict": verdict.validity, "reason": verdict.reason} for verdict in verdicts
+                {
+                    "name": verdict.checker,
+                    "verdict": verdict.validity,
+                    "reason": verdict.reason,
+                    "judged": verdict.judged or 0,
+                }
+                for verdict in verdicts
             ],
         },
         order="deterministic",

@@ -68,7 +68,7 @@ def _results(path: Path, test: Test) -> Results:
     except SplitbrainError as error:
         click.echo(printable(f"warning: the evidence is shown only in the report: {error}"), err=True)
         return replace(results_of(results.record, history, []), cause="")
-    *_, judged = judging(history, checkers, budget_of(None), answers_are_judged=True)
+    *_, judged = judging(history, checkers, budget_of(None), requested=True)
     return results_of(results.record, history, judged.verdicts)
 
 

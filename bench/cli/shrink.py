@@ -90,7 +90,7 @@ def _history(path: Path, test: Test, runs: Path, budget: Budget) -> Output:
     _, workload = resolve(test)
     with reporter(f"shrinking the history of {test.system}") as progress:
         progress(Progress("judging", 0, len(history)))
-        *_, judged = judging(history, workload.checkers, budget, answers_are_judged=True)
+        *_, judged = judging(history, workload.checkers, budget, requested=True)
     small = smallest(judged.verdicts)
     if small is None:
         found = "; ".join(verdict.reason for verdict in judged.verdicts)

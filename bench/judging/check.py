@@ -24,7 +24,7 @@ def check(
     `history` may be the path of a file, or a list of records as `History.from_records` takes it, `model` a name as
     `splitbrain check --model` takes it (`"register:0"`), and `budget` a number of seconds. A run directory is judged by
     the checkers of its workload, and what else was found in that run counts. Where the operations do not tell what they
-    are, or none took effect, the verdict is unknown. Only one that is valid counts as true.
+    are, or none was answered, the verdict is unknown. Only one that is valid counts as true.
 
     Raises UsageError for anything else, HistoryError for an operation that the model does not know, and ContractError
     for a model whose steps are none; what a model raises comes through.
@@ -57,21 +57,21 @@ def _given(history: object) -> str | History:
 def _verdict(checked: CheckResult) -> Verdict:
     """The verdicts of all checkers, and what else is known, as one verdict.
 
-    A history that proves nothing is valid, for it allows what may have happened, unless nothing may have.
+    A vacuous history is valid if each checker had answers to judge, and found them right.
     """
     validity, reason = _VALIDITY.get(checked.grade, Validity.UNKNOWN), checked.sentence
     if checked.grade == "vacuous":
-        if {"ok", "info"}.isdisjoint(outcome for _, outcome in checked.history.counts):
-            reason = f"there was nothing to judge: {reason}"
-        else:
+        if all(checked.verdicts):
             validity = Validity.VALID
+        else:
+            reason = f"there was nothing to judge: {reason}"
     if checked.alternatives:
         reason += "".join(f"\n  {each.label} → {each.grade}: {each.options}" for each in checked.alternatives)
     verdicts = sorted(checked.verdicts, key=lambda verdict: _WORST.index(verdict.validity))
     first = verdicts[0]
     if len(verdicts) > 1 or (first.validity, first.reason) != (validity, reason):
         evidence = tuple(each for verdict in verdicts for each in verdict.evidence)
-        first = replace(first, validity=validity, reason=reason, evidence=evidence)
+        first = replace(first, validity=validity, reason=reason, evidence=evidence, judged=checked.operations_judged)
     return first.of(checked.history)
 
 

@@ -27,8 +27,9 @@ if TYPE_CHECKING:
 class CheckerChoice(Struct, frozen=True):
     """The checkers of a history, which is in the words of the `model` if there is one.
 
-    `notes` say what was taken for granted. `guessed`: nobody said what the history is. `from_run`: its run did, and an
-    answer that is none is the system's fault.
+    `notes` say what was taken for granted. `guessed`: nobody said what the history is. `from_run`: the checkers are
+    those of a workload. `requested`: that workload requested the operations, so a malformed answer is the system's
+    fault.
     """
 
     history: History
@@ -37,6 +38,7 @@ class CheckerChoice(Struct, frozen=True):
     notes: tuple[str, ...] = ()
     guessed: bool = False
     from_run: bool = False
+    requested: bool = False
 
 
 def judges(
@@ -58,9 +60,22 @@ def judges(
     return CheckerChoice(adapted.history, (linearizable(adapted.model, engine),), chosen, adapted.notes, guessed)
 
 
-def judges_of_workload(history: History, workload: "Workload", engine: str | None = None) -> CheckerChoice:
-    """The checkers of a workload."""
-    return CheckerChoice(history, tuple(_with_engine(each, engine) for each in workload.checkers), from_run=True)
+def judges_of_workload(history: History, workload: "Workload", engine: str | None, run: "Path | None") -> CheckerChoice:
+    """The checkers of a workload, for the history of a file or of a `run`."""
+    checkers = tuple(_with_engine(each, engine) for each in workload.checkers)
+    return CheckerChoice(history, checkers, from_run=True, requested=run is not None and _is_of(run, workload))
+
+
+def _is_of(run: "Path", chosen: "Workload") -> bool:
+    """Whether the run had this workload. Those of users are not imported, so any of them counts as the same."""
+    from ..definition.catalogue import WORKLOADS
+    from ..directories.directory import read_recorded
+
+    try:
+        name = read_recorded(run).test.workload
+    except RunDirectoryError:
+        return False
+    return chosen.name == name or {chosen.name, name}.isdisjoint(WORKLOADS)
 
 
 def _with_engine(checker: Checker, engine: str | None) -> Checker:
@@ -93,7 +108,7 @@ def judges_of_run(history: History, run: "Path", engine: str | None = None) -> C
         levels = [each for each in read_checkers(run) if each in workload(name).weaker]
         if not levels and workload(name).weaker and bundled(test.system):
             levels = [system(test.system).level(dict(test.options))]
-        return judges_of_workload(history, workload(name).of(test, *levels[:1]), engine)
+        return judges_of_workload(history, workload(name).of(test, *levels[:1]), engine, run)
     return _guessed(
         history, engine, f"the workload {name} of this run is not loaded by itself; --workload {name} judges by it"
     )

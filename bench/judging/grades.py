@@ -16,11 +16,12 @@ if TYPE_CHECKING:
 
 def grade_history(history: History, verdicts: Sequence[Verdict]) -> "tuple[Grade, str]":
     """The grade of a history from anywhere, and the sentence that says why."""
-    for validity, grade in ((Validity.INVALID, "invalid"), (Validity.UNKNOWN, "unknown")):
-        reasons = [verdict.reason for verdict in verdicts if verdict.validity is validity]
-        if reasons:
-            return ("invalid" if grade == "invalid" else "unknown"), "; ".join(reasons)
+    if wrong := [verdict.reason for verdict in verdicts if verdict.validity is Validity.INVALID]:
+        return "invalid", "; ".join(wrong)
     empty = vacuous(history)
+    undecided = [verdict for verdict in verdicts if verdict.validity is Validity.UNKNOWN]
+    if undecided and (empty is None or any(verdict.judged != 0 for verdict in undecided)):
+        return "unknown", "; ".join(verdict.reason for verdict in undecided)
     if empty is not None:
         return "vacuous", empty
     return "valid", "; ".join(verdict.reason for verdict in verdicts)

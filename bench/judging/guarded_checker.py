@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
 from ...checkers.checker import Budget, Checker, stages
+from ...checkers.signatures import Signatures, signatures_of
 from ...checkers.verdict import Validity, Verdict
 from ...errors import SplitbrainError
 from ...histories.history import History
@@ -24,6 +25,9 @@ class Guarded:
     def model(self) -> object:
         """The model by which it judges, None if it has none."""
         return getattr(self.checker, "model", None)
+
+    def signatures(self, history: History) -> Signatures | None:
+        return signatures_of(self.checker, history)
 
     def check(self, history: History, budget: Budget) -> Verdict:
         *_, verdict = self.stages(history, budget)

@@ -9,19 +9,20 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ...checkers.checker import Budget, Checker
+from ...checkers.gate import LEFT_OUT
 from ...checkers.lints import lints
 from ...checkers.models import Model, NoModelError
 from ...checkers.models.catalogue import ADVICE
 from ...checkers.models.operation_names import renamed, with_usual_names
 from ...checkers.transactions.files import load
 from ...checkers.verdict import Validity, Verdict
-from ...errors import ContractError, HistoryError
+from ...errors import AnswerError, ContractError, HistoryError, OperationError
 from ...histories.history import History
 from ...histories.reading import Options, Reading, parse, word
 from ..directories.names import HISTORY
 from .checker_choice import CheckerChoice, judges, judges_of_run, judges_of_workload, run_of
 from .grades import grade_broken, grade_history
-from .stages import Verdicts, judging
+from .stages import CHECK_INTERRUPTED, Verdicts, judging
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -66,7 +67,20 @@ class CheckResult(Struct, frozen=True, dict=True):
 
     @cached_property
     def graded(self) -> "tuple[Grade, str]":
-        """The grade of the history, and the sentence that says why."""
+        """The grade of the history, and the sentence that says why. A run that was cut short does not pass."""
+        grade, sentence = self._graded()
+        if self.record is None or self.record.grade != "interrupted" or self._is_complete:
+            return grade, sentence
+        if grade in ("invalid", "crashed") or self._by_model:
+            return grade, f"{sentence}; the run was cut short"
+        return "interrupted", f"the run was cut short; up to then: {sentence}"
+
+    @property
+    def _is_complete(self) -> bool:
+        """Whether a run that was interrupted had come to its end, and only its check had not."""
+        return self.record is not None and self.record.sentence == CHECK_INTERRUPTED
+
+    def _graded(self) -> "tuple[Grade, str]":
         if self.alternatives:
             return "unknown", self.verdicts[0].reason
         grade, sentence = grade_history(self.history, self.verdicts)
@@ -95,6 +109,11 @@ class CheckResult(Struct, frozen=True, dict=True):
     @property
     def verdicts(self) -> Sequence[Verdict]:
         return self.judged.verdicts
+
+    @property
+    def operations_judged(self) -> int:
+        """How many answered operations were judged, by the checker that judged the most."""
+        return max(verdict.judged or 0 for verdict in self.verdicts)
 
     @property
     def began(self) -> int | None:
@@ -135,11 +154,25 @@ def judge(given: str | History, asked: Asked, budget: Budget, name: str = "") ->
     It is called by its name, else by its path. Raises HistoryError for what cannot be read or what the model named does
     not know, and ContractError for a model whose steps are none.
     """
-    run = None
-    if isinstance(given, str):
-        name, inside = name or given, os.path.join(given, HISTORY)
-        run = run_of(inside if os.path.isfile(inside) else given)
-        given = load(given, asked.format, asked.options)
+    if not isinstance(given, str):
+        yield from _readings(given, asked, budget, name, None)
+        return
+    file = inside if os.path.isfile(inside := os.path.join(given, HISTORY)) else given
+    history = load(given, asked.format, asked.options)
+    try:
+        yield from _readings(history, asked, budget, name or given, run_of(file))
+    except OperationError as error:
+        from ...histories.line_numbers import line_of
+
+        answer = isinstance(error, AnswerError)
+        line = line_of(history, error.operation, answer, file, asked.format, asked.options)
+        if line is None:
+            raise
+        raise error.at(file, line) from None
+
+
+def _readings(given: History, asked: Asked, budget: Budget, name: str, run: "Path | None") -> Iterator[CheckResult]:
+    """Judge a history by all readings that its file allows."""
     if isinstance(asked.chosen, Model):
         given = _read_for(asked.chosen, given)
     if given.reading is None or not given.reading.questions:
@@ -189,6 +222,8 @@ def _stages(given: History, asked: Asked, budget: Budget, name: str, run: "Path 
     else:
         history = renamed(given, asked.names)
         reading = reading and replace(reading, names=asked.names)  # a workload has its own names
+    if LEFT_OUT in asked.names.values():
+        history = _without_left_out(history)
     record = None
     if run is not None:
         from ..directories.directory import read_record
@@ -198,7 +233,7 @@ def _stages(given: History, asked: Asked, budget: Budget, name: str, run: "Path 
         if asked.chosen is not None or (run is None and asked.workload is None):
             by = judges(history, asked.chosen, asked.engine, given.reading)
         elif asked.workload is not None:
-            by = judges_of_workload(history, asked.workload, asked.engine)
+            by = judges_of_workload(history, asked.workload, asked.engine, run)
         else:
             assert run is not None, "there is a workload otherwise"
             by = judges_of_run(history, run, asked.engine)
@@ -210,9 +245,18 @@ def _stages(given: History, asked: Asked, budget: Budget, name: str, run: "Path 
         yield CheckResult(name, history, by, judged, budget, record, reading)
 
 
+def _without_left_out(history: History) -> History:
+    """The history without the operations that the user leaves out, and with a warning that counts them."""
+    kept = history.filter(lambda operation: operation.f != LEFT_OUT)
+    if len(kept) < len(history):
+        warning = f"--f left out {len(history) - len(kept):,} of {len(history):,} operations"
+        vars(kept).update(warnings=(*kept.warnings, warning))
+    return kept
+
+
 def _judged(by: CheckerChoice, budget: Budget) -> Iterator[Verdicts]:
     try:
-        yield from judging(by.history, by.checkers, budget, answers_are_judged=by.from_run)
+        yield from judging(by.history, by.checkers, budget, requested=by.requested)
     except HistoryError as error:
         if not by.guessed:
             raise

@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
 
-from ...checkers.checker import Budget, Checker, stages
+from ...checkers.checker import Budget, Checker
+from ...checkers.gate import gated
 from ...checkers.verdict import Validity, Verdict
-from ...errors import AnswerError
 from ...histories.history import History
 from ...support.interrupts import PRESSES
 from .grades import grade_verdicts
@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 
 EVIDENCE: Final = "looking for evidence"
 BEYOND: Final = "looking for weaker guarantees"
+CHECK_INTERRUPTED: Final = "the check was interrupted; the history is complete"
 
 
 class Verdicts(Struct, frozen=True):
@@ -38,7 +39,7 @@ class Verdicts(Struct, frozen=True):
 
 
 def judging(
-    history: History, checkers: Sequence[Checker], budget: Budget, *, answers_are_judged: bool = False
+    history: History, checkers: Sequence[Checker], budget: Budget, *, requested: bool = False
 ) -> Iterator[Verdicts]:
     """Judge the history. Each that is given says more than the one before, and replaces it.
 
@@ -46,11 +47,10 @@ def judging(
     more: there is one last, as far as it got. Each checker may use the budget, evidence included; what is left of it by
     then is for what the history still is.
 
-    With `answers_are_judged`, as in a run, an answer that is none to its operation is the system's fault, and invalid;
-    else it raises AnswerError. Raises as the checkers do.
+    All checkers stand behind the gate, and `requested` is as `gated` takes it. Raises as the gate and the checkers do.
     """
     begun = monotonic()
-    staged = [(_answers_judged if answers_are_judged else stages)(checker, history, budget) for checker in checkers]
+    staged = gated(checkers, history, budget, requested=requested)
     verdicts = [next(each) for each in staged]
     if all(verdict.validity is not Validity.INVALID for verdict in verdicts):
         yield Verdicts(tuple(verdicts))
@@ -69,10 +69,3 @@ def judging(
         yield Verdicts(tuple(verdicts), interrupted=True)
     else:
         yield Verdicts(tuple(verdicts), graded)
-
-
-def _answers_judged(checker: Checker, history: History, budget: Budget) -> Iterator[Verdict]:
-    try:
-        yield from stages(checker, history, budget)
-    except AnswerError as error:
-        yield Verdict("answers", Validity.INVALID, str(error))

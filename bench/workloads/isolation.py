@@ -10,7 +10,8 @@ from itertools import count
 from random import Random
 from typing import Final, TypeAlias
 
-from ...checkers.transactions import EVERY, isolation
+from ...checkers.transactions import EVERY
+from ...checkers.transactions.checker import Isolation
 from ..definition.generators import Each, Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
@@ -81,8 +82,8 @@ def calls(pattern: Pattern, test: Test, random: Random) -> Calls:
 
 
 def _workload(name: str, summary: str, pattern: Pattern) -> Workload:
-    by_level = {level: (isolation(level),) for level in EVERY}
-    return Workload(name, summary, partial(calls, pattern), (isolation(),), weaker=by_level)
+    by_level = {level: (Isolation(level, echoed=True),) for level in EVERY}
+    return Workload(name, summary, partial(calls, pattern), (Isolation(echoed=True),), weaker=by_level)
 
 
 APPEND = _workload("append", "transactions that read lists and append to them", partial(random_steps, "append"))

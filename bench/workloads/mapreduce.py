@@ -5,6 +5,7 @@ from collections import Counter
 
 from ...checkers.checker import Budget
 from ...checkers.findings import about
+from ...checkers.signatures import Shape, Signature, Signatures
 from ...checkers.verdict import Validity, Verdict
 from ...histories.history import History
 from ...histories.operation import Operation, Value
@@ -24,11 +25,17 @@ VOCABULARY = tuple(word for sentence in SENTENCES for word in sentence.split())
 DOCUMENTS, LENGTH = 5, 30
 """How many texts a job has, and how many words a text at most."""
 
+TEXTS = Shape("a list of [name, text]", tuple[tuple[str, str], ...])
+RESULT = Shape("a list of [word, result]", tuple[tuple[str, str | int], ...])
+
 
 class Sequential:
     """Every result is what one machine would have found, one text after the other."""
 
     name = "sequential-run"
+
+    def signatures(self, history: History) -> Signatures:
+        return dict.fromkeys(("count", "index"), Signature(TEXTS, RESULT))
 
     def check(self, history: History, budget: Budget) -> Verdict:
         answered = [operation for operation in history.operations if operation.outcome == "ok"]

@@ -6,6 +6,8 @@ from itertools import count
 from ...checkers.checker import Budget
 from ...checkers.findings import about
 from ...checkers.models.model import Model
+from ...checkers.models.values import same
+from ...checkers.signatures import Signature, Signatures
 from ...checkers.verdict import Validity, Verdict
 from ...histories.history import History
 from ..definition.generators import Repeat, Request
@@ -20,10 +22,13 @@ class Echo:
     as_model = Model("echo", {"ping"}, None, lambda state, operation: ((operation.input, state),))
     """The same rule as a model, for `splitbrain explore`."""
 
+    def signatures(self, history: History) -> Signatures:
+        return {"ping": Signature()}
+
     def check(self, history: History, budget: Budget) -> Verdict:
         answered = [operation for operation in history.operations if operation.outcome == "ok"]
         for operation in answered:
-            if operation.output != operation.input:
+            if not same(operation.output, operation.input):
                 reason = f"operation {operation.index} sent {operation.input} and was answered {operation.output}"
                 return Verdict(self.name, Validity.INVALID, reason, details=about("wrong answer", operation))
         return Verdict(self.name, Validity.VALID, f"all {len(answered)} answers equal their requests")

@@ -8,14 +8,17 @@ import random
 from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import count, cycle
+from typing import cast
 
+from ...checkers import findings
 from ...checkers.checker import Budget, Checker, stages
 from ...checkers.linearizability import linearizable
 from ...checkers.models import kv
 from ...checkers.models.model import Model
+from ...checkers.signatures import Shape, Signature, Signatures
 from ...checkers.verdict import Verdict
 from ...histories.history import History
-from ...systems.sharded.configuration import SHARDS
+from ...systems.sharded.configuration import NOBODY, SHARDS, AsData
 from ...systems.sharded.messages import NEWEST
 from ...systems.sharded.system import GROUPS
 from ..definition.generators import Generator, Mix, PerKey, Repeat, Request
@@ -24,6 +27,11 @@ from ..definition.workload import Calls, Workload, key_names
 
 CONFIGURATION = "configuration"
 """The key of the orders to the shard master."""
+ORDERS = {
+    **dict.fromkeys(("join", "leave", "move"), Signature(output=Shape("true or false", bool), judged=False)),
+    "query": Signature(output=Shape("[number, owners, groups] or nil", AsData, None), judged=False),
+}
+"""The system's monitors judge what these operations do. The checker finds only configurations that nobody made."""
 
 
 def calls(test: Test, random: random.Random) -> Calls:
@@ -67,9 +75,22 @@ def orders(random: random.Random) -> Generator:
     )
 
 
+def invented_configurations(history: History) -> list[findings.ValueAnomaly]:
+    """Answers to `query` that no orders can have made: the number is too high, or a group or a server is unknown."""
+    newest = len(GROUPS) + sum(each.f in ORDERS and each.f != "query" for each in history)
+    wrong = []
+    for each in history:
+        if each.f == "query" and each.outcome == "ok" and each.output is not None:
+            number, owners, groups = cast("AsData", each.output)
+            known = all(name in GROUPS and all(one.startswith(name) for one in servers) for name, servers in groups)
+            if not (known and 0 <= number <= newest and len(owners) == SHARDS and {*owners} <= {NOBODY, *GROUPS}):
+                wrong.append(findings.ValueAnomaly("configuration nobody made", number, (each,)))
+    return wrong
+
+
 @dataclass(frozen=True)
 class OfModel:
-    """Has a checker judge the operations that the model knows, and no others."""
+    """Has a checker judge the operations that the model knows, without the orders to the shard master."""
 
     model: Model
     checker: Checker
@@ -78,11 +99,18 @@ class OfModel:
     def name(self) -> str:
         return self.checker.name
 
+    def signatures(self, history: History) -> Signatures:
+        return ORDERS | dict.fromkeys(self.model.functions, Signature())
+
     def check(self, history: History, budget: Budget) -> Verdict:
-        return self.checker.check(self._known(history), budget)
+        *_, verdict = self.stages(history, budget)
+        return verdict
 
     def stages(self, history: History, budget: Budget) -> Iterator[Verdict]:
-        yield from stages(self.checker, self._known(history), budget)
+        if wrong := invented_configurations(history):
+            yield findings.verdict("configurations", wrong, "")
+        else:
+            yield from stages(self.checker, self._known(history), budget)
 
     def _known(self, history: History) -> History:
         return history.with_operations(each for each in history if each.f in self.model.functions)

@@ -1,9 +1,11 @@
 """Clients request snapshots. Each must have all tokens, and the sending of every message that it has as received."""
 
 import random
+from typing import TypeAlias
 
 from ...checkers.checker import Budget
 from ...checkers.findings import about
+from ...checkers.signatures import Shape, Signature, Signatures
 from ...checkers.verdict import Validity, Verdict
 from ...histories.history import History
 from ...histories.operation import Operation, Value
@@ -12,11 +14,20 @@ from ..definition.generators import Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
 
+Counts: TypeAlias = tuple[tuple[str, int], ...]
+Channels: TypeAlias = tuple[tuple[str, tuple[int, ...]], ...]
+PARTS = Shape(
+    "a list of [node, tokens, sent, received, channels]", tuple[tuple[str, int, Counts, Counts, Channels], ...]
+)
+
 
 class ConsistentCut:
     """Every picture has all tokens, and of every channel what was sent is what was received and what was on its way."""
 
     name = "consistent-cut"
+
+    def signatures(self, history: History) -> Signatures:
+        return {"snapshot": Signature(output=PARTS)}
 
     def check(self, history: History, budget: Budget) -> Verdict:
         taken = [operation for operation in history.operations if operation.outcome == "ok"]

@@ -18,6 +18,7 @@ from ..checker import Budget, Checker, Stream
 from ..models.catalogue import model_of
 from ..models.model import UNNAMED, Model
 from ..models.values import show
+from ..signatures import Signature, Signatures
 from ..verdict import Evidence, Validity, Verdict
 from .engines import choose, kernel
 from .engines.engine import EngineResult, InapplicableError
@@ -361,6 +362,9 @@ class _Linearizable(Struct, frozen=True):
         from .streaming import Streaming
 
         return Streaming(self.model)
+
+    def signatures(self, history: History) -> Signatures:
+        return dict.fromkeys(self.model.functions, Signature())
 
     def check(self, history: History, budget: Budget) -> Verdict:
         *_, verdict = self.stages(history, budget)

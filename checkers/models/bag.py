@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Final, cast
 
-from ...errors import HistoryError
+from ...errors import OperationError
 from ...histories.operation import Operation, Value
 from .drains import as_dequeues
 from .model import ANY, Model, State, Step
@@ -32,12 +32,14 @@ def unordered_queue() -> Model:
 def step(state: State, operation: Operation) -> tuple[Step, ...]:
     """What the queue does. A state holds the values, in an order that says nothing.
 
-    Raises HistoryError where nil is enqueued: it is the answer of an empty queue.
+    Raises OperationError where nil is enqueued: it is the answer of an empty queue.
     """
     values = cast("tuple[Value, ...]", state)
     if operation.f == "enqueue":
         if operation.input is None:
-            raise HistoryError(f"operation {operation.index} enqueues nil, which dequeue answers of an empty queue")
+            raise OperationError(
+                f"operation {operation.index} enqueues nil, which dequeue answers of an empty queue", operation.index
+            )
         return ((ANY, tuple(sorted((*values, operation.input), key=lambda value: repr(canonical(value))))),)
     if not values:
         return ((None, ()),)

@@ -8,7 +8,7 @@ from typing import cast
 
 from msgspec.structs import replace
 
-from ...errors import HistoryError
+from ...errors import OperationError
 from ...histories.operation import Operation
 from .model import ANY, Anomaly, Model, State, Step, one_object, unnamed
 from .programs import CANNOT, Do, Instruction, Programmed
@@ -104,7 +104,7 @@ def anomaly(total: int, accounts: int, culprit: Operation) -> Anomaly | None:
 
 
 def arguments(operation: Operation, accounts: int) -> tuple[int, ...]:
-    """The input as whole numbers. Raises HistoryError if it is something else, or names an account there is not."""
+    """The input as whole numbers. Raises OperationError if it is something else, or names an account there is not."""
     given = operation.input
     if isinstance(given, tuple):
         numbers = tuple(each for each in given if isinstance(each, int))
@@ -113,4 +113,6 @@ def arguments(operation: Operation, accounts: int) -> tuple[int, ...]:
         if whole and all(0 <= account < accounts for account in named):
             return numbers
     what = "account numbers" if operation.f == "read" else "two account numbers and an amount"
-    raise HistoryError(f"operation {operation.index}: the input of a {operation.f} is {what}, not {given!r}")
+    raise OperationError(
+        f"operation {operation.index}: the input of a {operation.f} is {what}, not {given!r}", operation.index
+    )

@@ -11,7 +11,7 @@ from typing import Any, Final, TypeAlias, cast
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ...errors import HistoryError
+from ...errors import OperationError
 from ...histories.formats.inference.field_names import NAMES, stem
 from ...histories.operation import Operation, Value
 from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
@@ -193,7 +193,7 @@ def _state(accounts: Mapping[Value, Account], in_order: int = 0) -> State:
 
 
 def _plain(operation: Operation) -> Operation:
-    """The transfer as (from, to, amount); the read with pairs of account and balance. Raises HistoryError otherwise."""
+    """The transfer as (from, to, amount); the read with pairs of account and balance. Or raises OperationError."""
     if operation.f == "transfer":
         return replace(operation, input=_transfer(operation))
     if operation.f != "read" or operation.outcome != "ok":
@@ -208,7 +208,7 @@ def _plain(operation: Operation) -> Operation:
             pairs = cast("tuple[tuple[Value, int], ...]", answer)
             return replace(operation, output=tuple([(_account(name), held) for name, held in pairs]))
     what = f"operation {operation.index}: the output of a read is what each account holds"
-    raise HistoryError(f"{what}, not {operation.output!r}")
+    raise OperationError(f"{what}, not {operation.output!r}", operation.index)
 
 
 def _pair(row: Any) -> Value:
@@ -232,4 +232,4 @@ def _transfer(operation: Operation) -> tuple[Value, Value, int]:
         if type(given[2]) is int and None not in given:
             return _account(given[0]), _account(given[1]), given[2]
     what = f"operation {operation.index}: the input of a transfer is two accounts and an amount"
-    raise HistoryError(f"{what}, not {operation.input!r}")
+    raise OperationError(f"{what}, not {operation.input!r}", operation.index)

@@ -4,7 +4,7 @@ Models are exact. The checkers are quick, and need no answer to every question. 
 of CHECKERS.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import partial
 from importlib import import_module
@@ -16,12 +16,9 @@ from msgspec import Struct
 
 from ...errors import HistoryError, UsageError
 from ...histories.argument_errors import mistaken
-from ...histories.history import History
 from ...histories.value import to_value
-from ..checker import Budget, Checker
-from ..verdict import Validity, Verdict
+from ..checker import Checker
 from .model import Model
-from .operation_names import functions
 
 
 def loaded(home: str) -> Any:
@@ -149,7 +146,7 @@ class CheckerKind(Struct, frozen=True):
         """The checker, with the option that the word sets."""
         found = loaded(self.home)
         checker: Checker = found(**self.words.get(word, {})) if callable(found) else found
-        return _Named(checker, self.operations.split())
+        return checker
 
 
 CHECKERS: Final[Mapping[str, CheckerKind]] = {
@@ -219,23 +216,6 @@ def named(name: str) -> Model | Checker:
         said = " or ".join(f"{kind}:{other}" for other in words) or f"{kind} alone"
         raise UsageError(f"no checker named {name!r}: there is {said}")
     return CHECKERS[kind].make(word)
-
-
-class _Named(Struct, frozen=True):
-    """A checker that somebody has named, who may have meant another one."""
-
-    checker: Checker
-    operations: Sequence[str]
-
-    @property
-    def name(self) -> str:
-        return self.checker.name
-
-    def check(self, history: History, budget: Budget) -> Verdict:
-        if functions(history).isdisjoint(self.operations):
-            why = f"{self.name} looks at {', '.join(self.operations)}, and there is none"
-            return Verdict(self.name, Validity.UNKNOWN, why)
-        return self.checker.check(history, budget)
 
 
 def model_of(given: object) -> Model:

@@ -8,7 +8,7 @@ from typing import Final, cast
 
 from msgspec.structs import replace
 
-from ...errors import HistoryError
+from ...errors import OperationError
 from ...histories.operation import Operation
 from .model import ANY, Adapted, Model, State, Step
 from .operation_names import renamed
@@ -56,13 +56,13 @@ PROGRAMMED: Final = Programmed(step, program, cells=lambda state: {0: state})
 
 
 def change(operation: Operation) -> int:
-    """By how much the operation changes the sum. Raises HistoryError if its input is no integer."""
+    """By how much the operation changes the sum. Raises OperationError if its input is no integer."""
     amount = operation.input
     if amount is None and operation.f != "add":
         amount = 1
     if type(amount) is not int:
         what = f"operation {operation.index}: the input of {operation.f} is an integer"
-        raise HistoryError(f"{what}, not {operation.input!r}")
+        raise OperationError(f"{what}, not {operation.input!r}", operation.index)
     return -amount if operation.f == "decr" else amount
 
 

@@ -9,7 +9,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from ...errors import HistoryError
+from ...errors import OperationError
 from ...histories.history import History
 from ...histories.operation import Operation, Value
 from . import stale_or_lost
@@ -102,11 +102,11 @@ PROGRAMMED: Final = Programmed(step, program, cells=lambda state: {0: listed(sta
 
 
 def text(operation: Operation) -> str:
-    """The string that is put or appended. Raises HistoryError if it is none."""
+    """The string that is put or appended. Raises OperationError if it is none."""
     if isinstance(operation.input, str):
         return operation.input
     what = f"operation {operation.index}: the input of {operation.f} is a string"
-    raise HistoryError(f"{what}, not {operation.input!r}")
+    raise OperationError(f"{what}, not {operation.input!r}", operation.index)
 
 
 def observes(operation: Operation, mutator: Operation) -> bool:

@@ -9,12 +9,13 @@ from typing import Final, cast
 
 from msgspec import structs
 
-from ...errors import UsageError
+from ...errors import AnswerError, UsageError
 from ...histories.history import History
 from ...histories.operation import Operation, Value
 from . import lock_names
 from .model import ANY, Adapted, Anomaly, Model, State, Step
 from .mutexes import describe
+from .values import show
 
 LOCK: Final = frozenset({"acquire", "release"})
 
@@ -107,7 +108,22 @@ def fenced_mutex() -> Model:
         owner, greatest = cast("tuple[int | None, int | None]", state)
         return f"{'free' if owner is None else f'held by process {owner}'}, last token {greatest}"
 
-    return _owned("fenced-mutex", (None, None), step, told, "a lock; acquire → a token greater than all before")
+    def adapt(model: Model, history: History) -> Adapted:
+        adapted = lock_names.by_name(model, history)
+        require_tokens(adapted.history)
+        return adapted
+
+    model = _owned("fenced-mutex", (None, None), step, told, "a lock; acquire → a token greater than all before")
+    return replace(model, adapt=adapt)
+
+
+def require_tokens(history: History) -> None:
+    """Raises AnswerError if some acquires answered a fencing token, and another one answered something else."""
+    answered = [each for each in history if each.f == "acquire" and each.outcome == "ok" and each.output is not None]
+    others = [each for each in answered if token(each) is None]
+    if 0 < len(others) < len(answered):
+        why = f"acquire answered {show(others[0].output)}, where others answered a fencing token, a whole number"
+        raise AnswerError(f"operation {others[0].index}: {why}", others[0].index)
 
 
 TOKENS = ("fence", "token", "fencing-token", "fencing_token")

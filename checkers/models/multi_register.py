@@ -10,9 +10,10 @@ from typing import Final, TypeAlias, cast
 
 from msgspec.structs import replace
 
-from ...errors import HistoryError
+from ...errors import AnswerError, OperationError
 from ...histories.history import History
 from ...histories.operation import Operation, Value
+from ..echoes import invented
 from .model import ANY, Adapted, Model, State, Step
 from .programs import CANNOT, Do, Elements, Instruction, Programmed, listed
 from .values import canonical, same, show
@@ -121,11 +122,11 @@ def _plain(answered: Value) -> object:
 
 
 def steps(operation: Operation) -> tuple[Micro, ...]:
-    """The steps of the transaction. Raises HistoryError if its input is something else."""
+    """The steps of the transaction. Raises OperationError if its input is something else."""
     found = micros(operation.input)
     if found is None:
         what = f'operation {operation.index}: the input of {operation.f} is a list of steps such as ["r", "x", null]'
-        raise HistoryError(f"{what}, not {operation.input!r}")
+        raise OperationError(f"{what}, not {operation.input!r}", operation.index)
     return found
 
 
@@ -148,7 +149,8 @@ def is_transaction(given: Value) -> bool:
 def by_component(model: Model, history: History) -> Adapted:
     """The history with keys: of operations on the same one, as on all that other transactions connect with it.
 
-    What has no key in common is another object, and judged by itself.
+    What has no key in common is another object, and judged by itself. Raises AnswerError for an answer with a step
+    that was not requested.
     """
     parents: dict[object, object] = {}
     names: dict[object, Value] = {}
@@ -160,6 +162,8 @@ def by_component(model: Model, history: History) -> Adapted:
         return key
 
     for operation in history.operations:
+        if operation.outcome == "ok" and (why := invented(operation.input, operation.output)):
+            raise AnswerError(f"operation {operation.index}: {why}", operation.index)
         own = [(canonical(key), key) for _, key, _ in steps(operation)]
         names.update(own)
         for key, _ in own:

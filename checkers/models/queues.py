@@ -3,7 +3,7 @@
 from collections.abc import Hashable, Sequence
 from typing import Final, cast
 
-from ...errors import HistoryError
+from ...errors import OperationError
 from ...histories.operation import Operation, Value
 from .drains import as_dequeues
 from .model import ANY, Anomaly, Model, State, Step, unnamed
@@ -30,12 +30,14 @@ def queue() -> Model:
 def step(state: State, operation: Operation) -> tuple[Step, ...]:
     """What the queue does. A state holds the values, the oldest first.
 
-    Raises HistoryError where nil is enqueued: it is the answer of an empty queue.
+    Raises OperationError where nil is enqueued: it is the answer of an empty queue.
     """
     values = cast("tuple[Value, ...]", state)
     if operation.f == "enqueue":
         if operation.input is None:
-            raise HistoryError(f"operation {operation.index} enqueues nil, which dequeue answers of an empty queue")
+            raise OperationError(
+                f"operation {operation.index} enqueues nil, which dequeue answers of an empty queue", operation.index
+            )
         return ((ANY, (*values, operation.input)),)
     return ((values[0], values[1:]),) if values else ((None, ()),)
 

@@ -10,7 +10,7 @@ from typing import Final, cast
 
 from msgspec.structs import replace
 
-from ...errors import AnswerError, HistoryError
+from ...errors import AnswerError, OperationError
 from ...histories.history import History
 from ...histories.operation import Operation, Value
 from . import stale_or_lost
@@ -73,13 +73,17 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
 
 
 def arguments(operation: Operation) -> tuple[Value, Value]:
-    """Expected and new value of a `cas`. Raises HistoryError if its input is no pair, or its answer not a truth."""
+    """Expected and new value of a `cas`. Raises OperationError if its input is no pair, or its answer not a truth."""
     pair = operation.input
     if not isinstance(pair, tuple) or len(pair) != 2:
-        raise HistoryError(f"operation {operation.index}: the input of a cas is a pair (expected, new), not {pair!r}")
+        raise OperationError(
+            f"operation {operation.index}: the input of a cas is a pair (expected, new), not {pair!r}", operation.index
+        )
     if operation.outcome == "ok" and not isinstance(operation.output, bool):
         answer = operation.output
-        raise AnswerError(f"operation {operation.index}: the output of a cas is true or false, not {answer!r}")
+        raise AnswerError(
+            f"operation {operation.index}: the output of a cas is true or false, not {answer!r}", operation.index
+        )
     return pair[0], pair[1]
 
 

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import Any, Final
 
-from ...errors import HistoryError, UsageError
+from ...errors import OperationError, UsageError
 from ...histories.operation import Operation, Value
 from .model import ANY, Adapted, Model, Step
 from .operation_names import renamed
@@ -28,7 +28,9 @@ def _model(name: str, summary: str, best: Callable[..., Any] | None) -> Model:
     def step(state: tuple[Value, ...], operation: Operation) -> tuple[Step, ...]:
         if operation.f == "push":
             if operation.input is None:
-                raise HistoryError(f"operation {operation.index} pushes nil, which pop answers if there is no value")
+                raise OperationError(
+                    f"operation {operation.index} pushes nil, which pop answers if there is no value", operation.index
+                )
             more = (*state, operation.input)
             return ((ANY, more if best is None else tuple(sorted(more, key=repr))),)
         if not state:

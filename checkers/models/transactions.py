@@ -5,7 +5,7 @@ from dataclasses import replace as with_hints
 
 from msgspec.structs import replace
 
-from ...errors import HistoryError
+from ...errors import OperationError
 from ...histories.operation import Operation, Value
 from .model import ANY, Model, State, Step, one_object
 from .programs import CANNOT, Do, Instruction, Programmed
@@ -97,21 +97,25 @@ def observes(operation: Operation, mutator: Operation) -> bool:
 
 
 def keys(operation: Operation) -> tuple[Value, ...]:
-    """The keys of an operation. Raises HistoryError if the input is something else."""
+    """The keys of an operation. Raises OperationError if the input is something else."""
     if operation.f == "multi_put":
         return tuple(key for key, _ in pairs(operation))
     given = operation.input
     if isinstance(given, tuple) and len(set(given)) == len(given) and (operation.f == "multi_get" or len(given) == 2):
         return given
     what = "keys" if operation.f == "multi_get" else "two keys"
-    raise HistoryError(f"operation {operation.index}: the input of {operation.f} is {what}, not {given!r}")
+    raise OperationError(
+        f"operation {operation.index}: the input of {operation.f} is {what}, not {given!r}", operation.index
+    )
 
 
 def pairs(operation: Operation) -> tuple[tuple[Value, Value], ...]:
-    """The keys of a multi-put with their values. Raises HistoryError if the input is something else."""
+    """The keys of a multi-put with their values. Raises OperationError if the input is something else."""
     given = operation.input
     if isinstance(given, tuple):
         found = tuple((pair[0], pair[1]) for pair in given if isinstance(pair, tuple) and len(pair) == 2)
         if len(found) == len(given):
             return found
-    raise HistoryError(f"operation {operation.index}: the input of multi_put is pairs of key and value, not {given!r}")
+    raise OperationError(
+        f"operation {operation.index}: the input of multi_put is pairs of key and value, not {given!r}", operation.index
+    )

@@ -8,7 +8,7 @@ from typing import cast
 
 from msgspec.structs import replace
 
-from ...errors import HistoryError
+from ...errors import OperationError
 from ...histories.history import History
 from ...histories.operation import Operation, Value
 from . import stale_or_lost
@@ -100,12 +100,12 @@ def blind(operation: Operation) -> Operation | None:
 
 
 def arguments(operation: Operation) -> tuple[Value, int]:
-    """The value and the version of a put. Raises HistoryError if its input is something else."""
+    """The value and the version of a put. Raises OperationError if its input is something else."""
     match operation.input:
         case (value, int(version)):
             return value, version
     what = f"operation {operation.index}: the input of a put is a value and the version that it replaces"
-    raise HistoryError(f"{what}, not {operation.input!r}")
+    raise OperationError(f"{what}, not {operation.input!r}", operation.index)
 
 
 def anomaly(culprit: Operation, kept: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:

@@ -7,7 +7,7 @@ that was refused answers False. At first there is version 0 of None. An answer w
 from collections.abc import Sequence
 from typing import cast
 
-from ...errors import HistoryError
+from ...errors import OperationError
 from ...histories.history import History
 from ...histories.operation import Operation, Value
 from .model import Model, State, Step
@@ -38,7 +38,9 @@ def step(state: State, operation: Operation) -> tuple[Step, ...]:
         return ((version + 1, (version + 1, operation.input)),)
     pair = operation.input
     if not isinstance(pair, tuple) or len(pair) != 2:
-        raise HistoryError(f"operation {operation.index}: the input of a cas is a pair (expected, new), not {pair!r}")
+        raise OperationError(
+            f"operation {operation.index}: the input of a cas is a pair (expected, new), not {pair!r}", operation.index
+        )
     return ((version + 1, (version + 1, pair[1])),) if same(value, pair[0]) else ((False, state),)
 
 

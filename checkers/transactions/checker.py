@@ -8,11 +8,13 @@ from msgspec import structs
 from ...histories.history import History
 from ...support.garbage_collection import without_collector
 from ..checker import Budget, Checker
+from ..echoes import invented
 from ..linearizability.remaining_budget import Deadline
+from ..signatures import Signature, Signatures
 from ..verdict import Validity, Verdict
 from .columns import OK, Transactions
 from .levels import LEVELS, STRICT, in_words, level_named
-from .steps import transactions_of
+from .steps import signatures_in, transactions_of
 from .verdict import IsolationVerdict, judge
 
 
@@ -21,11 +23,17 @@ class Isolation:
     """Judges whether transactions keep a level of isolation."""
 
     level: str = STRICT
+    echoed: bool = False
+    """Whether an answer must repeat the request. Otherwise the answer says what was done, as in files of Elle."""
 
     @property
     def name(self) -> str:
         """The level, as reports name what was checked."""
         return self.level
+
+    def signatures(self, history: History) -> Signatures:
+        declared = signatures_in(history)
+        return {**declared, "txn": Signature(mismatch=invented)} if self.echoed else declared
 
     def check(self, history: History, budget: Budget) -> Verdict:
         """Judge the transactions of a history. The budget limits the searches that registers need."""

@@ -10,6 +10,7 @@ from ...histories.columns import NEVER, OUTCOMES, Columns
 from ...histories.history import History
 from ...histories.operation import Operation, Value
 from ..models.values import canonical, show
+from ..signatures import Shape, Signature, Signatures
 from .columns import APPEND, FAIL, LIST, OK, READS, WRITES, Step, Transactions
 
 if TYPE_CHECKING:
@@ -37,6 +38,24 @@ def are_transactions(history: History) -> bool:
         return False
     steps = [are_steps(value) for value in columns.values]
     return all(steps[given] for given in columns.input) and any(columns.values[given] for given in columns.input[:1000])
+
+
+def signatures_in(history: History) -> Signatures:
+    """The operations that `transactions_of` takes: `txn`, and those with any other name whose inputs are steps."""
+    names = {f for f, _ in history.counts}
+    if names <= {"txn"}:
+        return {"txn": Signature()}
+    others = {each.f for each in history if each.input and are_steps(each.input)} - {"txn"}
+    if not others and "txn" not in names:  # only the answers have the steps
+        return dict.fromkeys(
+            {"txn", *(each.f for each in history if each.output and are_steps(each.output))}, Signature()
+        )
+    return {"txn": Signature(), **dict.fromkeys(others, Signature(_Steps("a list of steps")))}
+
+
+class _Steps(Shape):
+    def fits(self, value: Value) -> bool:
+        return are_steps(value)
 
 
 def transactions_of(history: History) -> Transactions:

@@ -30,12 +30,12 @@ def require_format(name: str) -> None:
         raise UsageError(f"unknown format {name!r}: the formats are {', '.join(FORMATS)}")
 
 
-def records_in(path: str, data: bytes, format: str, options: Options) -> "History | Table":
+def records_in(path: str, data: bytes, format: str, options: Options, *, native: bool = True) -> "History | Table":
     """The records of another recorder; a history already if all their fields are known. Raises `HistoryError`."""
     from .rows.known_formats import read_natively
 
     is_constant = all(flag != "fields" for flag, _ in options)
-    if is_constant and (plain := read_natively(data, format)):
+    if native and is_constant and (plain := read_natively(data, format)):
         return plain
     if format == "jepsen-log" and not is_constant:
         raise UsageError("--fields is for records with names: a log of Jepsen has none")

@@ -96,6 +96,17 @@ def read(path: str, data: bytes) -> History:
     return history if header.initial is None else replace(history, initial=to_value(header.initial))
 
 
+def line_of(path: str, data: bytes, index: int, answer: bool) -> int | None:
+    """The line with the invocation of the operation at this index, or with its `answer`. Raises `HistoryError`."""
+    source, invoked = Source(path, data), []
+    for line in source.lines(_decode, first_line(data)[0] + 1):
+        if isinstance(line, _Invoke):
+            invoked.append(astuple(line)[0])
+        if len(invoked) > index and isinstance(line, _Ok if answer else _Invoke) and astuple(line)[0] == invoked[index]:
+            return source.number
+    return None
+
+
 def _to_event(line: _Line) -> Event:
     if isinstance(line, _Invoke):
         number, process, time, f, key, given, node = astuple(line)

@@ -100,5 +100,6 @@ def in_columns(
         invoked=array("q", map(given["invoked"].__getitem__, rows)),
         completed=array("q", [NO_TIME if ended[row] is None else ended[row] for row in rows]),
         values=values,
+        lines=(array("i", [line[row] for row in rows]), array("i", [given["last line"][row] or 0 for row in rows])),
     )
     return columns, split_warnings(*splits)
