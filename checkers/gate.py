@@ -37,7 +37,9 @@ def gated(
     foreign = _foreign(declared, history)
     if not requested and (error := _first_misfit(checkers, declared, history, foreign)):
         raise error
-    passed_over = "".join(f"; no checker judges the operation {f} ({count:,} times)" for f, count in foreign.items())
+    passed_over = "".join(
+        f"; no checker judges the operation {f} ({count:,} in the history)" for f, count in foreign.items()
+    )
     judge = _of_run if requested else stages
     return [
         _counted(judge(checker, history, budget), signatures, history, passed_over)

@@ -67,18 +67,11 @@ class CheckResult(Struct, frozen=True, dict=True):
 
     @cached_property
     def graded(self) -> "tuple[Grade, str]":
-        """The grade of the history, and the sentence that says why. A run that was cut short does not pass."""
+        """The grade of the history, and the sentence that says why, and whether its run was cut short."""
         grade, sentence = self._graded()
-        if self.record is None or self.record.grade != "interrupted" or self._is_complete:
-            return grade, sentence
-        if grade in ("invalid", "crashed") or self._by_model:
-            return grade, f"{sentence}; the run was cut short"
-        return "interrupted", f"the run was cut short; up to then: {sentence}"
-
-    @property
-    def _is_complete(self) -> bool:
-        """Whether a run that was interrupted had come to its end, and only its check had not."""
-        return self.record is not None and self.record.sentence == CHECK_INTERRUPTED
+        if self.record is not None and self.record.grade == "interrupted" and self.record.sentence != CHECK_INTERRUPTED:
+            sentence += "; the run was interrupted, so this history was cut short"
+        return grade, sentence
 
     def _graded(self) -> "tuple[Grade, str]":
         if self.alternatives:

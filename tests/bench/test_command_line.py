@@ -151,7 +151,7 @@ def test_2_for_unknown(capsys: pytest.CaptureFixture[str]) -> None:
 
 
 @pytest.mark.slow
-def test_2_for_an_interrupted_run_whose_history_can_be_checked() -> None:
+def test_2_for_an_interrupted_run_whose_history_can_be_checked(capsys: pytest.CaptureFixture[str]) -> None:
     arguments = ["run", "primary_backup", "--seed", "1", "--operations", "200000", "--time", "2h", "--keys", "1000"]
     with start(arguments) as process:
         assert process.stderr is not None

@@ -125,8 +125,8 @@ def test_collections_by_name(capsys: pytest.CaptureFixture[str]) -> None:
     path = paired((0, "generate", None, 7), (1, "generate", None, 7))
     assert check(path) == 1
     assert "given out twice: 7" in capsys.readouterr().out
-    assert check(path, "--model", "total-queue") == 2
-    assert "total-queue looks at enqueue, dequeue, drain, and there is none" in capsys.readouterr().out
+    assert check(path, "--model", "total-queue") == 254
+    assert "is a generate: the checker total-queue has dequeue, drain, enqueue" in capsys.readouterr().err
     path = paired((0, "acquire", None, 2), (1, "acquire", None, 3))
     assert check(path, "--model", "lock") == 1
     assert check(path, "--model", "lock:leases") == 0

@@ -95,7 +95,7 @@ def test_an_element_that_no_read_could_know_is_not_lost() -> None:
         (1, "read", None, (), "ok", 0, 4),
         (0, "add", "a", None, "ok", 1, 2),
     )
-    assert verdict.validity is Validity.VALID
+    assert verdict.validity is Validity.UNKNOWN
     assert verdict.details["never read"] == 1
 
 
@@ -160,7 +160,8 @@ def test_a_lock_held_by_two() -> None:
         (0, "release", None, None, "ok", 4, 5),
     )
     assert anomalies(verdict) == [("held by two", "x")]
-    assert judged(lock(leases=True), (0, "acquire", None, None, "ok", 0, 1)).validity is Validity.VALID
+    assert judged(lock(leases=True), (0, "acquire", None, 1, "ok", 0, 1)).validity is Validity.VALID
+    assert judged(lock(leases=True), (0, "acquire", None, None, "ok", 0, 1)).validity is Validity.UNKNOWN
 
 
 def test_tokens_must_grow() -> None:

@@ -1,0 +1,171 @@
+"""The gate before all checkers: what does not fit is refused with its line, and nothing judged is never valid."""
+
+import json
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from handmade import build
+from valid_histories import ARGUMENTS, in_turn, of_model, of_workload
+
+import splitbrain
+from splitbrain import Budget, History, Test, Verdict, Workload
+from splitbrain.bench.cli import main
+from splitbrain.bench.definition.catalogue import WORKLOADS, workload
+from splitbrain.bench.judging.judge import Asked, judge
+from splitbrain.checkers.gate import gated
+from splitbrain.checkers.models.catalogue import NAMES, named
+from splitbrain.checkers.sets import set_full
+from splitbrain.checkers.signatures import signatures_of
+from splitbrain.checkers.transactions import EVERY, isolation
+from splitbrain.errors import HistoryError, SplitbrainError
+from splitbrain.histories.store import load, save
+
+FINDINGS = sorted((Path(__file__).parents[1] / "findings").iterdir())
+CASES = Path(__file__).parents[3] / "shared" / "cases" / "histories"
+SYNCED = [("add", 1, None), ("sync", None, None), ("read", None, (1,))]
+
+
+@pytest.fixture(autouse=True)
+def somewhere(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def check(*arguments):
+    return main.run(["check", *arguments])
+
+
+def everything_to_ask():
+    yield from ((name, Asked(named(ARGUMENTS.get(name, name)))) for name in NAMES)
+    yield from ((name, Asked(workload=workload(name))) for name in WORKLOADS)
+    yield from ((level, Asked(isolation(level))) for level in EVERY)
+
+
+def judge_by_everything(history):
+    """No workload, model or level raises an internal error, or passes the history without judging its answers."""
+    for name, asked in everything_to_ask():
+        try:
+            checked = next(judge(history, asked, Budget(seconds=2)))
+        except SplitbrainError:
+            continue
+        if checked.grade == "valid":
+            orders = {"join", "leave", "move", "query"}
+            answered = sum(each.outcome == "ok" and each.f not in orders for each in checked.judges.history)
+            assert checked.operations_judged == answered > 0, name
+
+
+@pytest.mark.parametrize("name", NAMES)
+def test_everything_on_the_history_of_a_model(name):
+    judge_by_everything(of_model(name))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", WORKLOADS)
+def test_everything_on_the_history_of_a_workload(name):
+    judge_by_everything(of_workload(name))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("path", [*FINDINGS, *sorted(CASES.glob("*"))], ids=lambda path: path.name)
+def test_everything_on_a_recorded_history(path):
+    try:
+        history = load(path)
+    except HistoryError:
+        pytest.skip("it needs options to be read")
+    judge_by_everything(history[:60])
+
+
+@pytest.mark.parametrize("outcome", ["fail", "info"])
+@pytest.mark.parametrize("name", NAMES)
+def test_nothing_answered_is_never_valid(name, outcome):
+    first = of_model(name)[0]
+    history = build([(0, first.f, first.input, None, outcome, 0, 1)])
+    verdict = splitbrain.check(history, ARGUMENTS.get(name, name))
+    assert (verdict.validity, verdict.judged) == ("unknown", 0)
+
+
+def test_every_bundled_checker_declares_its_operations():
+    for name in WORKLOADS:
+        for checkers in (workload(name).checkers, *workload(name).weaker.values()):
+            assert all(signatures_of(checker, History()) for checker in checkers), name
+
+
+@pytest.mark.parametrize(("file", "line"), [("h.jsonl", 4), ("h.jsonl.gz", 4), ("h.edn", 3)])
+def test_the_line_of_an_unknown_operation_is_named(file, line, capsys):
+    save(in_turn(SYNCED), file)
+    assert check(file, "--model", "set-full") == 254
+    assert f"{file}:{line}: operation 1 is a sync: the checker set-full has add, read." in capsys.readouterr().err
+
+
+def test_the_advice_to_leave_an_operation_out_leads_to_a_verdict(capsys):
+    save(in_turn(SYNCED), "h.edn")
+    assert check("h.edn", "--workload", "set") == 254
+    assert capsys.readouterr().err.endswith("--f sync=none\n")
+    assert check("h.edn", "--workload", "set", "--f", "sync=none") == 0
+    assert "--f left out 1 of 3 operations" in capsys.readouterr().out
+
+
+def test_the_first_misfit_is_named_at_the_line_of_its_answer(capsys):
+    save(in_turn([("add", 1, None), ("read", None, 7), ("sync", None, None)]), "h.jsonl")
+    assert check("h.jsonl", "--model", "set-full") == 254
+    assert "h.jsonl:5: operation 1: for the checker set-full, the output of read is a list" in capsys.readouterr().err
+
+
+def test_an_error_of_a_model_has_its_line_too():
+    records = [
+        {"client": 0, "op": "add", "in": n, "call": 2 * at, "return": 2 * at + 1} for at, n in enumerate((1, "x"))
+    ]
+    Path("h.jsonl").write_text("".join(json.dumps(each) + "\n" for each in records))
+    with pytest.raises(HistoryError, match="the input of add is an integer") as raised:
+        splitbrain.check("h.jsonl", "counter")
+    assert raised.value.line == 2
+
+
+def test_a_level_does_not_pass_over_other_operations():
+    read = (("r", 5, None),)
+    save(in_turn([("init", ((5, 0),), None), ("txn", read, read)]), "h.edn")
+    assert check("h.edn", "--level", "strict-serializable") == 254
+
+
+def test_json_has_the_number_of_operations_judged(capsys):
+    save(build([(0, "write", 1, None, "ok", 0, 1), (0, "write", 2, None, "fail", 2, 3)]), "h.jsonl")
+    assert check("h.jsonl", "--json") == 0
+    found = json.loads(capsys.readouterr().out)
+    assert (found["operations"], found["judged"], found["checkers"][0]["judged"]) == (2, 1, 1)
+
+
+def test_in_a_run_a_malformed_answer_is_invalid_and_other_operations_are_named():
+    def verdict(calls):
+        (stages,) = gated([set_full()], in_turn(calls), Budget(), requested=True)
+        return next(stages)
+
+    assert verdict([("add", 1, None), ("read", None, 7)]).validity == "invalid"
+    passed = verdict(SYNCED)
+    assert (passed.validity, passed.judged) == ("valid", 2)
+    assert "no checker judges the operation sync" in passed.reason
+
+
+class Own:
+    """A user's checker, which declares nothing."""
+
+    name = "own"
+
+    def __init__(self, **more):
+        self.more = more
+
+    def check(self, history, budget):
+        return Verdict("own", "valid", "fine", **self.more)
+
+
+OWN = Workload("own", "pings", workload("ping").calls, (Own(),))
+BLIND = replace(OWN, checkers=(Own(judged=0),))
+
+
+@pytest.mark.parametrize(("name", "grade"), [("OWN", "valid"), ("BLIND", "unknown")])
+def test_a_checker_of_a_user_needs_no_declaration(name, grade, monkeypatch):
+    monkeypatch.setattr("valid_histories.chosen", globals()[name], raising=False)
+    test = Test(system="ping_pong", workload="valid_histories:chosen", seed=1, faults="none", operations=10)
+    result = splitbrain.run(test, "one")
+    judged = len(result.history) if grade == "valid" else 0
+    assert (result.record.grade, result.verdicts[0].judged) == (grade, judged)
+    assert json.loads(Path("one/results.json").read_text())["verdicts"][0]["judged"] == judged

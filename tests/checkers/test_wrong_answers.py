@@ -1,0 +1,79 @@
+"""Changing one answer of a valid history to a value that nobody wrote never leaves it valid."""
+
+import pytest
+from msgspec.structs import replace
+from valid_histories import ARGUMENTS, in_turn, of_model, of_workload
+
+from splitbrain import Budget, check
+from splitbrain.bench.definition.catalogue import WORKLOADS, workload
+from splitbrain.bench.judging.judge import Asked, judge
+from splitbrain.checkers.models.catalogue import NAMES, named
+from splitbrain.errors import HistoryError
+
+TEXT, NUMBER = "nobody wrote this", 987_654_321_987
+READS = {"read", "get", "dequeue", "pop"}
+"""Operations whose answer nil is a value. For others it is only an acknowledgement."""
+EACH = 6
+"""How many answers of each operation are changed, spread over the history."""
+
+
+def changed(value, path=()):
+    """The value with one part replaced, and the path to that part. Of a long list only the ends are replaced."""
+    yield from ((path, new, new) for new in (TEXT, NUMBER))
+    if isinstance(value, tuple):
+        for place in range(len(value)) if len(value) <= 5 else (0, len(value) - 1):
+            for where, new, part in changed(value[place], (*path, place)):
+                yield where, new, (*value[:place], part, *value[place + 1 :])
+
+
+def is_free(history, operation, path, new):
+    """Whether the system may choose this part of the answer, so that a new value is a right answer too."""
+    match operation.f:
+        case "generate":
+            return True
+        case "acquire":  # the last fencing token need only be greater than the others
+            return new == NUMBER and operation == history.filter(f="acquire")[-1]
+        case "time":  # the error that a clock states, and the name of its round
+            return new == NUMBER and path in ((1,), (2,))
+        case "txn":  # a transaction that only writes may be acknowledged in any words
+            return not path and all(step[0] in ("w", "append") for step in operation.input)
+    return False
+
+
+def grade(history, asked):
+    try:
+        return next(judge(history, asked, Budget())).grade
+    except HistoryError:
+        return "refused"
+
+
+def require_no_blind_spot(history, asked):
+    assert grade(history, asked) == "valid"
+    for f in {each.f for each in history}:
+        answered = [each for each in history.filter(f=f, outcome="ok") if each.output is not None or f in READS]
+        for operation in answered[:: -(-len(answered) // EACH) or 1]:
+            for path, new, output in changed(operation.output):
+                if not is_free(history, operation, path, new):
+                    wrong = replace(operation, output=output)
+                    other = history.with_operations(wrong if each == operation else each for each in history)
+                    assert grade(other, asked) != "valid", wrong
+
+
+@pytest.mark.parametrize("name", NAMES)
+def test_a_model_finds_every_changed_answer(name):
+    require_no_blind_spot(of_model(name), Asked(named(ARGUMENTS.get(name, name))))
+
+
+@pytest.mark.parametrize("name", WORKLOADS)
+def test_a_workload_finds_every_changed_answer(name):
+    require_no_blind_spot(of_workload(name), Asked(workload=workload(name)))
+
+
+@pytest.mark.parametrize("answers", [(1, 1), ("done", "done"), (5, 7), (5, 12), (0, 5)])
+def test_additions_may_answer_a_constant_their_input_or_the_sum(answers):
+    assert check(in_turn([("add", 5, answers[0]), ("add", 7, answers[1]), ("read", None, 12)]), "counter-bounds")
+
+
+def test_an_early_read_of_a_converging_counter_may_lack_any_additions():
+    history = in_turn([("add", 5, None), ("add", -2, None), ("read", None, -2), ("read", "s1", 3)])
+    assert grade(history, Asked(workload=workload("counter"))) == "valid"
