@@ -5,7 +5,7 @@ from typing import Any, Final
 import click
 
 from ...checkers.checker import BYTES, CONFIGURATIONS, SECONDS, Budget
-from ...checkers.linearizability.engines.choose import ENGINES
+from ...checkers.linearizability.engines.table import BY_NAME
 from ...checkers.models import NAMES
 from ...histories.formats.detect import FORMATS
 from ...support.units import SECOND
@@ -63,7 +63,7 @@ _GIBIBYTE: Final = 2**30
 )
 @click.option(
     "--engine",
-    type=click.Choice(ENGINES),
+    type=click.Choice(list(BY_NAME)),
     help="Algorithm that decides linearizability. [default: the cheapest that applies]",
 )
 @length(

@@ -22,6 +22,7 @@ from ..signatures import Signature, Signatures
 from ..verdict import Evidence, Validity, Verdict
 from .engines import choose, kernel
 from .engines.engine import EngineResult, InapplicableError
+from .engines.table import BY_NAME
 from .in_columns import FIRST_LOOK, MORE, Known, from_columns
 from .key_verdict import KeyVerdict
 from .remaining_budget import Deadline
@@ -54,11 +55,11 @@ def linearizable(model: Model | str, engine: str | None = None) -> Checker:
 
     `model` may be a name, as `splitbrain check --model` takes it.
 
-    `engine` names one of ENGINES (engines/choose.py), which is then used alone; without it each object gets the
+    `engine` names one of ENGINES (engines/table.py), which is then used alone; without it each object gets the
     cheapest that applies. Raises UsageError if there is none of that name, and when checking, if it does not apply.
     """
-    if engine is not None and engine not in choose.ENGINES:
-        raise UsageError(f"no engine named {engine!r}: choose one of {', '.join(choose.ENGINES)}")
+    if engine is not None and engine not in BY_NAME:
+        raise UsageError(f"no engine named {engine!r}: choose one of {', '.join(BY_NAME)}")
     return _Linearizable(model_of(model), engine)
 
 

@@ -12,6 +12,7 @@ from ...histories.operation import Value
 from ...support.garbage_collection import without_collector
 from ..models.model import Model, one_object
 from ..models.programs import Programmed
+from ..models.step_kinds import kind_of
 from ..models.values import same
 from ..verdict import Evidence, Validity
 from .engines import choose, kernel, objects
@@ -32,7 +33,7 @@ LONG = 500
 MORE_IN_COLUMNS = 50
 """Configurations for each operation in that search. They take about as long as to prepare an operation in Python."""
 
-_SEARCHED = (None, "strings", "sets", "counters")
+_SEARCHED = ("", "string", "set", "counter")
 """The specialists whose models a short search decides, as a rule. The orders of a queue are too many."""
 
 
@@ -93,12 +94,12 @@ def _judge_registers(model: Model, history: Columns, clock: Deadline, known: Kno
 
 def _suits(model: Model, history: History) -> bool:
     """Whether the columns hold all that the model looks at, and the history is long enough to gain from them."""
-    specialist = choose.specialist_of(model)
+    kind = kind_of(model)
     return (
         kernel.NATIVE
         and len(history) >= LONG
         and model.partition in (Model.partition, one_object)
-        and (specialist == "sets" or (type(model.step) is Programmed and specialist in _SEARCHED))
+        and (kind == "set" or (type(model.step) is Programmed and kind in _SEARCHED))
         and history.is_whole
         and {f for f, _ in history.counts} <= model.functions
     )
@@ -107,9 +108,9 @@ def _suits(model: Model, history: History) -> bool:
 def _judge_objects(model: Model, history: Columns, clock: Deadline, known: Known) -> None:
     found = objects.objects(model, history)
     known.keys.extend(found.keys)
-    specialist = choose.specialist_of(model)
+    kind = kind_of(model)
     searched: Iterable[int] = range(len(found.keys))
-    if specialist == "strings" and model.initial == "" and model.agrees is same:
+    if kind == "string" and model.initial == "" and model.agrees is same:
         searched = _judge_strings(history, found, clock, known)
     for place in searched:
         key, size, rows = found.keys[place], found.operations[place], found.rows_of(place)

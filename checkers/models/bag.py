@@ -10,6 +10,7 @@ from .drains import as_dequeues
 from .model import ANY, Model, State, Step
 from .programs import Do, Instruction, NoProgramError, Programmed
 from .queues import anomaly, observes
+from .step_kinds import kind
 from .values import canonical
 
 
@@ -29,6 +30,7 @@ def unordered_queue() -> Model:
     )
 
 
+@kind("bag")
 def step(state: State, operation: Operation) -> tuple[Step, ...]:
     """What the queue does. A state holds the values, in an order that says nothing.
 

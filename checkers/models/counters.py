@@ -13,6 +13,7 @@ from ...histories.operation import Operation
 from .model import ANY, Adapted, Model, State, Step
 from .operation_names import renamed
 from .programs import Do, Instruction, Programmed
+from .step_kinds import kind
 
 
 def counter(initial: int = 0) -> Model:
@@ -32,6 +33,7 @@ def counter(initial: int = 0) -> Model:
     )
 
 
+@kind("counter")
 def step(state: State, operation: Operation) -> tuple[Step, ...]:
     """What the counter does."""
     if operation.f == "read":

@@ -69,6 +69,10 @@ class InTurn(Programmed, frozen=True, kw_only=True, eq=False):
     plain: Programmed
     turns: Turns
 
+    @property
+    def original(self) -> object:
+        return self.plain.original
+
 
 def in_turn(model: Model, turns: Turns) -> Model:
     """The model of a queue, with the turns of its dequeues."""

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from ...histories.operation import Operation, Value
 from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
 from .operation_names import renamed
+from .step_kinds import kind
 from .values import canonical, show
 
 
@@ -30,6 +31,7 @@ def grow_only_set() -> Model:
     )
 
 
+@kind("set")
 def step(state: State, operation: Operation) -> tuple[Step, ...]:
     """What the set does. A state is the frozenset of the elements, each in `canonical` form."""
     if operation.f == "read":

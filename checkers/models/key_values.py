@@ -17,6 +17,7 @@ from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
 from .operation_names import functions, listed_answers, listed_inputs, renamed, with_values
 from .programs import Do, Elements, Instruction, Programmed, listed
 from .registers import NAMES, register
+from .step_kinds import kind
 from .store import store
 
 NOTHING: Final = (None, "")
@@ -77,6 +78,7 @@ def _found_nothing(operation: Operation) -> bool:
     return operation.f == "get" and operation.outcome == "ok" and operation.output is None
 
 
+@kind("string")
 def step(state: State, operation: Operation) -> tuple[Step, ...]:
     """What the store does with the string of one key."""
     assert isinstance(state, str)

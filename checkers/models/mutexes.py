@@ -6,6 +6,7 @@ from typing import cast
 from ...histories.operation import Operation
 from . import lock_names
 from .model import ANY, Anomaly, Model, State, Step, unnamed
+from .step_kinds import kind
 
 
 def mutex() -> Model:
@@ -27,6 +28,7 @@ def mutex() -> Model:
     )
 
 
+@kind("mutex")
 def step(state: State, operation: Operation) -> tuple[Step, ...]:
     """What the lock does. A state is the number of the process that holds it, or None."""
     owner = cast("int | None", state)

@@ -94,3 +94,8 @@ class Programmed(Struct, frozen=True):
 
     def __call__(self, state: State, operation: Operation) -> tuple[Step, ...]:
         return self.step(state, operation)
+
+    @property
+    def original(self) -> object:
+        """The step function that says which kind of object this is."""
+        return self.step

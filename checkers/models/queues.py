@@ -8,6 +8,7 @@ from ...histories.operation import Operation, Value
 from .drains import as_dequeues
 from .model import ANY, Anomaly, Model, State, Step, unnamed
 from .programs import Do, Elements, Instruction, Programmed
+from .step_kinds import kind
 from .values import canonical
 
 
@@ -27,6 +28,7 @@ def queue() -> Model:
     )
 
 
+@kind("queue")
 def step(state: State, operation: Operation) -> tuple[Step, ...]:
     """What the queue does. A state holds the values, the oldest first.
 

@@ -12,7 +12,8 @@ from msgspec.structs import replace
 
 from splitbrain.checkers.linearizability import in_columns
 from splitbrain.checkers.linearizability.engines import objects
-from splitbrain.checkers.linearizability.engines.engine import InapplicableError
+from splitbrain.checkers.linearizability.engines.engine import InapplicableError, Problem
+from splitbrain.checkers.linearizability.engines.meter import NO_LIMITS
 from splitbrain.checkers.linearizability.engines.porcupine_engine import search
 from splitbrain.checkers.linearizability.engines.specialists import strings
 from splitbrain.checkers.linearizability.prepare import relevant
@@ -83,7 +84,7 @@ def _interleaved(parts: tuple[list[Operation], ...]) -> History:
 
 def _suits_the_twin(model: Model, operations: list[Operation]) -> bool:
     try:
-        strings.decide(model, operations)
+        strings.decide(Problem(model, operations), NO_LIMITS)
     except InapplicableError:
         return False
     return True

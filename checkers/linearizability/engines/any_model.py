@@ -1,45 +1,39 @@
-"""The engines that take any model, and the choice among them: linear time if possible, else a search."""
+"""The engines `zones` and `search`, which work on columns, in native code where that is built."""
 
 from collections.abc import Sequence
-from dataclasses import replace as replace_data
 
 from msgspec.structs import replace
 
 from ....histories.operation import Operation
-from ...checker import Budget
 from ...models.model import Model
 from ...verdict import Validity
-from ..prepare import simplify
 from . import kernel
 from .answer import SearchResult
-from .columns import RegisterColumns, TableColumns, TooManyStatesError, register_columns
-from .engine import EngineResult
-from .meter import Limits, Reason, SpentError
-from .porcupine_engine import search
+from .columns import RegisterColumns, TableColumns, TooManyStatesError
+from .engine import EngineResult, InapplicableError, Problem, limit_reached
+from .meter import Limits, SpentError
 
 
-def decide(
-    model: Model, operations: Sequence[Operation], budget: Budget, stop: bytearray | None = None
-) -> EngineResult:
-    """Whether relevant operations of one object are linearizable, by the cheapest engine that applies.
+def zones(problem: Problem, limits: Limits) -> EngineResult:
+    """Decide a register whose values are written once, in linear time."""
+    if problem.register is None:
+        raise InapplicableError("its operations do not just read, write and compare")
+    answer = kernel.zones(problem.register, limits)
+    if answer is None:
+        why = "a value is written twice, or a compare-and-set changed nothing and has no place of its own"
+        raise InapplicableError(why)
+    return _result_of(answer, problem.operations, limits)
 
-    Setting the only byte of `stop` from another thread ends it.
 
-    * `zones`, for registers whose values are written once, in linear time;
-    * `search`, for other registers, and for all models by a table of their steps;
-    * `porcupine`, where that table would hold too many states.
-    """
-    limits = Limits(budget.seconds, budget.configurations, budget.bytes, budget.stop if stop is None else stop)
-    columns = register_columns(model, operations)
-    if columns is not None:
-        answer, engine, numbers = decide_register(columns, limits)
-        return result_of(answer, engine, numbers, operations, budget)
-    operations = simplify(model, operations)
+def search(problem: Problem, limits: Limits) -> EngineResult:
+    """Decide a register by a search, and any other model by a search in a table of its steps."""
+    if problem.register is not None:
+        answer, numbers = _search_register(problem.register, limits)
+        return _result_of(answer, [problem.operations[number] for number in numbers], limits)
     try:
-        answer = search_table(model, operations, limits)
+        return _result_of(search_table(problem.model, problem.simplified, limits), problem.simplified, limits)
     except TooManyStatesError:
-        return replace(search(model, operations, replace_data(budget, seconds=limits.left)), engine="porcupine")
-    return result_of(answer, "search", range(len(operations)), operations, budget)
+        raise InapplicableError("the model has more states than a table may hold") from None
 
 
 def decide_register(columns: RegisterColumns, limits: Limits) -> tuple[SearchResult, str, Sequence[int]]:
@@ -51,11 +45,8 @@ def decide_register(columns: RegisterColumns, limits: Limits) -> tuple[SearchRes
     answer = kernel.zones(columns, limits)
     if answer is not None:
         return answer, "zones", range(len(columns.kind))
-    try:
-        smaller, numbers = kernel.tightened(columns, limits)
-    except SpentError as spent:
-        return SearchResult(None, reason=spent.args[0]), "search", range(len(columns.kind))
-    return kernel.search(smaller, limits), "search", numbers
+    answer, numbers = _search_register(columns, limits)
+    return answer, "search", numbers
 
 
 def search_table(model: Model, operations: Sequence[Operation], limits: Limits) -> SearchResult:
@@ -69,29 +60,21 @@ def search_table(model: Model, operations: Sequence[Operation], limits: Limits) 
         return SearchResult(None, reason=spent.args[0])
 
 
-def result_of(
-    answer: SearchResult,
-    engine: str,
-    numbers: Sequence[int],
-    operations: Sequence[Operation],
-    budget: Budget,
-) -> EngineResult:
-    """Translate an answer about columns to one about operations.
+def _search_register(columns: RegisterColumns, limits: Limits) -> tuple[SearchResult, Sequence[int]]:
+    try:
+        smaller, numbers = kernel.tightened(columns, limits)
+    except SpentError as spent:
+        return SearchResult(None, reason=spent.args[0]), range(len(columns.kind))
+    return kernel.search(smaller, limits), numbers
 
-    `numbers` gives, for each row of the columns, the place of its operation in `operations`.
-    """
-    work = answer.configurations
+
+def _result_of(answer: SearchResult, rows: Sequence[Operation], limits: Limits) -> EngineResult:
+    """Translate an answer about columns to one about the operations in their rows."""
+    work, native = answer.configurations, kernel.NATIVE
     if answer.valid is None:
-        reached = None if answer.operation is None else operations[numbers[answer.operation]].index
-        reason = _limit(answer.reason, budget)
-        return EngineResult(Validity.UNKNOWN, reason=reason, work=work, engine=engine, reached=reached)
+        reached = None if answer.operation is None else rows[answer.operation].index
+        reason = limit_reached(answer.reason, limits)
+        return EngineResult(Validity.UNKNOWN, reason=reason, work=work, native=native, reached=reached)
     if not answer.valid:
-        return EngineResult(Validity.INVALID, work=work, engine=engine)
-    order = tuple(operations[numbers[number]].index for number in answer.order)
-    return EngineResult(Validity.VALID, order=order, work=work, engine=engine)
-
-
-def _limit(reason: Reason, budget: Budget) -> str:
-    if reason is Reason.CONFIGURATIONS:
-        return f"the search reached {budget.configurations} configurations"
-    return {Reason.TIME: "the time was used up", Reason.MEMORY: "the memory was used up"}.get(reason, "it was stopped")
+        return EngineResult(Validity.INVALID, work=work, native=native)
+    return EngineResult(Validity.VALID, tuple(rows[number].index for number in answer.order), work=work, native=native)

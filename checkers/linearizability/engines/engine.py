@@ -6,6 +6,8 @@ may returns.
 """
 
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from functools import cached_property
 from typing import TypeAlias
 
 from msgspec import Struct
@@ -13,6 +15,9 @@ from msgspec import Struct
 from ....histories.operation import Operation, Value
 from ...models.model import Model
 from ...verdict import Validity
+from ..prepare import simplify
+from .columns import RegisterColumns, register_columns
+from .meter import Limits, Reason
 
 
 class Conflict(Struct, frozen=True):
@@ -46,16 +51,59 @@ class EngineResult(Struct, frozen=True):
     reached: int | None = None
 
 
+@dataclass(frozen=True)
+class Problem:
+    """The operations of one object with their model, and the forms of them that several engines need."""
+
+    model: Model
+    operations: Sequence[Operation]
+
+    @cached_property
+    def register(self) -> RegisterColumns | None:
+        """The operations as columns; None unless they just read, write and compare."""
+        return register_columns(self.model, self.operations)
+
+    @cached_property
+    def simplified(self) -> Sequence[Operation]:
+        """The operations that a search must order."""
+        return simplify(self.model, self.operations)
+
+
+Decider: TypeAlias = Callable[[Problem, Limits], EngineResult]
+"""The function of an engine. It may raise InapplicableError, and SpentError if it reaches a limit."""
+
 Solution: TypeAlias = "tuple[Operation, ...] | Conflict"
 """A linearization, or why there is none."""
 
 
 class InapplicableError(Exception):
-    """An engine for one model does not apply to the operations of this object; its argument says why."""
+    """An engine does not apply to the operations of this object; its argument says why."""
 
 
-Specialist: TypeAlias = Callable[[Model, Sequence[Operation]], Solution]
-"""Decides the same in about linear time for one model, or raises InapplicableError.
+def specialist(solve: Callable[[Model, Sequence[Operation]], Solution]) -> Decider:
+    """Make an engine of a function that decides one model in about linear time, or raises InapplicableError.
 
-In its operations no call position is a return position too.
-"""
+    In the operations that the function gets, no call position is a return position too.
+    """
+
+    def decide(problem: Problem, _limits: Limits) -> EngineResult:
+        solution, work = solve(problem.model, problem.operations), len(problem.operations)
+        if isinstance(solution, Conflict):
+            return EngineResult(Validity.INVALID, work=work, conflict=solution)
+        return result_of_order(solution, work)
+
+    return decide
+
+
+def result_of_order(order: Sequence[Operation] | None, work: int) -> EngineResult:
+    """The result of an engine that has found this linearization, or that there is none."""
+    if order is None:
+        return EngineResult(Validity.INVALID, work=work)
+    return EngineResult(Validity.VALID, tuple(operation.index for operation in order), work=work)
+
+
+def limit_reached(reason: Reason, limits: Limits) -> str:
+    """The limit that has ended an engine, in words."""
+    if reason is Reason.CONFIGURATIONS:
+        return f"the search reached {limits.configurations} configurations"
+    return {Reason.TIME: "the time was used up", Reason.MEMORY: "the memory was used up"}.get(reason, "it was stopped")

@@ -7,12 +7,18 @@ from ...checker import Budget
 from ...models.model import Model, State
 from ...models.values import canonical
 from ...verdict import Validity
-from .engine import EngineResult
+from .engine import EngineResult, Problem
+from .meter import Limits
 
 OF_A_CONFIGURATION = 1_000
 """How many bytes a configuration and what leads to it take, about."""
 
 _VALIDITY = {"Ok": Validity.VALID, "Illegal": Validity.INVALID, "Unknown": Validity.UNKNOWN}
+
+
+def decide(problem: Problem, limits: Limits) -> EngineResult:
+    """The engine: see `search`."""
+    return search(problem.model, problem.simplified, Budget(limits.left, limits.configurations, limits.bytes))
 
 
 def search(model: Model, operations: Sequence[Operation], budget: Budget) -> EngineResult:

@@ -7,7 +7,7 @@ import pytest
 from step_models import MODELS, histories, is_linearizable, model_of
 
 from splitbrain.checkers.checker import Budget
-from splitbrain.checkers.linearizability.engines import any_model, kernel
+from splitbrain.checkers.linearizability.engines import any_model, choose, kernel
 from splitbrain.checkers.linearizability.engines.answer import ALL_RULES, Rule, Way
 from splitbrain.checkers.linearizability.engines.columns import TableColumns, TooManyStatesError, table_columns
 from splitbrain.checkers.linearizability.engines.meter import Limits, Reason
@@ -54,7 +54,7 @@ def test_longer_histories_have_the_verdicts_of_porcupine(name: str) -> None:
         if expected is Validity.UNKNOWN:
             continue
         decided += 1
-        result = any_model.decide(model, operations, UNLIMITED)
+        result = choose.decide(model, operations, UNLIMITED)
         assert result.validity is expected
         assert result.engine == "search"
         assert expected is Validity.INVALID or is_linearization(model, operations, result.order)
@@ -69,7 +69,7 @@ def test_too_many_states_fall_back_to_porcupine(monkeypatch: pytest.MonkeyPatch)
     monkeypatch.setattr(kernel, "table_columns", small)
     used = set()
     for operations in histories("queue", 150, 6):
-        result = any_model.decide(model, operations, UNLIMITED)
+        result = choose.decide(model, operations, UNLIMITED)
         used.add(result.engine)
         assert (result.validity is Validity.VALID) == is_linearizable(model, operations)
     assert used == {"search", "porcupine"}

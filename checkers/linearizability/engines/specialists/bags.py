@@ -10,11 +10,12 @@ from math import inf
 
 from .....histories.operation import Operation
 from ....models.model import Model
-from ..engine import Conflict, Solution
+from ..engine import Conflict, Solution, specialist
 from .queue_items import Item
 from .queues import placed
 
 
+@specialist
 def decide(model: Model, operations: Sequence[Operation]) -> Solution:
     """All operations in order, or what is wrong.
 

@@ -16,10 +16,11 @@ from typing import cast
 from .....histories.operation import Operation
 from ....models.counters import change
 from ....models.model import Model
-from ..engine import Conflict, InapplicableError, Solution
+from ..engine import Conflict, InapplicableError, Solution, specialist
 from .group_order import by_call, call_of, end_of, first_disorder
 
 
+@specialist
 def decide(model: Model, operations: Sequence[Operation]) -> Solution:
     """The steps and the reads in order, or what is wrong.
 

@@ -10,10 +10,11 @@ from itertools import chain, pairwise
 
 from .....histories.operation import Operation
 from ....models.model import Model
-from ..engine import Conflict, InapplicableError, Solution
+from ..engine import Conflict, InapplicableError, Solution, specialist
 from .group_order import by_call, end_of
 
 
+@specialist
 def decide(model: Model, operations: Sequence[Operation]) -> Solution:
     """The acquires with their releases in order, or what is wrong.
 

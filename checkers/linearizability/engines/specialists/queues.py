@@ -17,12 +17,13 @@ from msgspec.structs import replace
 from .....histories.operation import Operation
 from ....models.model import Model
 from ....models.values import canonical
-from ..engine import Conflict, InapplicableError, Solution
+from ..engine import Conflict, InapplicableError, Solution, specialist
 from .drain_order import drains, narrow, plain, settle
 from .group_order import end_of
 from .queue_items import Item, Occupied, assign
 
 
+@specialist
 def decide(model: Model, operations: Sequence[Operation]) -> Solution:
     """All operations in order, or what is wrong.
 

@@ -13,7 +13,7 @@ from .....histories.operation import Operation
 from ....models.drains import Turns
 from ....models.model import Model
 from ....models.values import canonical
-from ..engine import InapplicableError
+from ..engine import EngineResult, InapplicableError, Problem, result_of_order
 from ..meter import Limits, Meter, Reason, SpentError
 from .drain_order import plain
 from .group_order import end_of
@@ -24,6 +24,11 @@ ANYTHING: Final = object()
 
 OF_A_PLACE: Final = 600
 """How many bytes a place of the search takes, about."""
+
+
+def decide(problem: Problem, limits: Limits) -> EngineResult:
+    """The engine: see `search`."""
+    return result_of_order(*search(problem.model, problem.operations, limits))
 
 
 def search(model: Model, operations: Sequence[Operation], limits: Limits) -> tuple[tuple[Operation, ...] | None, int]:

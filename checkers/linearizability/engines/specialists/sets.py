@@ -13,10 +13,11 @@ from .....histories.operation import Operation, Value
 from ....models.grow_only_sets import elements_of
 from ....models.model import Model
 from ....models.values import canonical
-from ..engine import Conflict, InapplicableError, Solution
+from ..engine import Conflict, InapplicableError, Solution, specialist
 from .group_order import by_call, first_disorder
 
 
+@specialist
 def decide(model: Model, operations: Sequence[Operation]) -> Solution:
     """The adds and the reads in order, or what is wrong.
 

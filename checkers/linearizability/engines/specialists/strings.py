@@ -13,13 +13,14 @@ from itertools import accumulate, pairwise
 from .....histories.operation import Operation
 from ....models.key_values import text
 from ....models.model import Model
-from ..engine import Conflict, InapplicableError, Solution
+from ..engine import Conflict, InapplicableError, Solution, specialist
 from .group_order import Block, Exclusion, arrange, by_call, first_disorder
 
 Cut = Callable[[str], list[str] | None]
 """Cuts a string into texts, in the one way there is; None if there is none."""
 
 
+@specialist
 def decide(model: Model, operations: Sequence[Operation]) -> Solution:
     """All operations in order, or what is wrong.
 

@@ -17,7 +17,7 @@ from typing import Final, cast
 from .....histories.operation import Operation
 from ....models.counters import change
 from ....models.model import Model
-from ..engine import Conflict, InapplicableError
+from ..engine import Conflict, EngineResult, InapplicableError, Problem, result_of_order
 from ..meter import Limits, Meter, Reason, SpentError
 from .counters import reads_and_steps, windows_of
 from .group_order import by_call, call_of, end_of, first_disorder
@@ -31,6 +31,11 @@ OF_A_SET: Final = 200
 
 WIDE: Final = 10_000
 """In a gap wider than this it is not looked for what the steps may add up to at all."""
+
+
+def decide(problem: Problem, limits: Limits) -> EngineResult:
+    """The engine: see `search`."""
+    return result_of_order(*search(problem.model, problem.operations, limits))
 
 
 def search(model: Model, operations: Sequence[Operation], limits: Limits) -> tuple[tuple[Operation, ...] | None, int]:

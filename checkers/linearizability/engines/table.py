@@ -1,0 +1,58 @@
+"""The engines, the cheapest first. A new engine is one module and one row here."""
+
+from typing import Final
+
+from msgspec import Struct
+
+
+class Engine(Struct, frozen=True):
+    """An algorithm that decides whether the operations of one object are linearizable."""
+
+    name: str
+    decides: str
+    """The kind of step that it is for (see `models/step_kinds.py`); "" for any model."""
+    home: str
+    """Its function, a `Decider`. The module is loaded when the engine is first tried."""
+    why: str = ""
+    """Why an object comes to this engine, if that is more than that the engine applies."""
+    share: float = 1.0
+    """Its share of the time that is left. If that is less than all and does not suffice, the next engine is tried."""
+
+
+ENGINES: Final = (
+    Engine("zones", "", "splitbrain.checkers.linearizability.engines.any_model:zones", "each value is written once"),
+    Engine("strings", "string", "splitbrain.checkers.linearizability.engines.specialists.strings:decide"),
+    Engine("sets", "set", "splitbrain.checkers.linearizability.engines.specialists.sets:decide"),
+    Engine("counters", "counter", "splitbrain.checkers.linearizability.engines.specialists.counters:decide"),
+    Engine("queues", "queue", "splitbrain.checkers.linearizability.engines.specialists.queues:decide"),
+    Engine("bags", "bag", "splitbrain.checkers.linearizability.engines.specialists.bags:decide"),
+    Engine("locks", "mutex", "splitbrain.checkers.linearizability.engines.specialists.locks:decide"),
+    Engine(
+        "ranks",
+        "queue",
+        "splitbrain.checkers.linearizability.engines.specialists.repeated_value_queues:decide",
+        "values are enqueued more than once",
+        share=0.5,
+    ),
+    Engine(
+        "sums",
+        "counter",
+        "splitbrain.checkers.linearizability.engines.specialists.unequal_step_counters:decide",
+        "the counter goes in unequal steps",
+        share=0.5,
+    ),
+    Engine(
+        "search",
+        "",
+        "splitbrain.checkers.linearizability.engines.any_model:search",
+        "values are written more than once, or the model has no simpler engine",
+    ),
+    Engine(
+        "porcupine",
+        "",
+        "splitbrain.checkers.linearizability.engines.porcupine_engine:decide",
+        "the model has more states than a table may hold",
+    ),
+)
+
+BY_NAME: Final = {engine.name: engine for engine in ENGINES}
