@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 from ..errors import HistoryError, RunDirectoryError, UsageError
 from ..support import output_file
 from ..support.garbage_collection import without_collector
+from ..support.loading import resolve
 from . import files
 from .argument_errors import as_history, mistaken
 from .formats.detect import detect, has_operations, records_in, require_format
@@ -26,8 +27,8 @@ BEGINNING: Final = 1 << 20
 """How many bytes of a file show its format, if it has one."""
 
 
-WRITERS: Final = {"splitbrain": ".formats.jsonl", "jepsen": ".formats.jepsen.history"}
-"""The formats that can be written, and their modules."""
+WRITERS: Final = {"splitbrain": ".formats.jsonl:write", "jepsen": ".formats.jepsen.history:write"}
+"""The formats that can be written, and their writers."""
 
 
 def load(
@@ -121,7 +122,7 @@ def save(history: History, path: str | os.PathLike[str], format: str | None = No
     format = format or _format_of(target.with_suffix("") if pack else target)
     if format not in WRITERS:
         raise UsageError(f"cannot write format {format!r}: those that can be written are {', '.join(WRITERS)}")
-    content = import_module(WRITERS[format], __package__).write(history)
+    content = resolve(WRITERS[format], __package__)(history)
     try:
         output_file.write(path, [_packed(content, *pack) if pack else content])
     except (OSError, ValueError) as error:

@@ -99,10 +99,14 @@ def test_imports_within_the_project_are_relative() -> None:
 
 
 def test_every_name_for_late_loading_resolves() -> None:
-    homes = {home for path in MODULES for home in re.findall(r'"(splitbrain[\w.]*:\w+)"', path.read_text())}
-    assert "splitbrain.systems.raft:system" in homes
-    for home in homes:
-        assert resolve(home) is not None
+    homes = {
+        (home, ".".join(("splitbrain", *name_of(path)[:-1])))
+        for path in MODULES
+        for home in re.findall(r'"((?:splitbrain)?\.[\w.]+:\w+)"', path.read_text())
+    }
+    assert {"splitbrain.systems.raft:system", ".queues:queue"} <= {home for home, _ in homes}
+    for home, package in homes:
+        assert resolve(home, package) is not None
 
 
 def test_porcupine_stands_alone() -> None:

@@ -1,6 +1,5 @@
 """The subcommands by name. Each is loaded when it is used."""
 
-import importlib
 from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final
@@ -9,6 +8,7 @@ import click
 
 from ... import __version__
 from ...support.garbage_collection import loading_modules
+from ...support.loading import resolve
 from ..exits import BAD_INPUT
 
 COMMANDS: Final = {
@@ -42,8 +42,7 @@ class LazyGroup(click.Group):
         if cmd_name not in COMMANDS:
             return None
         with loading_modules():
-            module = importlib.import_module(f".{cmd_name.replace('-', '_')}", __package__)
-        command: click.Command = module.command
+            command: click.Command = resolve(f".{cmd_name.replace('-', '_')}:command", __package__)
         return command
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:

@@ -1,7 +1,8 @@
 """Models define the allowed answers of each operation. Their names are loaded on first use."""
 
-from importlib import import_module
 from typing import TYPE_CHECKING
+
+from ...support.loading import resolve
 
 if TYPE_CHECKING:
     from .catalogue import MODELS, NAMES, NoModelError, by_name, model_of
@@ -52,4 +53,4 @@ _HOMES = {
 def __getattr__(name: str) -> object:
     if name not in _HOMES:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return getattr(import_module(f".{_HOMES[name]}", __name__), name)
+    return resolve(f".{_HOMES[name]}:{name}", __name__)

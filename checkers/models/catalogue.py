@@ -7,7 +7,6 @@ of CHECKERS.
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import partial
-from importlib import import_module
 from types import FunctionType
 from typing import Any, Final
 
@@ -17,23 +16,18 @@ from msgspec import Struct
 from ...errors import HistoryError, UsageError
 from ...histories.argument_errors import mistaken
 from ...histories.value import to_value
+from ...support.loading import resolve
 from ..checker import Checker
 from .model import Model
-
-
-def loaded(home: str) -> Any:
-    """What is called so, as `module.function`. Its module is loaded now: few histories need two models."""
-    module, _, function = home.rpartition(".")
-    found: Any = getattr(import_module(f".{module}", __package__), function)
-    return found
 
 
 def holding(home: str, integer: bool = False) -> Callable[[str], Model]:
     """For names such as `register:0`: a function that makes the model from its initial value, written in JSON."""
 
     def told(text: str) -> Model:
-        initial, make = _first(text, integer), loaded(home)
-        model: Model = loaded("first_values.by_key")(make, initial) if isinstance(initial, dict) else make(initial)
+        initial, make = _first(text, integer), resolve(home, __package__)
+        by_key = isinstance(initial, dict)
+        model: Model = resolve(".first_values:by_key", __package__)(make, initial) if by_key else make(initial)
         return model
 
     return told
@@ -57,7 +51,7 @@ def bank(text: str) -> Model:
     """A bank from the text after its name: first balances, `overdraft`, or both with a comma between them."""
     balance = None if text == "overdraft" else _first(text.removesuffix(",overdraft"), integer=True)
     balance = tuple(balance.items()) if isinstance(balance, dict) else balance
-    model: Model = loaded("bank_inference.bank_of")(balance, overdraft=text.endswith("overdraft"))
+    model: Model = resolve(".bank_inference:bank_of", __package__)(balance, overdraft=text.endswith("overdraft"))
     return model
 
 
@@ -66,7 +60,7 @@ def lock(home: str, anybody: str = "") -> Callable[[str], Model]:
 
     `single`: all operations are on one lock; `anybody`: any process may release it.
     """
-    return lambda text: _lock(text, loaded(home), loaded(anybody) if anybody else None)
+    return lambda text: _lock(text, resolve(home, __package__), resolve(anybody, __package__) if anybody else None)
 
 
 def _lock(text: str, make: Callable[[], Model], anybody: Callable[[], Model] | None = None) -> Model:
@@ -75,7 +69,7 @@ def _lock(text: str, make: Callable[[], Model], anybody: Callable[[], Model] | N
     if not words.keys() >= {*said}:
         raise UsageError(f"of this lock can be said: {', '.join(f'{word} ({why})' for word, why in words.items())}")
     model = anybody() if anybody and "anybody" in said else make()
-    return replace(model, adapt=loaded("lock_names.single")) if "single" in said else model
+    return replace(model, adapt=resolve(".lock_names:single", __package__)) if "single" in said else model
 
 
 def permits(text: str) -> Model:
@@ -83,7 +77,7 @@ def permits(text: str) -> Model:
     number, comma, words = text.partition(",")
     if not number.isdecimal() or not int(number):
         raise UsageError("a semaphore has a number of permits, as in semaphore:2")
-    make = partial(loaded("locks.semaphore"), int(number))
+    make = partial(resolve(".locks:semaphore", __package__), int(number))
     return _lock(words, make) if comma else make()
 
 
@@ -100,33 +94,35 @@ class Kind(Struct, frozen=True):
 
     def make(self) -> Model:
         """The model, holding nothing at first."""
-        model: Model = loaded(self.home)()
+        model: Model = resolve(self.home, __package__)()
         return model
 
 
 MODELS: Final[Mapping[str, Kind]] = {
-    "register": Kind("registers.register", holding("registers.register"), "model_inference.register"),
-    "cas-register": Kind("registers.cas_register", holding("registers.cas_register"), "model_inference.register"),
-    "kv": Kind("key_values.kv", holding("key_values.kv_holding"), "model_inference.kv"),
-    "set": Kind("grow_only_sets.grow_only_set", None, "model_inference.elements"),
-    "counter": Kind("counters.counter", holding("counters.counter", integer=True), "model_inference.sums"),
-    "queue": Kind("queues.queue", None, "model_inference.single_elements"),
-    "unordered-queue": Kind("bag.unordered_queue"),
-    "stack": Kind("stacks.stack", None, "model_inference.anything"),
-    "priority-queue": Kind("stacks.priority_queue", lambda text: loaded("stacks.priority_queue")(text)),
-    "mutex": Kind("mutexes.mutex", lock("mutexes.mutex", "locks.mutex_of_anybody"), "model_inference.no_fences"),
-    "reentrant-mutex": Kind("locks.reentrant_mutex", lock("locks.reentrant_mutex")),
-    "fenced-mutex": Kind("locks.fenced_mutex", lock("locks.fenced_mutex"), "model_inference.fences"),
-    "semaphore": Kind("locks.unknown_semaphore", permits),
-    "versioned": Kind("versioned.versioned", holding("versioned.versioned"), "model_inference.versioned"),
-    "versioned-register": Kind("versioned_register.versioned_register", None, "versioned_register.suits"),
-    "multi-register": Kind("multi_register.multi_register", None, "model_inference.transactions"),
-    "transactions": Kind("transactions.transactions", None, "model_inference.anything"),
-    "bank": Kind("bank_inference.bank_of", bank, "model_inference.anything"),
-    "rmw-register": Kind(
-        "rmw_registers.rmw_register", holding("rmw_registers.rmw_register"), "model_inference.modified"
+    "register": Kind(".registers:register", holding(".registers:register"), ".model_inference:register"),
+    "cas-register": Kind(".registers:cas_register", holding(".registers:cas_register"), ".model_inference:register"),
+    "kv": Kind(".key_values:kv", holding(".key_values:kv_holding"), ".model_inference:kv"),
+    "set": Kind(".grow_only_sets:grow_only_set", None, ".model_inference:elements"),
+    "counter": Kind(".counters:counter", holding(".counters:counter", integer=True), ".model_inference:sums"),
+    "queue": Kind(".queues:queue", None, ".model_inference:single_elements"),
+    "unordered-queue": Kind(".bag:unordered_queue"),
+    "stack": Kind(".stacks:stack", None, ".model_inference:anything"),
+    "priority-queue": Kind(
+        ".priority_queues:priority_queue", lambda text: resolve(".priority_queues:priority_queue", __package__)(text)
     ),
-    "cas-register0": Kind("knossos.cas_register0"),
+    "mutex": Kind(".mutexes:mutex", lock(".mutexes:mutex", ".locks:mutex_of_anybody"), ".model_inference:no_fences"),
+    "reentrant-mutex": Kind(".locks:reentrant_mutex", lock(".locks:reentrant_mutex")),
+    "fenced-mutex": Kind(".locks:fenced_mutex", lock(".locks:fenced_mutex"), ".model_inference:fences"),
+    "semaphore": Kind(".locks:unknown_semaphore", permits),
+    "versioned": Kind(".versioned:versioned", holding(".versioned:versioned"), ".model_inference:versioned"),
+    "versioned-register": Kind(".versioned_register:versioned_register", None, ".versioned_register:suits"),
+    "multi-register": Kind(".multi_register:multi_register", None, ".model_inference:transactions"),
+    "transactions": Kind(".transactions:transactions", None, ".model_inference:anything"),
+    "bank": Kind(".bank_inference:bank_of", bank, ".model_inference:anything"),
+    "rmw-register": Kind(
+        ".rmw_registers:rmw_register", holding(".rmw_registers:rmw_register"), ".model_inference:modified"
+    ),
+    "cas-register0": Kind(".knossos:cas_register0"),
 }
 """In the order in which they are tried on a history."""
 
@@ -144,31 +140,33 @@ class CheckerKind(Struct, frozen=True):
 
     def make(self, word: str = "") -> Checker:
         """The checker, with the option that the word sets."""
-        found = loaded(self.home)
+        found = resolve(self.home, __package__)
         checker: Checker = found(**self.words.get(word, {})) if callable(found) else found
         return checker
 
 
 CHECKERS: Final[Mapping[str, CheckerKind]] = {
     "set-full": CheckerKind(
-        ".sets.set_full",
+        "..sets:set_full",
         "add read",
         "lost, unknown and duplicated elements",
         {"linearizable": {"linearizable": True}},
     ),
     "total-queue": CheckerKind(
-        ".queues.total_queue",
+        "..queues:total_queue",
         "enqueue dequeue drain",
         "the same of a queue",
         {"redelivery": {"at_most_once": False}},
     ),
     "watch": CheckerKind(
-        ".watches.watches", "put delete compact watch follow drain", "changes that a stream lost, repeated or reordered"
+        "..watches:watches",
+        "put delete compact watch follow drain",
+        "changes that a stream lost, repeated or reordered",
     ),
-    "unique-ids": CheckerKind(".unique_ids.unique_ids", "generate", "ids given out twice"),
-    "counter-bounds": CheckerKind(".counters.counter", "add inc decr read", "reads outside of the possible sums"),
+    "unique-ids": CheckerKind("..unique_ids:unique_ids", "generate", "ids given out twice"),
+    "counter-bounds": CheckerKind("..counters:counter", "add inc decr read", "reads outside of the possible sums"),
     "lock": CheckerKind(
-        ".locks.lock",
+        "..locks:lock",
         "acquire release",
         "a lock held by two, tokens that do not grow",
         {"leases": {"leases": True}},

@@ -16,7 +16,8 @@ from ...histories.formats.vocabulary import COUNTING, WRITING
 from ...histories.history import History
 from ...histories.operation import BY_KEY, Value
 from ...histories.reading import Reading
-from .catalogue import ADVICE, MODELS, NoModelError, by_name, loaded
+from ...support.loading import resolve
+from .catalogue import ADVICE, MODELS, NoModelError, by_name
 from .model import Model
 from .multi_register import is_transaction
 from .operation_names import OK, answers, functions, have_no_input, inputs
@@ -42,7 +43,7 @@ def infer(history: History) -> Model:
     for name, kind in MODELS.items():
         if kind.suits:
             models[name] = kind.make()
-            if names <= models[name].functions and loaded(kind.suits)(history):
+            if names <= models[name].functions and resolve(kind.suits, __package__)(history):
                 return models[name]  # No later model fits better, so these need not be loaded.
     known = [name for name, model in models.items() if names <= model.functions | model.others]
     known.sort(key=lambda name: len(names - models[name].functions))
@@ -60,7 +61,7 @@ def infer(history: History) -> Model:
         )
     for name in known:
         suits = MODELS[name].suits
-        if loaded(suits)(history):
+        if resolve(suits, __package__)(history):
             return models[name]
     raise NoModelError(f"what was read is nothing that can have been written, to a {known[0]} or its like: {ADVICE}")
 

@@ -1,9 +1,9 @@
-"""Stacks and priority queues: `push` adds a value, and `pop` takes the next one, or nil if there is none."""
+"""Stacks: `push` adds a value, and `pop` takes the newest one, or nil if there is none."""
 
 from collections.abc import Callable
-from typing import Any, Final
+from typing import Final
 
-from ...errors import OperationError, UsageError
+from ...errors import HistoryError
 from ...histories.operation import Operation, Value
 from .model import ANY, Adapted, Model, Step
 from .operation_names import renamed
@@ -13,33 +13,30 @@ _NAMES: Final = {"enqueue": "push", "insert": "push", "add": "push", "dequeue": 
 
 def stack() -> Model:
     """A stack, empty at first."""
-    return _model("stack", "empty at first: pop and peek → the newest value, null if there is none", None)
+    summary = "empty at first: pop and peek → the newest value, null if there is none"
+    return push_and_pop("stack", summary, lambda values, value: (*values, value), lambda values: [len(values) - 1])
 
 
-def priority_queue(first: str = "min") -> Model:
-    """A queue that gives out the least value first, or with `max` the greatest. Of a list, the first element counts."""
-    if first not in ("min", "max"):
-        raise UsageError("a priority queue gives out min or max first, as in priority-queue:max")
-    summary = "pop and peek → a least value; of [priority, value] the priority counts"
-    return _model("priority-queue", summary, min if first == "min" else max)
+def push_and_pop(
+    name: str,
+    summary: str,
+    pushed: Callable[[tuple[Value, ...], Value], tuple[Value, ...]],
+    tops: Callable[[tuple[Value, ...]], list[int]],
+) -> Model:
+    """A model with `push`, `pop` and `peek`.
 
+    `pushed` gives the values after a push, and `tops` the places of the values that a pop may take.
+    """
 
-def _model(name: str, summary: str, best: Callable[..., Any] | None) -> Model:
     def step(state: tuple[Value, ...], operation: Operation) -> tuple[Step, ...]:
         if operation.f == "push":
             if operation.input is None:
-                raise OperationError(
-                    f"operation {operation.index} pushes nil, which pop answers if there is no value", operation.index
-                )
-            more = (*state, operation.input)
-            return ((ANY, more if best is None else tuple(sorted(more, key=repr))),)
+                raise HistoryError(f"operation {operation.index} pushes nil, which pop answers if there is no value")
+            return ((ANY, pushed(state, operation.input)),)
         if not state:
             return ((None, state),)
-        places = [len(state) - 1]
-        if best is not None:
-            first = best(map(_priority, state))
-            places = [place for place, value in enumerate(state) if _priority(value) == first]
-        return tuple((state[at], state if operation.f == "peek" else state[:at] + state[at + 1 :]) for at in places)
+        peek = operation.f == "peek"
+        return tuple((state[at], state if peek else state[:at] + state[at + 1 :]) for at in tops(state))
 
     return Model(
         name=name,
@@ -50,9 +47,3 @@ def _model(name: str, summary: str, best: Callable[..., Any] | None) -> Model:
         adapt=lambda model, history: Adapted(model, renamed(history, _NAMES)),
         summary=summary,
     )
-
-
-def _priority(value: Value) -> tuple[bool, Any]:
-    """A key by which any values can be compared: numbers come before texts."""
-    first = value[0] if isinstance(value, tuple) and value else value
-    return (False, first) if isinstance(first, int | float) else (True, str(first))

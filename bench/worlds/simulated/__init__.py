@@ -3,8 +3,9 @@
 `Simulation` is loaded on first use, because processes that do not simulate also import modules of this package.
 """
 
-from importlib import import_module
 from typing import TYPE_CHECKING
+
+from ....support.loading import resolve
 
 if TYPE_CHECKING:
     from ..nodes.links import NetworkProfile as NetworkProfile
@@ -18,6 +19,6 @@ __all__ = ["NetworkProfile", "Simulation"]
 def __getattr__(name: str) -> object:
     if name not in _HOME:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    value: object = getattr(import_module(_HOME[name], __name__), name)
+    value: object = resolve(f"{_HOME[name]}:{name}", __name__)
     globals()[name] = value
     return value

@@ -94,7 +94,7 @@ _VALIDITY: Final = {True: Validity.VALID, False: Validity.INVALID, None: Validit
 
 
 def _by(engine: Engine, problem: Problem, limits: Limits) -> EngineResult:
-    run: Decider = resolve(engine.home)
+    run: Decider = resolve(engine.home, __package__)
     try:
         return replace(run(problem, limits), engine=engine.name)
     except SpentError as spent:

@@ -20,39 +20,21 @@ class Engine(Struct, frozen=True):
 
 
 ENGINES: Final = (
-    Engine("zones", "", "splitbrain.checkers.linearizability.engines.any_model:zones", "each value is written once"),
-    Engine("strings", "string", "splitbrain.checkers.linearizability.engines.specialists.strings:decide"),
-    Engine("sets", "set", "splitbrain.checkers.linearizability.engines.specialists.sets:decide"),
-    Engine("counters", "counter", "splitbrain.checkers.linearizability.engines.specialists.counters:decide"),
-    Engine("queues", "queue", "splitbrain.checkers.linearizability.engines.specialists.queues:decide"),
-    Engine("bags", "bag", "splitbrain.checkers.linearizability.engines.specialists.bags:decide"),
-    Engine("locks", "mutex", "splitbrain.checkers.linearizability.engines.specialists.locks:decide"),
+    Engine("zones", "", ".any_model:zones", "each value is written once"),
+    Engine("strings", "string", ".specialists.strings:decide"),
+    Engine("sets", "set", ".specialists.sets:decide"),
+    Engine("counters", "counter", ".specialists.counters:decide"),
+    Engine("queues", "queue", ".specialists.queues:decide"),
+    Engine("bags", "bag", ".specialists.bags:decide"),
+    Engine("locks", "mutex", ".specialists.locks:decide"),
     Engine(
-        "ranks",
-        "queue",
-        "splitbrain.checkers.linearizability.engines.specialists.repeated_value_queues:decide",
-        "values are enqueued more than once",
-        share=0.5,
+        "ranks", "queue", ".specialists.repeated_value_queues:decide", "values are enqueued more than once", share=0.5
     ),
     Engine(
-        "sums",
-        "counter",
-        "splitbrain.checkers.linearizability.engines.specialists.unequal_step_counters:decide",
-        "the counter goes in unequal steps",
-        share=0.5,
+        "sums", "counter", ".specialists.unequal_step_counters:decide", "the counter goes in unequal steps", share=0.5
     ),
-    Engine(
-        "search",
-        "",
-        "splitbrain.checkers.linearizability.engines.any_model:search",
-        "values are written more than once, or the model has no simpler engine",
-    ),
-    Engine(
-        "porcupine",
-        "",
-        "splitbrain.checkers.linearizability.engines.porcupine_engine:decide",
-        "the model has more states than a table may hold",
-    ),
+    Engine("search", "", ".any_model:search", "values are written more than once, or the model has no simpler engine"),
+    Engine("porcupine", "", ".porcupine_engine:decide", "the model has more states than a table may hold"),
 )
 
 BY_NAME: Final = {engine.name: engine for engine in ENGINES}
