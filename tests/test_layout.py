@@ -134,7 +134,7 @@ def test_readme_gives_the_command_that_ci_runs() -> None:
     assert "pip install -e . && splitbrain demo" in readme
     assert "pip install -e '.[test,databases]' && pytest" in readme
     assert "-e '.[test,databases]'" in ci
-    assert "\npytest\n" in ci
+    assert "\n  pytest\n" in ci
 
 
 def test_no_module_is_longer_than_600_lines() -> None:

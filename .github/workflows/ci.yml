@@ -8,12 +8,18 @@ jobs:
       fail-fast: false
       matrix:
         python: ["3.11", "3.12", "3.13", "3.14"]
+        step: [test, slow_bench, slow_others]
+        include:
+          - {python: "3.11", step: lint}
+          - {python: "3.11", step: lowest}
+          - {python: "3.11", step: packages}
+          - {python: "3.14", step: packages}
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
         with:
           python-version: ${{ matrix.python }}
-      - run: bash .ci/run
+      - run: bash .ci/run ${{ matrix.step }}
   services:
     runs-on: ubuntu-latest
     timeout-minutes: 15
