@@ -1,14 +1,14 @@
 """Begins and ends faults at their times or triggers, and records the effect of each, in any world.
 
-The world decides how a node is killed or a link is cut (`Controls`, `Wire`).
+The world decides how a server is killed or a link is cut (levers.py).
 """
 
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import AbstractContextManager
 from random import Random
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol, TypeVar
 
+from ..errors import UsageError
 from ..histories.event import Invocation
 from ..histories.operation import Outcome, Value
 from ..systems.random_streams import stream
@@ -17,6 +17,7 @@ from .cluster import PRIMARY_ROLES, Cluster
 from .effects import begin
 from .family import CLOCKS, KILLS, PROCESSES, Family
 from .fault import Effect, Fault, Moment, Trigger, Unit
+from .levers import Levers, Seen
 from .resolve import resolve
 from .selection import tolerates
 
@@ -24,83 +25,44 @@ ADMIN = "admin"
 """The name of the node that carries out administrative operations."""
 
 AGAIN = 1_000_000_000
-"""How long after its end a server is started again that has ended by itself, where a fault excuses that (nanoseconds).
-"""
+"""The delay before a server that has ended by itself is started again, if a fault excuses its end (nanoseconds)."""
 
-
-class Wire(Protocol):
-    """One direction between two nodes, on which faults act. It counts in the given effect what a fault did there."""
-
-    def cut(self, effect: Effect) -> None: ...
-    def disturb(self, fault: Fault, effect: Effect) -> None: ...
-    def mend(self, unit: int) -> Sequence[Any]: ...
-
-
-class Target(Protocol):
-    """A node, as faults see it. `blocked` while it is paused; `open` is the operation that a client works on.
-
-    `node` is what the fault model's questions are about.
-    """
-
-    stopped_by: int | None
-    role: str
-
-    @property
-    def name(self) -> str: ...
-    @property
-    def is_client(self) -> bool: ...
-    @property
-    def up(self) -> bool: ...
-    @property
-    def blocked(self) -> bool: ...
-    @property
-    def open(self) -> int | None: ...
-    @property
-    def node(self) -> Any: ...
-    @property
-    def links(self) -> Mapping[str, Wire]: ...
-    def believes(self) -> str: ...
-
-
-T = TypeVar("T", bound=Target)
-C = TypeVar("C", bound=Target, contravariant=True)
+L = TypeVar("L")
 
 
 class Listener(Protocol):
-    """Is told of the units that a trigger has begun or ended."""
+    """Is told when a unit has begun or ended."""
 
     def began(self, unit: Unit) -> None: ...
     def ended(self, unit: int) -> None: ...
 
 
-class Controls(Protocol[C]):
-    """What can be done to nodes in a world."""
+class Injector(Protocol):
+    """Begins and ends faults for the runner."""
 
     @property
-    def now(self) -> int: ...
+    def effects(self) -> Mapping[int, Effect]:
+        """The effect of each unit that has begun, by its number."""
+
+    def inject(self, fault: Fault) -> None:
+        """Choose the fault's targets, and begin it."""
+
+    def arm(self, fault: Fault) -> None:
+        """Inject the fault when its trigger fires."""
+
+    def undo(self, unit: int) -> None:
+        """End a unit."""
+
+    def heal(self) -> None:
+        """End all units, and disarm all triggers."""
+
+    def given_up(self) -> None:
+        """A client has given up on an operation."""
+
+
+class Named(Protocol):
     @property
-    def reports(self) -> Listener: ...
-    def attach(self, faults: "Faults[Any]") -> None:
-        """Tell `faults` from now on of every moment that a trigger may wait for, at least while something is armed,
-        and of the answers to administrative operations: those have negative numbers."""
-        ...
-
-    def standstill(self) -> AbstractContextManager[None]:
-        """All nodes stand still, so that what is known of them is true while a fault is aimed and begun."""
-        ...
-
-    def call(self, delay: int, function: Callable[..., None], *arguments: object) -> None: ...
-    def kill(self, host: C, family: Family) -> None: ...
-    def start(self, host: C) -> None: ...
-    def pause(self, host: C) -> None: ...
-    def resume(self, host: C) -> None: ...
-    def hamper(self, host: C, fault: Fault, effect: Effect) -> None: ...
-    def relieve(self, host: C, unit: int) -> None: ...
-    def drift(self, host: C, gain: int) -> None: ...
-    def jump(self, host: C, step: int) -> None: ...
-    def forward(self, link: Any, unit: int, parcels: Sequence[Any]) -> None: ...
-    def invoke(self, host: C, op: Invocation) -> None: ...
-    def discard(self, host: C) -> None: ...
+    def name(self) -> str: ...
 
 
 class Armed:
@@ -113,22 +75,27 @@ class Armed:
         self.seen = 0
 
 
-class Faults(Generic[T]):
-    """Begins and ends units on a world's nodes, and reports those that a trigger began or ended.
+class LeverInjector:
+    """Injects faults with the levers of a world. A fault counts as soon as its lever is pulled.
 
-    Two things are shared with the world's controls. `armed` is what waits for a trigger: while it is empty they need
-    tell of no moment, which spares the simulator a call for every message. `effects` has what each unit did, by its
-    number: messages that were dropped or delayed are counted there while the unit is in force.
+    The world calls `fire` at every moment that a trigger may wait for. While `armed` is empty it need not, which spares
+    the simulator a call for every message.
+
+    A server that was killed is away until it serves, not only until it runs. It may be killed once more while it
+    starts; then it is left alone until it serves, or it never would. Faults that are written `by_hand` hit it anyway.
     """
 
     def __init__(
         self,
-        hosts: Mapping[str, T],
+        levers: Levers,
+        listener: Listener,
+        *,
         groups: Mapping[str, str],
+        clients: Sequence[str],
         model: FaultModel,
         seed: int,
         beyond_tolerance: bool,
-        controls: Controls[T],
+        by_hand: bool = False,
     ) -> None:
         self.effects: dict[int, Effect] = {}
         self.armed: list[Armed] = []
@@ -144,68 +111,72 @@ class Faults(Generic[T]):
         """The servers that have lost a disk in this run."""
         self._leaders: dict[str, bool] = {}
         """The servers that were seen to lead, the latest to begin last, and whether they still did when last seen."""
-        self._hosts = hosts
+        self._stopped: dict[str, int] = {}
+        """The unit that has killed or paused each server last. Only the end of this unit lets the server go on."""
+        self._exited: set[str] = set()
+        """The servers that have ended by themselves, and were not started since."""
+        self._restarting: dict[str, int] = {}
+        """The servers that were started and do not serve yet, each with the unit that had killed it."""
+        self._losing_power: set[str] = set()
+        self._levers = levers
+        self._time, self._servers, self._seen = levers.time, levers.servers, levers.servers.seen
+        self._listener = listener
         self._groups = groups
-        self._clients = tuple(name for name, host in hosts.items() if host.is_client)
+        self._clients = tuple(clients)
         self._model = model.among(groups)
         self._seed = seed
         self._beyond = beyond_tolerance
-        self._controls = controls
-        controls.attach(self)
+        self._by_hand = by_hand
 
-    def inject(self, fault: Fault, trigger: str | None = None) -> Unit:
-        """Resolve the fault and begin it; `trigger` is the node at which its trigger fired."""
-        with self._controls.standstill():
-            return self._inject(fault, trigger)
+    def inject(self, fault: Fault, trigger: str | None = None) -> None:
+        """Choose the fault's targets, and begin it. `trigger` is the node at which its trigger fired."""
+        with self._time.standstill():
+            random = stream(self._seed, "nemesis", str(fault.unit))
+            self.begin(resolve(fault, self._cluster(trigger), self._model, random, beyond_tolerance=self._beyond))
 
-    def _inject(self, fault: Fault, trigger: str | None) -> Unit:
-        random = stream(self._seed, "nemesis", str(fault.unit))
-        unit = resolve(fault, self._cluster(trigger), self._model, random, beyond_tolerance=self._beyond)
-        return self.begin(unit)
-
-    def begin(self, unit: Unit) -> Unit:
+    def begin(self, unit: Unit) -> None:
         """Begin a fault whose targets are chosen."""
         fault = unit.fault
-        effect = self.effects[fault.unit] = begin(unit, self._controls.now)
+        effect = self.effects[fault.unit] = begin(unit, self._time.now)
         self._active[fault.unit] = unit
         self._hit[fault.unit] = unit.chosen
         self._carry_out(unit, effect)
         if fault.until is not None:
             self._await(Armed(fault, fault.until, ends=True))
         self._step("start", fault.unit)
-        return unit
+        self._listener.began(unit)
 
-    def undo(self, number: int) -> bool:
-        """Disarm or end a unit; False if it was not in force, or never ends."""
-        if self.armed:
-            self._keep_armed([one for one in self.armed if one.fault.unit != number])
-        self._waiting.discard(number)
-        unit = self._active.get(number)
-        if unit is None or (unit.fault.family == "crash" and unit.nodes):
-            return False
-        del self._active[number]
-        self.effects[number].stopped = self._controls.now
-        for src, dst in unit.grudge:
-            link = self._hosts[src].links[dst]
-            if parcels := link.mend(number):
-                self._controls.forward(link, number, parcels)
-        if unit.amounts:
-            self._set_clocks(unit, back=True)
-        if unit.operation:
-            self._give_up(number)
-        for name in unit.nodes:
-            if unit.fault.family in PROCESSES:
-                self._controls.relieve(self._hosts[name], number)
-            self._go_on(self._hosts[name], number)
-        self._step("stop", number)
-        return True
+    def arm(self, fault: Fault) -> None:
+        """Inject the fault when its trigger fires."""
+        assert isinstance(fault.at, Trigger)
+        self._await(Armed(fault, fault.at, ends=False))
+
+    def undo(self, unit: int) -> None:
+        """Disarm or end a unit. A `crash` never ends."""
+        if self._end(unit):
+            self._listener.ended(unit)
 
     def heal(self) -> None:
-        """Disarm every trigger and end every unit that ends."""
+        """Disarm every trigger, end every unit, and bring back every server that no `crash` has stopped for good."""
         self._keep_armed([])
         self._waiting.clear()
         for number in list(self._active):
-            self.undo(number)
+            self._end(number)
+        for name in sorted(self._exited):
+            self._start_again(name)
+
+    def exited(self, name: str) -> str:
+        """A server has ended by itself. Returns its `excuse`: with one it is started again soon, else at heal."""
+        self._servers.kill(name, "kill")
+        self._exited.add(name)
+        if excuse := self.excuse(name):
+            self._time.call(AGAIN, self._start_again, name)
+        return excuse
+
+    def serves(self, name: str) -> None:
+        """A server is ready: the kill after which it was started is over only now."""
+        if name in self._restarting:
+            self.effects[self._restarting.pop(name)].stopped = self._time.now
 
     def excuse(self, name: str) -> str:
         """The family of faults after which this server may end by itself, "" if there is none in this run.
@@ -219,32 +190,27 @@ class Faults(Generic[T]):
                 return effect.family
         return ""
 
-    def arm(self, fault: Fault) -> None:
-        """Wait for the fault's trigger."""
-        assert isinstance(fault.at, Trigger)
-        self._await(Armed(fault, fault.at, ends=False))
-
     def roles(self) -> dict[str, str]:
         """What the servers that are up believe to be."""
-        return {host.name: host.believes() for host in self._servers()}
+        return {name: server.believes() for name, server in self._up().items()}
 
-    def fire(self, moment: Moment, type_: str, host: T) -> None:
+    def fire(self, moment: Moment, type_: str, node: Named) -> None:
         """A moment has come at a node: begin or end the faults that waited for it."""
         if moment == "role":
-            self._see(host.name, type_)
+            self._see(node.name, type_)
         for one in tuple(self.armed):
             trigger = one.trigger
-            if trigger.moment != moment or trigger.type not in ("", type_) or self._controls.now < trigger.after:
+            if trigger.moment != moment or trigger.type not in ("", type_) or self._time.now < trigger.after:
                 continue
             if trigger.follows is not None and trigger.follows not in self.effects:
                 continue
-            if trigger.node and not self._is_at(trigger.node, host):
+            if trigger.node and not self._is_at(trigger.node, node.name):
                 continue
             if one.fault.family == "upgrade" and not one.ends and not self._all_serve():
                 continue
             one.seen += 1
             if one.seen == trigger.n:
-                self._go(one, host.name)
+                self._go(one, node.name)
 
     def administered(self, op: Invocation, outcome: Outcome, output: Value, error: str | None) -> None:
         """An administrative operation was answered."""
@@ -266,8 +232,8 @@ class Faults(Generic[T]):
 
     def _await(self, one: Armed) -> None:
         if one.trigger.moment == "role":
-            for host in self._servers():
-                host.role = host.believes()
+            for server in self._up().values():
+                server.role = server.believes()
         self._keep_armed([*self.armed, one])
         before = self.effects.get(-1 if one.trigger.follows is None else one.trigger.follows)
         if before is not None and (one.trigger.moment == "start" or (one.trigger.moment == "stop" and before.stopped)):
@@ -286,94 +252,148 @@ class Faults(Generic[T]):
         if one.ends or one.trigger.wait:
             # A unit ends between two events, since nodes that go on would do so in the middle of another's handler.
             self._waiting.add(one.fault.unit)
-            self._controls.call(one.trigger.wait, self._go_later, one, node)
+            self._time.call(one.trigger.wait, self._go_later, one, node)
         else:
-            self._controls.reports.began(self.inject(one.fault, node))
+            self.inject(one.fault, node)
 
     def _go_later(self, one: Armed, node: str | None) -> None:
         number = one.fault.unit
         if number not in self._waiting:
             return
         self._waiting.discard(number)
-        if not one.ends:
-            self._controls.reports.began(self.inject(one.fault, node))
-        elif self.undo(number):
-            self._controls.reports.ended(number)
+        if one.ends:
+            self.undo(number)
+        else:
+            self.inject(one.fault, node)
 
-    def _is_at(self, selector: str, host: T) -> bool:
+    def _is_at(self, selector: str, name: str) -> bool:
         if selector == "primaries":
-            return bool(host.up) and not host.is_client and host.believes() in PRIMARY_ROLES
+            server = self._seen.get(name)
+            return server is not None and server.up and server.believes() in PRIMARY_ROLES
         kind, _, number = selector.partition(":")
         if number:
-            return (host.name in self._hit.get(int(number), ())) == (kind == "unit")
-        return host.name in [name.strip() for name in selector.split(",")]
+            return (name in self._hit.get(int(number), ())) == (kind == "unit")
+        return name in [each.strip() for each in selector.split(",")]
 
-    # What units do
+    # Beginning and ending units
 
     def _carry_out(self, unit: Unit, effect: Effect) -> None:
-        family, number = unit.fault.family, unit.fault.unit
-        if unit.amounts:
+        fault, links = unit.fault, self._levers.links
+        if fault.family in CLOCKS:
             self._set_clocks(unit)
-        for name in unit.nodes if family not in CLOCKS else ():
-            host = self._hosts[name]
-            if family in PROCESSES:
-                self._controls.hamper(host, unit.fault, effect)
-                continue
-            host.stopped_by = number
-            if family in KILLS:
-                self._controls.kill(host, family)
-            else:
-                self._controls.pause(host)
-        if family == "disk.loss":
+        elif fault.family in PROCESSES:
+            for name in unit.nodes:
+                _needed(self._levers.resources, fault.family).hamper(name, fault, effect)
+        elif fault.family == "admin" and unit.input is not None:
+            self._time.call(0, self._administer, unit)
+        else:
+            self._stop(unit, effect)
+        if fault.family == "disk.loss":
             self._lost |= set(unit.nodes)
         for src, dst in unit.grudge:
-            link = self._hosts[src].links[dst]
-            if family == "partition":
-                link.cut(effect)
+            if fault.family == "partition":
+                links.cut(src, dst, effect)
             else:
-                link.disturb(unit.fault, effect)
-        if family == "admin" and unit.input is not None:
-            self._controls.call(0, self._administer, unit)
+                links.disturb(src, dst, fault, effect)
+
+    def _end(self, number: int) -> bool:
+        """Disarm or end a unit. Returns False if it was not in force, or never ends."""
+        if self.armed:
+            self._keep_armed([one for one in self.armed if one.fault.unit != number])
+        self._waiting.discard(number)
+        unit = self._active.get(number)
+        if unit is None or (unit.fault.family == "crash" and unit.nodes):
+            return False
+        del self._active[number]
+        self.effects[number].stopped = self._time.now
+        for src, dst in unit.grudge:
+            self._levers.links.mend(src, dst, number)
+        if unit.amounts:
+            self._set_clocks(unit, back=True)
+        if unit.operation:
+            self._give_up(number)
+        if self._losing_power:
+            self._cut_power(unit)
+        for name in unit.nodes:
+            if unit.fault.family in PROCESSES:
+                _needed(self._levers.resources, unit.fault.family).relieve(name, number)
+            elif self._stopped.get(name) == number:
+                self._go_on(name)
+        self._step("stop", number)
+        return True
 
     def _set_clocks(self, unit: Unit, *, back: bool = False) -> None:
         """Make clocks wrong, or right again: one that drifted stays off, one that stepped steps back."""
+        clocks = _needed(self._levers.clocks, unit.fault.family)
         for name, amount in zip(unit.nodes, unit.amounts, strict=False):
-            host = self._hosts[name]
             if unit.fault.family == "clock.drift":
-                self._controls.drift(host, 0 if back else amount)
+                clocks.drift(name, 0 if back else amount)
             else:
-                self._controls.jump(host, -amount if back else amount)
+                clocks.jump(name, -amount if back else amount)
 
-    def _go_on(self, host: T, number: int) -> None:
-        """Start or resume a node that the unit stopped, unless another unit killed it since."""
-        if host.stopped_by != number:
+    def _stop(self, unit: Unit, effect: Effect) -> None:
+        """Kill or pause the unit's servers. Power fails only after a delay, in which the servers go on writing."""
+        family = unit.fault.family
+        for name in unit.nodes:
+            self._stopped[name] = effect.unit
+            if family == "power":
+                self._servers.pause(name)
+                if reason := _needed(self._levers.power, family).track_writes(name):
+                    effect.downgraded = f"{name} was only killed, since {reason}"
+                self._losing_power.add(name)
+                self._servers.resume(name)
+            elif family in KILLS:
+                self._servers.kill(name, family)
+            else:
+                self._servers.pause(name)
+        if family == "power":
+            self._time.call(unit.fault.delay, self._cut_power, unit)
+
+    def _cut_power(self, unit: Unit) -> None:
+        number = unit.fault.unit
+        names = [name for name in unit.nodes if name in self._losing_power and self._stopped.get(name) == number]
+        self._losing_power.difference_update(names)
+        for name in names:
+            self._servers.kill(name, "power")
+        if names:
+            files = sum(map(_needed(self._levers.power, "power").drop_writes, names))
+            self.effects[number].detail += f" (unsynced writes to {files} file{'s' * (files != 1)} dropped)"
+
+    def _go_on(self, name: str) -> None:
+        """Resume or start a server whose unit has ended."""
+        number, server = self._stopped.pop(name), self._seen[name]
+        if server.up:
+            self._servers.resume(name)
             return
-        host.stopped_by = None
-        if host.up:
-            self._controls.resume(host)
-        else:
-            self._controls.start(host)
+        self._exited.discard(name)
+        self._servers.start(name)
+        if server.tries:
+            if name in self._restarting:
+                self.effects[self._restarting[name]].stopped = self.effects[number].started
+            self._restarting[name] = number
 
-    # Administrative operations
+    def _start_again(self, name: str) -> None:
+        if name in self._exited and name not in self._stopped:
+            self._exited.remove(name)
+            self._servers.start(name)
 
     def _administer(self, unit: Unit) -> None:
-        number = unit.fault.unit
+        number, now = unit.fault.unit, self._time.now
         if number in self._active:
-            now = self._controls.now
             op = Invocation(operation=-1 - number, process=0, f=unit.operation, input=unit.input, time=now, node=ADMIN)
-            self._controls.invoke(self._hosts[ADMIN], op)
+            _needed(self._levers.admin, "admin").invoke(op)
 
     def _give_up(self, number: int) -> None:
         """An operation that is not answered by the end of its unit may take effect later, or never."""
-        host = self._hosts.get(ADMIN)
-        if host is not None and host.open == -1 - number:
+        admin = self._levers.admin
+        if admin is not None and admin.open == -1 - number:
             self.effects[number].detail += ": info"
-            self._controls.discard(host)
+            admin.discard()
 
-    # What resolution sees
+    # The state from which targets are chosen
 
-    def _servers(self) -> Sequence[T]:
-        return [host for host in self._hosts.values() if not host.is_client and host.up]
+    def _up(self) -> dict[str, Seen]:
+        return {name: server for name, server in self._seen.items() if server.up}
 
     def _see(self, name: str, role: str) -> None:
         leads = role in PRIMARY_ROLES
@@ -387,8 +407,11 @@ class Faults(Generic[T]):
         return cluster.up - cluster.paused - cluster.starting == set(self._groups)
 
     def _cluster(self, trigger: str | None) -> Cluster:
-        up = self._servers()
-        roles = {host.name: host.believes() for host in up}
+        up = self._up()
+        roles = {name: server.believes() for name, server in up.items()}
+        tries = {} if self._by_hand else {name: server.tries for name, server in up.items() if server.tries}
+        serving = frozenset(roles).difference(self._losing_power, tries)
+        starting = frozenset(name for name in tries if tries[name] == 1) - self._losing_power
         for name in self._groups:
             self._see(name, roles.get(name, ""))
         wrong: defaultdict[str, frozenset[str]] = defaultdict(frozenset)
@@ -398,8 +421,9 @@ class Faults(Generic[T]):
         return Cluster(
             groups=self._groups,
             clients=self._clients,
-            up=frozenset(roles),
-            paused=frozenset(host.name for host in up if host.blocked),
+            up=serving | starting,
+            starting=starting,
+            paused=frozenset(name for name, server in up.items() if server.blocked),
             roles=roles,
             leaders=tuple(self._leaders),
             trigger=trigger,
@@ -415,7 +439,7 @@ class Faults(Generic[T]):
         )
 
     def _question(
-        self, asked: Callable[[Mapping[str, Any], str], bool] | None, up: Sequence[T]
+        self, asked: Callable[[Mapping[str, Any], str], bool] | None, up: Mapping[str, Seen]
     ) -> Callable[[frozenset[str], str], bool] | None:
         """The fault model's question about the memory or disk of a node, put to the nodes that are up."""
         if asked is None:
@@ -423,14 +447,20 @@ class Faults(Generic[T]):
         shown = self._shown(up)
         return lambda nodes, name: asked({one: shown[one] for one in shown if one in nodes}, name)
 
-    def _drawing(self, up: Sequence[T]) -> Callable[[str, Random], Value] | None:
+    def _drawing(self, up: Mapping[str, Seen]) -> Callable[[str, Random], Value] | None:
         """What draws inputs of administrative operations, while the node for them is free."""
-        host = self._hosts.get(ADMIN)
-        if host is None or host.open is not None:
+        admin = self._levers.admin
+        if admin is None or admin.open is not None:
             return None
         shown = self._shown(up)
         return lambda operation, random: self._model.admin[operation](shown, random)
 
-    def _shown(self, up: Sequence[T]) -> Mapping[str, Any]:
+    def _shown(self, up: Mapping[str, Seen]) -> Mapping[str, Any]:
         excerpt = self._model.excerpt
-        return {host.name: host.node if excerpt is None else excerpt(host.node) for host in up}
+        return {name: server.node if excerpt is None else excerpt(server.node) for name, server in up.items()}
+
+
+def _needed(lever: L | None, family: Family) -> L:
+    if lever is None:
+        raise UsageError(f"faults: this world cannot do {family}: leave it out")
+    return lever

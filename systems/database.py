@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from ..errors import ContractError
 from ..histories.event import Invocation
-from ..histories.operation import Value
+from ..histories.operation import Outcome, Value
 
 if TYPE_CHECKING:
     from ssl import SSLContext
@@ -34,6 +34,11 @@ class Refused(Exception):  # noqa: N818 - what clients say, as the outcome is ca
 
 class Unknown(Exception):  # noqa: N818
     """Nobody can say whether the operation has happened, or will."""
+
+
+def outcome_of(op: Invocation, error: Exception) -> Outcome:
+    """The outcome after a client's error: `fail` if it was refused or was a read, else `info`."""
+    return "fail" if isinstance(error, Refused) or op.f in READS else "info"
 
 
 @dataclass(frozen=True)

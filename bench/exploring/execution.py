@@ -134,7 +134,7 @@ def started(problem: Problem, monitors: tuple[Monitor, ...]) -> tuple[Steering, 
         make = deployment.servers.get(name, deployment.client)
         host = hosts[name] = Host(name, make, problem.test.seed, simulator, name not in deployment.servers)
         host.links = {dst: Link(name, dst, ordered=faults.fifo, reliable=faults.reliable) for dst in problem.names}
-        simulator.start(host)
+        simulator.start(host.name)
     simulator.take_over()
     return simulator, hosts
 
@@ -149,8 +149,8 @@ def perform(simulator: Steering, host: Host, move: Move, subject: Envelope | Inv
     elif move.verb == "fires":
         simulator.fire(host, move.subject)
     else:
-        simulator.kill(host)
-        simulator.start(host)
+        simulator.kill(host.name)
+        simulator.start(host.name)
     for report in simulator.reports:
         if isinstance(report, Completed) and report.outcome == "info":
             simulator.discard(host)  # as the runner does

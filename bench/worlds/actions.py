@@ -47,7 +47,7 @@ class Undo(Struct, frozen=True):
 
 
 class Heal(Struct, frozen=True):
-    """End every unit, disarm every trigger, restart and resume every node. Answered by `Healed`."""
+    """End every unit, disarm every trigger, and bring back every server that has not crashed. Answered by `Healed`."""
 
 
 Action: TypeAlias = Invoke | Discard | Arm | Inject | Undo | Heal
@@ -116,3 +116,9 @@ class Reports(list[Report]):
 
     def ended(self, unit: int) -> None:
         self.append(Undone(unit))
+
+    def take(self) -> list[Report]:
+        """Remove all reports, and return them."""
+        taken = self[:]
+        self.clear()
+        return taken

@@ -1,65 +1,55 @@
-"""The base of all worlds: carries out the runner's actions (bench/worlds/actions.py) on nodes and faults."""
+"""The base of all worlds: passes the runner's actions (bench/worlds/actions.py) to clients and to the injector."""
 
 from collections.abc import Sequence
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Generic, Protocol, TypeVar
 
+from ...histories.event import Invocation
 from ...nemesis.fault import Effect
-from ...nemesis.injector import Controls, Faults
-from .actions import Action, Arm, Discard, Heal, Inject, Injected, Invoke, Report, Reports, Undo, Undone
+from ...nemesis.injector import Injector
+from .actions import Action, Arm, Discard, Heal, Inject, Invoke, Undo
+
+AnyInjector = TypeVar("AnyInjector", bound=Injector)
 
 
-class _Reporting(Controls[Any], Protocol):
-    @property
-    def reports(self) -> Reports: ...
+class Client(Protocol):
+    """Takes one operation at a time. The answer is reported as a `Completed`."""
+
+    def invoke(self, op: Invocation) -> None: ...
+    def discard(self) -> None:
+        """Give up the open operation, and begin afresh."""
 
 
-C = TypeVar("C", bound=_Reporting)
-
-
-class BaseWorld(Generic[C]):
+class BaseWorld(Generic[AnyInjector]):
     """Carries out the runner's actions. Each world derives from it, and adds how its nodes are started and watched.
 
-    A derived class sets `_controls`, `_faults`, and `_clients`, one for each of the runner's threads.
+    A derived class sets `_injector`, and `_clients`, one for each of the runner's threads.
     """
 
-    _controls: C
-    _faults: Faults[Any]
-    _clients: Sequence[Any]
+    _injector: AnyInjector
+    _clients: Sequence[Client]
 
     @property
-    def now(self) -> int:
-        """Time since the start of the run, nanoseconds."""
-        return self._controls.now
+    def effects(self) -> tuple[Effect, ...]:
+        """The effect of each unit that was injected, by unit."""
+        return tuple(effect for _, effect in sorted(self._injector.effects.items()))
 
     def perform(self, action: Action) -> None:
         """Do what the runner decided, now; whatever there is to report comes with the next `advance`."""
         match action:
             case Invoke():
-                self._controls.invoke(self._clients[action.thread], action.op)
+                self._clients[action.thread].invoke(action.op)
             case Discard(thread):
-                self._faults.given_up()
-                self._controls.discard(self._clients[thread])
+                self._injector.given_up()
+                self._clients[thread].discard()
             case Inject(fault):
-                self._controls.reports.append(Injected(self._faults.inject(fault)))
+                self._injector.inject(fault)
             case Arm(fault):
-                self._faults.arm(fault)
+                self._injector.arm(fault)
             case Undo(unit):
-                if self._faults.undo(unit):
-                    self._controls.reports.append(Undone(unit))
+                self._injector.undo(unit)
             case Heal():
                 self._heal()
 
     def _heal(self) -> None:
-        """End all faults. `Healed` is reported once every node is back, which is the world's to see."""
-        self._faults.heal()
-
-    def _taken(self) -> list[Report]:
-        """Take all reports for the runner, each of which is given once."""
-        reports = self._controls.reports[:]
-        self._controls.reports.clear()
-        return reports
-
-    @property
-    def effects(self) -> tuple[Effect, ...]:
-        """What each unit that was injected did, by unit."""
-        return tuple(effect for _, effect in sorted(self._faults.effects.items()))
+        """End all faults. The world reports `Healed` once the servers that come back are ready."""
+        self._injector.heal()

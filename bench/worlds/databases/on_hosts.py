@@ -107,7 +107,7 @@ class RemoteDatabaseWorld(ExternalWorld):
         server = self._servers[name]
         assert isinstance(server, RemoteServer)
         answer = server.ask(request)
-        counts = {unit: count for unit, count in answer.counts.items() if unit in self._faults.effects}
+        counts = {unit: count for unit, count in answer.counts.items() if unit in self._injector.effects}
         return Answer(counts=counts)
 
     def _inside(self, node: str) -> Inside:

@@ -9,6 +9,7 @@ from typing import Final
 import msgspec
 
 from ....errors import ContractError
+from ....nemesis.family import Family
 from ....systems.database import Database, Site
 from ..machine.namespace_sockets import Inside
 from ..machine.workspace import Process
@@ -83,15 +84,14 @@ class RemoteServer(Server):
     def prepare(self) -> None:
         self.ask("prepare")
 
-    def start(self) -> list[int]:
+    def start(self) -> None:
         self.ready = False
         self.tries += 1
         self._starts += 1
         self.ask("start")
         self.up = not self.lost
-        return []
 
-    def kill(self) -> None:
+    def kill(self, family: Family = "kill") -> None:
         self.up = self.blocked = self.ready = False
         self.ask("kill")
         self.role = ""

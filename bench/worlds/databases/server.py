@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from ....errors import ContractError
-from ....nemesis.injector import Wire
+from ....nemesis.family import Family
 from ....systems.database import Database, Refused, Site, Unknown
 from ....systems.node import Node
 from ..crash import out_of_files
@@ -33,14 +33,12 @@ SHORT: Final = 1.0
 
 class Server:
     """One server. `up` while its processes run, `blocked` while they are paused, `role` as it was last seen, `lost`
-    if it does not start any more. `tries` is how often it was started since it was ready last, `killed_by` the fault
-    after which that was. `error` is what went wrong while it was looked at, `waits` why it is not ready.
+    if it does not start any more. `tries` is how often it was started since it was ready last.
+    `error` is what went wrong while it was looked at, `waits` why it is not ready.
 
     `clock` and `disk` are what its clocks are made wrong with, and its files, where they may be.
     """
 
-    is_client = False
-    open: int | None = None
     node = Node()
 
     def __init__(
@@ -53,19 +51,17 @@ class Server:
         self.blocked = False
         self.ready = False
         self.tries = 0
-        self.killed_by: int | None = None
         self.lost = False
         self.error: Exception | None = None
         self.waits = ""
-        self.stopped_by: int | None = None
         self.role = ""
-        self.links: Mapping[str, Wire] = {}
         self.clock: ClockShim | None = None
         self.disk: DiskShim | None = None
         self.interceptor: Interceptor | None = None
         self.newer: Mapping[str, str] = {}
         """The programs that an upgrade has yet to install."""
-        self._started: list[int] = []
+        self.pids: list[int] = []
+        """The processes on this machine that its commands have started."""
         self._database = database
         self._prefix = prefix
         self._inside = inside
@@ -98,36 +94,38 @@ class Server:
         """Create its files, before the first start."""
         self._database.prepare(self.site)
 
-    def start(self) -> list[int]:
-        """Start its processes, and give their numbers."""
+    def start(self) -> None:
+        """Start its processes."""
         self.ready = False
         self.tries += 1
         self._starts += 1
-        if self._started:  # the version before an upgrade has had its time to shut down
+        if self.pids:  # the version before an upgrade has had its time to shut down
             self.kill()
         prefix = (*(self.interceptor.prefix if self.interceptor else ()), *self._prefix)
         commands = [[*prefix, *command] for command in commands_of(self._database, self.site)]
         shims = [shim.environment() for shim in (self.clock, self.disk) if shim is not None]
         environment = together(self._database.environment(self.site), *shims)
-        self._started = self._processes.start(commands, environment, self.site.directory)
+        self.pids = self._processes.start(commands, environment, self.site.directory)
         self.up = True
-        return self._started
 
-    def upgrade(self) -> None:
+    def _upgrade(self) -> None:
         """Ask its processes to shut down (SIGTERM). The next start is that of the newer programs."""
         self.up = self.ready = False
         self.role = ""
         self.site, self.newer = replace(self.site, binaries={**self.site.binaries, **self.newer}), {}
         running = {process.pid for process in self.processes()}
-        for pid in running.intersection(self._started) or running:
+        for pid in running.intersection(self.pids) or running:
             with suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGTERM)
 
-    def kill(self) -> None:
-        """End its processes, whatever they do."""
+    def kill(self, family: Family = "kill") -> None:
+        """End its processes, whatever they do. An upgrade only asks them to end."""
+        if family == "upgrade":
+            self._upgrade()
+            return
         self.up = self.blocked = self.ready = False
         self._processes.kill()
-        self._started = []
+        self.pids = []
         self.role = ""
 
     def pause(self) -> None:

@@ -3,7 +3,7 @@
 import os
 import socket
 import time
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from errno import ETIMEDOUT
 from functools import partial
@@ -14,31 +14,36 @@ from urllib.parse import quote
 
 from ....errors import ContractError, UsageError
 from ....nemesis.family import CLOCKS, DISKS, Family
+from ....nemesis.injector import LeverInjector
+from ....nemesis.levers import Levers
 from ....reports.record import Finding
 from ....support.interrupts import PRESSES
 from ....support.units import SECOND
-from ....systems.database import Refused, Site, Unknown, programs_of
+from ....systems.database import Connection, Refused, Site, Unknown, programs_of
 from ....systems.random_streams import derive
 from ....systems.system import Deployment, System
 from ...definition.test import Test
-from ..actions import Healed, Lost, Report
+from ..actions import Action, Crashed, Healed, Invoke, Lost, Report, Reports
 from ..base import BaseWorld
 from ..crash import ending, tail_of
 from ..machine.facts import settings_and_limits
 from ..machine.launch import dying_with_us
 from ..machine.namespace_sockets import Inside, being, dialling
 from ..machine.networks.network import Loopback, Network, Proxies, network_of
+from ..machine.networks.round_trips import RoundTrips
+from ..machine.recorder import Recorder
 from ..machine.shims.clock import ClockShim
 from ..machine.shims.disk import DiskShim
 from ..machine.shims.interceptor import Interceptor
 from ..machine.shims.preload import objection
 from ..machine.thread_client import Client
+from ..machine.timers import Timers
 from ..machine.workspace import Workspace, clean, start_of
 from ..nodes.clock import MonotonicClock
 from ..world import WorldRecord
 from .commands import commands_of
-from .controls import DatabaseControls
-from .faults import DatabaseFaults
+from .inbox import Inbox
+from .levers import DatabaseSupervisor, PacketLinks
 from .programs import chosen_programs, find
 from .server import LOOK, Server
 
@@ -48,7 +53,7 @@ ANSWER = 30.0
 """Seconds that a server has to tell all that it holds."""
 
 
-class ExternalWorld(BaseWorld[DatabaseControls]):
+class ExternalWorld(BaseWorld[LeverInjector]):
     """The servers of a database on this machine, and clients c0, c1, …, each of which asks one server, in real time.
 
     The fault model of `system` bounds the faults. Servers log to `logs` while they run, a directory that exists;
@@ -99,22 +104,29 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
             timeout=test.timeout / SECOND,
         )
         self._servers = {name: self._server(site, name, logs or self._workspace.path) for name in self._names}
-        self._clients = [self._client(site, name, number) for number, name in enumerate(clients)]
-        by_name = {client.name: client for client in self._clients}
-        self._controls = DatabaseControls(self._servers, by_name, self._clock, self._workspace, self._network)
-        self._faults = DatabaseFaults(
-            {**self._servers, **by_name},
-            deployment.groups,
-            system.fault_model,
-            test.seed,
-            test.beyond_tolerance,
-            self._controls,
+        self._contacts = dict(zip(clients, cycle(self._names)))
+        """The server that each client asks."""
+        self._clients: Sequence[Client] = [self._client(site, name) for name in clients]
+        self._reports, self._recorder, self._trips = Reports(), Recorder(self._clock), RoundTrips(self._names)
+        self._supervisor = supervisor = DatabaseSupervisor(self._servers, self._workspace, self._recorder)
+        timers, links = Timers(self._clock), PacketLinks(self._network, self._trips, self._clock)
+        levers = Levers(timers, supervisor, links, clocks=supervisor, resources=supervisor, power=supervisor)
+        self._injector = LeverInjector(
+            levers,
+            self._reports,
+            groups=deployment.groups,
+            clients=clients,
+            model=system.fault_model,
+            seed=test.seed,
+            beyond_tolerance=test.beyond_tolerance,
+            by_hand=bool(test.schedule),
         )
-        self._faults.by_hand = bool(test.schedule)
+        readers = self._contacts if database.reads_by_quorum(site) else {}
+        self._inbox = Inbox(timers, self._injector, self._reports, self._recorder, self._trips, readers)
+        self._notes: list[str] = []
+        self._beyond_tolerance = test.beyond_tolerance
         self._healing = False
         self._ended = 0
-        if database.reads_by_quorum(site):
-            self._controls.quorum_readers = dict(zip(clients, cycle(self._names)))
         for server in self._servers.values():
             server.newer = newer
         self._intercept(syncs=bool(_wanted(test, ["power"])))
@@ -135,54 +147,67 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
     ) -> None:
         self.close()
 
+    @property
+    def now(self) -> int:
+        return self._clock.now
+
+    def perform(self, action: Action) -> None:
+        super().perform(action)
+        if isinstance(action, Invoke):
+            self._inbox.invoked(self._clients[action.thread], action.op)
+
     def _heal(self) -> None:
+        """Clients of a server that has stopped for good move to the others, unless faults went beyond the model."""
+        self._look()
         super()._heal()
         self._healing = True
-        self._controls.look()
-        for server in self._servers.values():
-            if not server.up:
-                self._controls.start(server)
+        up = [name for name, server in self._servers.items() if server.up]
+        if not self._beyond_tolerance:
+            stranded = [client for client, server in self._contacts.items() if server not in up]
+            self._contacts.update(zip(stranded, cycle(up)))
 
     def advance(self, until: int | None) -> list[Report]:
         """Let time pass, to `until` at most (nanoseconds), and stop at the first event that is to be reported.
 
         Returns its reports, or [] if there are none up to `until`.
         """
-        controls = self._controls
-        controls.look()
-        if self._healing and not controls.reports:
+        self._look()
+        if self._healing and not self._reports:
             self._wait_until_ready()
             self._healing = False
-            controls.take_counts()
-            controls.reports.append(Healed())
-        controls.wait(until)
-        return self._taken()
+            for unit, count in self._network.take_counts().items():
+                self._injector.effects[unit].count += count
+            self._reports.append(Healed())
+        self._inbox.wait(until)
+        return self._reports.take()
 
     def record(self) -> WorldRecord:
         problem = self._workspace.problem
         old = " ".join(name for name, server in self._servers.items() if server.newer)
         unfinished = old and f"the run ended before the upgrade of {old}: give it more --time, or fewer faults"
-        notes = (*self._controls.notes, *filter(None, (problem, unfinished)))
+        notes = (*self._notes, *filter(None, (problem, unfinished)))
         logs = {name: server.log for name, server in self._servers.items()}
         return WorldRecord(
             effects=self.effects,
             facts=self._facts,
-            warnings=(*self._controls.round_trips.warnings, *notes),
-            servers=self._controls.recorder.record(logs, self._ended or self.now),
+            warnings=(*self._trips.warnings, *notes),
+            servers=self._recorder.record(logs, self._ended or self.now),
         )
 
     def findings(self) -> tuple[Finding, ...]:
         """What is wrong with the servers now that nothing is asked any more."""
-        keys = sorted(self._controls.keys)
-        sites = [replace(server.site, timeout=ANSWER, keys=keys) for server in self._servers.values()]
+        keys = sorted(self._inbox.keys)
+        sites = [replace(server.site, timeout=ANSWER, keys=keys) for server in self._servers.values() if server.up]
+        if not sites:
+            return ()
         try:
-            with being(self._inside(self._names[0])):
+            with being(self._inside(sites[0].name)):
                 sentence = self._database.differences(sites)
         except Exception as error:  # whatever it is, the run is done, and worth more than this question
             reason = f"{type(error).__name__}: {error}".removesuffix(": ")
-            self._controls.notes.append(f"whether the servers are equal could not be seen: {reason}")
+            self._notes.append(f"whether the servers are equal could not be seen: {reason}")
             return ()
-        found = Finding(monitor="convergence", sentence=sentence, node=self._names[0], time=self.now)
+        found = Finding(monitor="convergence", sentence=sentence, node=sites[0].name, time=self.now)
         return (found,) if sentence else ()
 
     @PRESSES.held()
@@ -191,7 +216,7 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
         self._ended = self._ended or self.now
         for client in self._clients:
             client.close()
-        self._controls.close()
+        self._supervisor.close()
         for server in self._servers.values():
             server.close()
         self._network.close()
@@ -256,16 +281,19 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
             self._inside(name),
         )
 
-    def _client(self, site: Site, name: str, number: int) -> Client:
-        server = self._names[number % len(self._names)]
-        asked = replace(site, name=server, directory=self._workspace.path / server, dial=partial(self._dial, name))
+    def _client(self, site: Site, name: str) -> Client:
+        def connect() -> Connection:
+            server = self._contacts[name]
+            asked = replace(site, name=server, directory=self._workspace.path / server, dial=partial(self._dial, name))
+            return self._database.connect(asked)
+
         return Client(
             name,
-            lambda: self._database.connect(asked),
-            lambda what: self._controls.tell(what),
+            connect,
+            lambda event: self._inbox.tell(event),
             self._inside(name),
             self._database.longest_silence,
-            lambda operation, other: self._controls.recorder.sent(server, operation, other),
+            lambda operation, other: self._recorder.sent(self._contacts[name], operation, other),
         )
 
     def _deceive(self, families: Collection[Family], seed: int) -> None:
@@ -285,10 +313,10 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
         """Start the servers, and begin when all are ready."""
         for server in self._servers.values():
             server.prepare()
+        for name in self._servers:
+            self._supervisor.start(name)
         for server in self._servers.values():
-            self._controls.start(server)
-        for server in self._servers.values():
-            server.watch(self._controls.tell, self._controls.tell)
+            server.watch(self._inbox.tell, self._inbox.tell)
         self._wait_until_ready()
         try:
             with being(self._inside(self._names[0])):
@@ -297,10 +325,24 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
             raise ContractError(f"{self._names[0]} could not be set up: {error}") from None
         self._clock.origin = time.monotonic_ns()
 
+    def _look(self) -> None:
+        """Report servers that have ended by themselves, or whose hosts cannot be reached."""
+        for name, server in self._servers.items():
+            if server.unreachable and not server.lost:
+                self._lose(server, server.unreachable)
+            if (code := server.ended) is not None:
+                sentence = f"{name} ended by itself at {self.now / SECOND:.3f} s, {ending(code)}: {tail_of(server.log)}"
+                self._reports.append(Crashed(name, sentence, self._injector.exited(name)))
+
+    def _lose(self, server: Server, reason: str) -> None:
+        server.lost = True
+        self._supervisor.kill(server.name, "kill")
+        self._reports.append(Lost(server.name, reason))
+
     def _wait_until_ready(self) -> None:
         limit = self._database.starts_within
         end = time.monotonic() + limit
-        while waiting := [server for server in self._servers.values() if not server.ready and not server.lost]:
+        while waiting := [server for server in self._servers.values() if server.up and not server.ready]:
             for server in waiting:
                 if server.error is not None:
                     raise server.error
@@ -317,11 +359,9 @@ class ExternalWorld(BaseWorld[DatabaseControls]):
 
     def _missing(self, server: Server, what: str) -> None:
         """A server does not start. Only after a fault that excuses it the run goes on without it."""
-        if not (self._healing and (server.unreachable or self._faults.excuse(server.name))):
+        if not (self._healing and (server.unreachable or self._injector.excuse(server.name))):
             raise ContractError(what)
-        server.kill()
-        server.lost = True
-        self._controls.reports.append(Lost(server.name, what))
+        self._lose(server, what)
 
     def _why(self, server: Server) -> str:
         """Why a server is not ready, where it can be reached instead, and what it has written."""

@@ -1,6 +1,6 @@
 """A server as the bench sees it: its process, and the last known state of its node."""
 
-from collections.abc import Mapping
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -9,7 +9,6 @@ import msgspec
 
 from ....errors import ContractError
 from ....nemesis.family import Family
-from ....nemesis.injector import Wire
 from ..crash import ending, tail_of
 from ..machine.launch import PATIENCE
 from ..machine.networks.channel import Channel, ClosedError, GarbledError, LostError
@@ -30,26 +29,26 @@ class Server:
 
     `blocked` while it is paused, `role` and `node` as they were when they were last asked for, `lost` if its machine
     was lost, and it with that. `died` is the family of faults that killed it last. `read` reads what it says of its
-    memory, None if nobody asks for that.
+    memory, None if nobody asks for that. `spawn` starts a process for it, and says how that process begins.
     """
 
-    is_client = False
-    open: int | None = None
+    tries = 0
 
-    def __init__(self, name: str, log: Path, read: Reader | None) -> None:
+    def __init__(
+        self, name: str, address: str, log: Path, read: Reader | None, spawn: Callable[["Server"], tuple[Process, Boot]]
+    ) -> None:
         self.name = name
         self.epoch = -1
         self.up = False
         self.blocked = False
         self.lost = False
         self.died: Family | None = None
-        self.stopped_by: int | None = None
         self.role = ""
-        self.links: Mapping[str, Wire] = {}
-        self.address = ""
+        self.address = address
         self.port = 0
         self._log = log
         self._read = read
+        self._spawn = spawn
         self._memory: Any = None
         self._process: Process | None = None
         self._channel: Channel[Said] | None = None
@@ -85,10 +84,11 @@ class Server:
         """The role that it was last seen in."""
         return self.role
 
-    def run(self, process: Process, boot: Boot) -> None:
-        """Live in this process, which has just been started. It will send its port."""
-        self._process = process
-        self._channel = Channel(process.line, Said)
+    def start(self) -> None:
+        """Start a process for the next epoch. The process will send its port."""
+        self.epoch += 1
+        self._process, boot = self._spawn(self)
+        self._channel = Channel(self._process.line, Said)
         self.tell(boot)
 
     def tell(self, command: Command) -> None:
@@ -131,7 +131,7 @@ class Server:
     def _strange(self, error: Exception) -> ContractError:
         return ContractError(f"{self.name} sent an invalid frame ({error}): see {self._log}")
 
-    def kill(self) -> None:
+    def kill(self, family: Family = "kill") -> None:
         """End the process at once, whatever it does (SIGKILL), and wait until it is gone. No error if there is none."""
         if self._process is not None:
             self._process.kill()
@@ -139,6 +139,7 @@ class Server:
         self._process = self._channel = None
         self.up = self.blocked = False
         self.role = ""
+        self.died = family
 
     def pause(self) -> None:
         """Stop the process (SIGSTOP), and wait until it has stopped. LostError if its machine was lost."""

@@ -14,7 +14,8 @@ from types import FrameType, TracebackType
 from typing import Any
 
 from ....errors import ContractError, UsageError
-from ....nemesis.injector import ADMIN, Faults
+from ....nemesis.injector import ADMIN, LeverInjector
+from ....nemesis.levers import Levers
 from ....reports.record import Finding
 from ....reports.server_record import ServerRecord, role_spans
 from ....support.interrupts import PRESSES
@@ -24,15 +25,16 @@ from ....systems.node import Node
 from ....systems.random_streams import derive
 from ....systems.system import Deployment, FaultModel
 from ...definition.test import Test
-from ..actions import Action, Arm, Healed, Report
+from ..actions import Action, Arm, Healed, Report, Reports
 from ..base import BaseWorld
 from ..machine.workspace import start_of
 from ..nodes.clock import MonotonicClock
 from ..nodes.host import Host
 from ..world import WorldRecord
 from .boot import Boot, codec_of
-from .controls import Client, Handle, LocalControls
-from .machines import Machines, ThisMachine
+from .client import Client
+from .coordinator import Coordinator
+from .machines import Machines, Process, ThisMachine
 from .memory import WARNING, asks, reader_of, without
 from .node import Links, LocalNode
 from .server import Server
@@ -43,7 +45,7 @@ FINEST = 0.001
 """A loop's timers are no more precise than this (seconds): what is due sooner is waited for by looking again."""
 
 
-class LocalWorld(BaseWorld[LocalControls]):
+class LocalWorld(BaseWorld[LeverInjector]):
     """The deployment of a test: its servers as processes, its clients c0, c1, … in this one, in real time.
 
     `model` bounds the faults. Logs of servers are written to `logs`, a directory that exists; without it they are not
@@ -71,9 +73,8 @@ class LocalWorld(BaseWorld[LocalControls]):
         self._test = test
         self._deployment = deployment
         self._kind = Links(derive(test.seed, "network"), model.fifo, model.reliable)
-        self._clients = [Client(f"c{thread}") for thread in range(test.clients)]
-        inside = [*self._clients] if deployment.admin is None else [*self._clients, Client(ADMIN)]
-        servers, others = tuple(deployment.servers), tuple(client.name for client in inside)
+        threads = tuple(f"c{thread}" for thread in range(test.clients))
+        servers, others = tuple(deployment.servers), threads if deployment.admin is None else (*threads, ADMIN)
         find = machines or (lambda servers, others: ThisMachine((*servers, *others), test, logs, capture))
         self._machines = find(servers, others)
         self._loop = asyncio.new_event_loop()
@@ -81,19 +82,32 @@ class LocalWorld(BaseWorld[LocalControls]):
         read = reader_of(model, elsewhere=self._machines.elsewhere)
         self._blind = read is None and asks(model)
         model = without(model) if self._blind else replace(model, excerpt=None)  # servers' processes have taken it
-        self._handles: dict[str, Handle] = {name: Server(name, self._machines.log(name), read) for name in servers}
-        self._handles |= {client.name: client for client in inside}
-        for handle in self._handles.values():
-            handle.address = self._machines.network.address(handle.name)
-        self._controls = LocalControls(
-            self._handles,
-            self._boot,
-            self._clock,
-            self._loop,
-            self._machines,
-            memory=read is not None,
+        address, log = self._machines.network.address, self._machines.log
+        self._servers = {name: Server(name, address(name), log(name), read, self._spawn) for name in servers}
+        self._inside = {name: Client(name, address(name)) for name in others}
+        """The nodes in this process: the clients of the runner's threads, and the one for administrative operations."""
+        self._clients: Sequence[Client] = [self._inside[name] for name in threads]
+        self._reports = Reports()
+        self._coordinator = coordinator = Coordinator(
+            self._servers, self._inside, self._reports, self._clock, self._loop, self._machines, memory=read is not None
         )
-        self._faults = Faults(self._handles, deployment.groups, model, test.seed, test.beyond_tolerance, self._controls)
+        levers = Levers(
+            time=coordinator,
+            servers=coordinator,
+            links=coordinator.links,
+            clocks=coordinator,
+            resources=coordinator,
+            admin=self._inside.get(ADMIN),
+        )
+        self._injector = coordinator.injector = LeverInjector(
+            levers,
+            self._reports,
+            groups=deployment.groups,
+            clients=others,
+            model=model,
+            seed=test.seed,
+            beyond_tolerance=test.beyond_tolerance,
+        )
         self._healing = False
         self._interrupted = False
         self._waits = False
@@ -116,12 +130,16 @@ class LocalWorld(BaseWorld[LocalControls]):
     ) -> None:
         self.close()
 
+    @property
+    def now(self) -> int:
+        return self._clock.now
+
     def perform(self, action: Action) -> None:
         """Do what the runner decided, now; whatever there is to report comes with the next `advance`."""
         super().perform(action)
-        self._controls.refresh_watch()
+        self._coordinator.refresh_watch()
         if isinstance(action, Arm):
-            with self._controls.standstill():
+            with self._coordinator.standstill():
                 pass  # so that every node looks out for it before anything else happens
 
     def _heal(self) -> None:
@@ -133,15 +151,15 @@ class LocalWorld(BaseWorld[LocalControls]):
 
         Returns its reports, or [] if there are none up to `until`.
         """
-        controls = self._controls
-        if not controls.reports and controls.error is None and not self._healed():
+        coordinator = self._coordinator
+        if not self._reports and coordinator.error is None and not self._healed():
             self._run(until)
             self._healed()
-        if controls.error is not None:
-            raise controls.error
+        if coordinator.error is not None:
+            raise coordinator.error
         if self._interrupted:
             raise KeyboardInterrupt
-        return self._taken()
+        return self._reports.take()
 
     @property
     def restart(self) -> int:
@@ -154,7 +172,7 @@ class LocalWorld(BaseWorld[LocalControls]):
 
     def record(self) -> WorldRecord:
         """The logs are those of clients. Servers write theirs themselves."""
-        roles, asked = role_spans(self._controls.roles, self._ended), self._controls.answerers
+        roles, asked = role_spans(self._coordinator.roles, self._ended), self._coordinator.answerers
         return WorldRecord(
             effects=self.effects,
             warnings=(WARNING,) if self._blind else (),
@@ -164,8 +182,7 @@ class LocalWorld(BaseWorld[LocalControls]):
 
     def pids(self) -> dict[str, int]:
         """The numbers of the servers' processes, by name."""
-        servers = (handle for handle in self._handles.values() if isinstance(handle, Server))
-        return {server.name: server.pid for server in servers if server.pid is not None}
+        return {name: server.pid for name, server in self._servers.items() if server.pid is not None}
 
     def close(self) -> None:
         """End all processes, close all connections, and remove what was on disk. Nothing happens the second time."""
@@ -178,21 +195,21 @@ class LocalWorld(BaseWorld[LocalControls]):
     @PRESSES.held()
     def _end(self) -> None:
         self._ended = self.now
-        self._controls.relieve_all()
-        for handle in self._handles.values():
-            if isinstance(handle, Server):
-                handle.kill()
-            elif hasattr(handle, "local"):
-                handle.local.close()
-        self._controls.closed = True
+        self._coordinator.close()
+        for server in self._servers.values():
+            server.kill()
+        for client in self._inside.values():
+            if hasattr(client, "local"):
+                client.local.close()
+        self._coordinator.closed = True
         self._look()  # since to close a connection takes a turn of the loop, and so does to end its protocol
         self._look()
         self._loop.run_until_complete(self._loop.shutdown_default_executor())
         self._loop.close()
         self._machines.close()
 
-    def _boot(self, server: Server) -> Boot:
-        return Boot(
+    def _spawn(self, server: Server) -> tuple[Process, Boot]:
+        return self._machines.spawn(server.name), Boot(
             parent=self._machines.parent(server.name),
             system=self._test.system,
             servers=self._test.servers,
@@ -209,10 +226,10 @@ class LocalWorld(BaseWorld[LocalControls]):
 
     def _start(self) -> None:
         """Bring up the servers, then the clients. Time begins when all are there."""
-        controls = self._controls
-        self._loop.set_exception_handler(lambda _, context: controls.fail(_error_in(context)))
+        coordinator = self._coordinator
+        self._loop.set_exception_handler(lambda _, context: coordinator.fail(_error_in(context)))
         codec = codec_of(self._deployment)
-        clients = [handle for handle in self._handles.values() if isinstance(handle, Client)]
+        clients = self._inside.values()
         new_socket = self._machines.network.new_socket
         for client in clients:
             make = self._deployment.client if client.name != ADMIN else self._deployment.admin
@@ -222,37 +239,36 @@ class LocalWorld(BaseWorld[LocalControls]):
                 client.local.listen(client.address, partial(new_socket, client.name), self._secret)
             )
         begun = time.monotonic_ns()
-        for handle in self._handles.values():
-            if isinstance(handle, Server):
-                controls.start(handle)
+        for name in self._servers:
+            coordinator.start(name)
         self._run(self.now + round(PATIENCE * SECOND))
         self._restart = time.monotonic_ns() - begun
         if self._interrupted:
             raise KeyboardInterrupt
-        if not controls.complete:
-            raise controls.error or ContractError(f"the servers have not started within {PATIENCE:g} s")
+        if not coordinator.complete:
+            raise coordinator.error or ContractError(f"the servers have not started within {PATIENCE:g} s")
         for client in clients:
             client.local.meet(
                 {
                     name: self._machines.network.route(client.name, name, (other.address, other.port))
-                    for name, other in self._handles.items()
+                    for name, other in coordinator.nodes.items()
                 }
             )
             client.local.start()
-        with controls.standstill():
+        with coordinator.standstill():
             pass  # so that every node has started before it is asked for anything
 
     def _client(self, name: str, make: Callable[[], Node], codec: Codec) -> LocalNode:
-        controls = self._controls
+        coordinator = self._coordinator
         return LocalNode(
             Host(name, make, self._test.seed, self._clock, is_client=True),
             codec,
             self._kind,
             self._clock,
             self._loop,
-            moment=lambda moment, type_: controls.moment_at(name, moment, type_),
-            failed=controls.fail,
-            answered=controls.answered,
+            moment=lambda moment, type_: coordinator.moment_at(name, moment, type_),
+            failed=coordinator.fail,
+            answered=coordinator.answered,
         )
 
     def _run(self, until: int | None) -> None:
@@ -280,7 +296,7 @@ class LocalWorld(BaseWorld[LocalControls]):
             raise KeyboardInterrupt
         self._interrupted = True
         if self._waits:  # else the loop is at something short, which is to become whole
-            self._loop.call_soon_threadsafe(self._controls.wake)
+            self._loop.call_soon_threadsafe(self._coordinator.wake)
 
     def _look(self) -> None:
         """Deal with what is there, without waiting."""
@@ -289,12 +305,12 @@ class LocalWorld(BaseWorld[LocalControls]):
 
     def _healed(self) -> bool:
         """Report that everything is healed, once every server is back."""
-        if not (self._healing and self._controls.complete):
+        if not (self._healing and self._coordinator.complete):
             return False
         self._healing = False
-        with self._controls.standstill():
+        with self._coordinator.standstill():
             pass  # so that all has been counted
-        self._controls.reports.append(Healed())
+        self._reports.append(Healed())
         return True
 
 

@@ -1,7 +1,7 @@
 """A client of a database: a thread that carries out one operation at a time."""
 
 import threading
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from functools import partial
 from math import inf
 from queue import SimpleQueue
@@ -9,9 +9,7 @@ from time import monotonic
 
 from ....errors import ContractError, SplitbrainError
 from ....histories.event import Invocation
-from ....nemesis.injector import Wire
-from ....systems.database import READS, Connection, Refused, Unknown, end
-from ....systems.node import Node
+from ....systems.database import Connection, Refused, Unknown, end, outcome_of
 from ..actions import Completed
 from ..crash import out_of_files
 from .namespace_sockets import Inside, being
@@ -28,12 +26,6 @@ class Client:
     connection leads to another server than the client's own.
     """
 
-    is_client = True
-    up = True
-    blocked = False
-    role = ""
-    node = Node()
-
     def __init__(
         self,
         name: str,
@@ -44,25 +36,16 @@ class Client:
         sent: Callable[[int, str], None] = lambda operation, server: None,
     ) -> None:
         self.name = name
-        self.stopped_by: int | None = None
-        self.links: Mapping[str, Wire] = {}
-        self.open: int | None = None
         self._tell = tell
         self._new_worker = partial(_Worker, connect, self._answer, inside, longest_silence, sent)
         self._worker = self._new_worker()
 
-    def believes(self) -> str:
-        """Clients have no roles."""
-        return ""
-
     def invoke(self, op: Invocation) -> None:
         """Carry out an operation."""
-        self.open = op.operation
         self._worker.queue.put(op)
 
     def discard(self) -> None:
         """Give up what it does, and start afresh."""
-        self.open = None
         self._worker.give_up()
         self._worker = self._new_worker()
 
@@ -75,8 +58,6 @@ class Client:
         self._worker.give_up()
 
     def _answer(self, what: Completed | BaseException) -> None:
-        if isinstance(what, Completed) and what.operation == self.open:
-            self.open = None
         if isinstance(what, Exception) and not isinstance(what, SplitbrainError) and not out_of_files(what):
             why = f"client {self.name}: {type(what).__name__}: {what}"
             error, what = (
@@ -154,11 +135,10 @@ class _Worker:
         self._sent(op.operation, getattr(connection, "answered_by", ""))
         try:
             return Completed(op.operation, "ok", connection.invoke(op))
-        except Refused as error:
-            return Completed(op.operation, "fail", error=_words(error))
-        except (Unknown, OSError) as error:
-            self._disconnect()
-            return Completed(op.operation, "fail" if op.f in READS else "info", error=_words(error))
+        except (Refused, Unknown, OSError) as error:
+            if not isinstance(error, Refused):
+                self._disconnect()
+            return Completed(op.operation, outcome_of(op, error), error=_words(error))
         finally:  # it may have found another primary meanwhile
             self._sent(op.operation, getattr(connection, "answered_by", ""))
 

@@ -1,13 +1,11 @@
 """The clients of Maelstrom programs. They choose a node for each request, and turn its reply into an outcome."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from itertools import cycle
 from typing import Final
 
 from ....histories.event import Invocation
-from ....systems.node import Node as Contract
 from ..actions import InvariantBroken, Report
-from ..nodes.links import Link
 from .propagation import Everywhere
 from .requests import Body, answer, request
 
@@ -18,33 +16,24 @@ ADDED: Final[Mapping[str, str]] = {"broadcast": "values", "g_set": "elements"}
 class Client:
     """A client, which asks the nodes `servers` in turn, and waits for the reply to its last request."""
 
-    is_client = True
-    up = True
-    blocked = False
-    role = ""
-    node = Contract()
-
-    def __init__(self, name: str, servers: Sequence[str]) -> None:
+    def __init__(self, name: str, servers: Sequence[str], ask: Callable[["Client", Invocation], None]) -> None:
         self.name = name
         self.servers = cycle(servers)
-        self.stopped_by: int | None = None
-        self.links: Mapping[str, Link] = {}
+        self._ask = ask
         self.asked: tuple[int, Invocation] | None = None
         """The number of its request, and the operation that it stands for."""
 
-    @property
-    def open(self) -> int | None:
-        return None if self.asked is None else self.asked[1].operation
+    def invoke(self, op: Invocation) -> None:
+        self._ask(self, op)
 
-    def believes(self) -> str:
-        """Clients have no roles."""
-        return ""
+    def discard(self) -> None:
+        self.asked = None
 
 
-def clients_of(count: int, nodes: Sequence[str]) -> list[Client]:
+def clients_of(count: int, nodes: Sequence[str], ask: Callable[[Client, Invocation], None]) -> list[Client]:
     """Clients c0, c1, …, one for each node in turn. Where there are fewer of them, each asks several nodes."""
     return [
-        Client(f"c{number}", nodes[number::count] if count < len(nodes) else (nodes[number % len(nodes)],))
+        Client(f"c{number}", nodes[number::count] if count < len(nodes) else (nodes[number % len(nodes)],), ask)
         for number in range(count)
     ]
 

@@ -1,30 +1,22 @@
 """The links between all nodes, clients and services, which delay messages and on which faults act."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection
 
 from ....nemesis.fault import Effect, Fault
-from ..nodes.links import Link
-
-
-class ClientLink(Link):
-    """A link from or to a client. Nothing is doubled there: a request has no mark by which its double is known."""
-
-    __slots__ = ()
-
-    def disturb(self, fault: Fault, effect: Effect) -> None:
-        """Lose, delay or keep back messages from now on."""
-        if fault.family != "messages.duplicate":
-            super().disturb(fault, effect)
+from ..nodes.links import Link, Parcel
 
 
 class Links:
-    """The link from one name to another, `clients` among them.
+    """The link from each name to each other, and the lever `Links`. `release` gets messages that a fault has kept back.
 
     What is sent goes by the names that it bears, as in Maelstrom: a node may pass a client's request on as if it came
     from the client.
     """
 
-    def __init__(self, clients: Collection[str], others: Collection[str]) -> None:
+    def __init__(
+        self, clients: Collection[str], others: Collection[str], release: Callable[[Link, Parcel], None]
+    ) -> None:
+        self._release = release
         self._clients = frozenset(clients)
         self._names = self._clients | frozenset(others)
         self._links: dict[tuple[str, str], Link] = {}
@@ -36,13 +28,21 @@ class Links:
     def link(self, src: str, dst: str) -> Link:
         """The way from one to the other."""
         if (src, dst) not in self._links:
-            kind = ClientLink if self.involve_client(src, dst) else Link
-            self._links[src, dst] = kind(src, dst)
+            self._links[src, dst] = Link(src, dst)
         return self._links[src, dst]
 
-    def from_one(self, src: str, others: Collection[str]) -> Mapping[str, Link]:
-        """The ways from one to these others."""
-        return {dst: self.link(src, dst) for dst in others if dst != src}
+    def cut(self, src: str, dst: str, effect: Effect) -> None:
+        self.link(src, dst).cut(effect)
+
+    def disturb(self, src: str, dst: str, fault: Fault, effect: Effect) -> None:
+        """Messages of clients are never duplicated: a request has no mark by which a node could know its duplicate."""
+        if fault.family != "messages.duplicate" or not self.involve_client(src, dst):
+            self.link(src, dst).disturb(fault, effect)
+
+    def mend(self, src: str, dst: str, unit: int) -> None:
+        link = self.link(src, dst)
+        for parcel in link.mend(unit):
+            self._release(link, parcel)
 
     def involve_client(self, src: str, dst: str) -> bool:
         """Whether one of the two is a client."""

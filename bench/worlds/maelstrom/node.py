@@ -1,7 +1,7 @@
 """A node: a process of the program, which reads messages as lines and writes them as lines."""
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from subprocess import TimeoutExpired
 from typing import Any, Final
@@ -9,10 +9,10 @@ from typing import Any, Final
 import msgspec
 
 from ....errors import ContractError
+from ....nemesis.family import Family
 from ....systems.node import Node as Contract
 from ..machine.server_processes import Processes
 from ..machine.workspace import Process
-from ..nodes.links import Link
 from .requests import Body
 
 LARGEST: Final = 1 << 16
@@ -39,15 +39,22 @@ class Node:
     `leads` says whether it is the node that asks the others most, which is all that can be seen of who leads.
     `untold` are the messages of its setting up that it has not answered yet. `early` is what others have sent it before
     it was greeted: who, and what. `command` is run in `directory`, with the mark in its environment, and its standard
-    error goes to `log`.
+    error goes to `log`. `started` is called with the node and the number of each new process.
     """
 
-    is_client = False
-    open: int | None = None
+    tries = 0
     node = Contract()
     role = ""
 
-    def __init__(self, name: str, command: Sequence[str], directory: Path, mark: str, log: Path) -> None:
+    def __init__(
+        self,
+        name: str,
+        command: Sequence[str],
+        directory: Path,
+        mark: str,
+        log: Path,
+        started: Callable[["Node", int], None],
+    ) -> None:
         self.name = name
         self.log = log
         self.up = False
@@ -57,8 +64,6 @@ class Node:
         self.leads = False
         self.untold: list[Body] = []
         self.early: list[tuple[str, Body]] = []
-        self.stopped_by: int | None = None
-        self.links: Mapping[str, Link] = {}
         self.reads: int = -1
         """The file descriptor from which its messages are read."""
         self.writes: int = -1
@@ -66,6 +71,7 @@ class Node:
         self.unwritten = bytearray()
         self._unread = bytearray()
         self._command = command
+        self._started = started
         self._directory = directory
         self._processes = Processes(mark, log)
 
@@ -77,8 +83,8 @@ class Node:
         """Its role, as it seems."""
         return "leader" if self.leads else ""
 
-    def start(self) -> int:
-        """Start its process, and give its number. Raises ContractError if there is none to be started."""
+    def start(self) -> None:
+        """Start its process. Raises ContractError if there is none to be started."""
         self.unwritten.clear()
         self._unread.clear()
         try:
@@ -95,9 +101,9 @@ class Node:
         self.up = True
         self.greeted = self.ready = False
         self.early.clear()
-        return process.pid
+        self._started(self, process.pid)
 
-    def kill(self) -> None:
+    def kill(self, family: Family = "kill") -> None:
         """End its process, whatever it does."""
         self._processes.kill()
         if self.up:

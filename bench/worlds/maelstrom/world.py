@@ -6,10 +6,10 @@ from collections.abc import Sequence
 from datetime import datetime
 from pathlib import Path
 from types import TracebackType
-from typing import Any
 
 from ....errors import ContractError, UsageError
-from ....nemesis.injector import Faults
+from ....nemesis.injector import LeverInjector
+from ....nemesis.levers import Levers
 from ....reports.record import Finding
 from ....reports.server_record import ServerRecord
 from ....support.interrupts import PRESSES
@@ -18,23 +18,25 @@ from ....systems.maelstrom import OPTIONS, nanoseconds
 from ....systems.random_streams import derive, stream
 from ....systems.system import Deployment, FaultModel
 from ...definition.test import Test
-from ..actions import Healed, Report
+from ..actions import Healed, Report, Reports
 from ..base import BaseWorld
 from ..crash import cause_of
 from ..machine.launch import dying_with_us
+from ..machine.supervisor import Supervisor
+from ..machine.timers import Timers
 from ..machine.workspace import Workspace, clean, start_of
 from ..nodes.clock import MonotonicClock
 from ..world import Trace, WorldRecord
-from .clients import Answers, clients_of
+from .clients import Answers
 from .command import command_of, folders_of
-from .controls import MaelstromControls
 from .node import Node
 from .requests import Body, keys_in_messages
+from .router import Router
 from .services import NAMES, services
 from .topology import TOPOLOGIES
 
 
-class MaelstromWorld(BaseWorld[MaelstromControls]):
+class MaelstromWorld(BaseWorld[LeverInjector]):
     """Processes of a program on this machine, and clients c0, c1, …, with all messages between them, in real time.
 
     `model` bounds the faults. Nodes log to `logs`, a directory that exists, where they write to standard error;
@@ -74,37 +76,45 @@ class MaelstromWorld(BaseWorld[MaelstromControls]):
             return [init, told] if test.workload == "broadcast" else [init]
 
         self._nodes = {name: self._node(name, command, logs or self._workspace.path) for name in self._names}
-        self._clients = clients_of(test.clients, self._names)
         self._answers = Answers(test.workload)
         self._keys = keys_in_messages(test)
-        by_name = {client.name: client for client in self._clients}
-        self._controls = MaelstromControls(
+        self._reports = Reports()
+        timers = Timers(self._clock)
+        self._router = router = Router(
             self._nodes,
-            by_name,
+            test.clients,
             services({name: stream(test.seed, "service", name) for name in NAMES}),
             answers=self._answers,
             setup=setup,
-            starter=f"c{test.clients}",
             slowest=nanoseconds(options["latency"]),
             root=derive(test.seed, "network"),
-            clock=self._clock,
-            workspace=self._workspace,
+            timers=timers,
+            reports=self._reports,
             trace=logs is not None,
         )
-        self._faults: Faults[Any] = Faults(
-            {**self._nodes, **by_name}, deployment.groups, model, test.seed, test.beyond_tolerance, self._controls
+        self._clients = tuple(router.clients.values())
+        self._supervisor = Supervisor(self._nodes)
+        levers = Levers(timers, self._supervisor, router.links, resources=self._supervisor)
+        self._injector = router.injector = LeverInjector(
+            levers,
+            self._reports,
+            groups=deployment.groups,
+            clients=tuple(router.clients),
+            model=model,
+            seed=test.seed,
+            beyond_tolerance=test.beyond_tolerance,
         )
         self._healing = False
         self._silent: tuple[str, ...] = ()
 
     def __enter__(self) -> "MaelstromWorld":
         try:
-            for node in self._nodes.values():
-                self._controls.start(node)
+            for name in self._nodes:
+                self._supervisor.start(name)
             self._wait_until_ready()
             self._clock.origin = time.monotonic_ns()
             self._began = datetime.now()
-            self._controls.spoke = -1
+            self._router.spoke = -1
         except BaseException:
             self.close()
             raise
@@ -115,33 +125,33 @@ class MaelstromWorld(BaseWorld[MaelstromControls]):
     ) -> None:
         if error is None:
             logs = {name: node.log for name, node in self._nodes.items()}
-            self._silent = tuple(self._controls.silence.sentences(logs))
+            self._silent = tuple(self._router.silence.sentences(logs))
         self.close()
+
+    @property
+    def now(self) -> int:
+        return self._clock.now
 
     def _heal(self) -> None:
         self._look_for_silence()
         super()._heal()
         self._healing = True
-        for node in self._nodes.values():
-            if not node.up:
-                self._controls.start(node)
 
     def advance(self, until: int | None) -> list[Report]:
         """Let time pass, to `until` at most (nanoseconds), and stop at the first event that is to be reported.
 
         Returns its reports, or [] if there are none up to `until`. Raises ContractError for what is no message.
         """
-        controls = self._controls
-        if self._healing and not controls.reports:
+        if self._healing and not self._reports:
             self._wait_until_ready()
             self._healing = False
-            controls.reports.append(Healed())
-        controls.wait(until)
-        return self._taken()
+            self._reports.append(Healed())
+        self._router.wait(until)
+        return self._reports.take()
 
     def record(self) -> WorldRecord:
         """The trace has the messages in the order in which they were delivered, dropped or kept back."""
-        asked, messages = self._answers.servers, self._controls.trace or ()
+        asked, messages = self._answers.servers, self._router.trace or ()
         return WorldRecord(
             effects=self.effects,
             facts=self._facts(),
@@ -152,13 +162,13 @@ class MaelstromWorld(BaseWorld[MaelstromControls]):
 
     def _facts(self) -> tuple[tuple[str, str], ...]:
         """When it began, how many messages there were, how many operations were ok, and how soon all knew."""
-        controls, answers = self._controls, self._answers
-        each = controls.between / answers.invoked if answers.invoked else 0.0
+        router, answers = self._router, self._answers
+        each = router.between / answers.invoked if answers.invoked else 0.0
         everywhere = answers.everywhere.sentence if answers.everywhere else ""
         return (
             (
                 "messages",
-                f"{controls.sent:,}, {controls.between:,} of them between nodes: {each:.2f} for each operation",
+                f"{router.sent:,}, {router.between:,} of them between nodes: {each:.2f} for each operation",
             ),
             (
                 "began",
@@ -179,15 +189,15 @@ class MaelstromWorld(BaseWorld[MaelstromControls]):
     @PRESSES.held()
     def close(self) -> None:
         """End all processes, and remove what was on disk. Nothing happens the second time."""
-        self._controls.close()
+        self._supervisor.close()
         for node in self._nodes.values():
             node.kill()
         self._workspace.close()
 
     def _look_for_silence(self) -> None:
         """Partitions are moot where no node had anything to say to another one from the first of them on."""
-        cuts = [effect for effect in self._faults.effects.values() if effect.family == "partition"]
-        silent = all(self._controls.spoke < (cut.started or 0) for cut in cuts)
+        cuts = [effect for effect in self._injector.effects.values() if effect.family == "partition"]
+        silent = all(self._router.spoke < (cut.started or 0) for cut in cuts)
         for cut in cuts:
             cut.moot = silent
 
@@ -196,7 +206,11 @@ class MaelstromWorld(BaseWorld[MaelstromControls]):
         directory.mkdir()
         for folder in folders_of(command):
             (directory / folder.name).symlink_to(folder)
-        return Node(name, (*dying_with_us(), *command), directory, f"{directory}/", logs / f"{name}.log")
+        return Node(name, (*dying_with_us(), *command), directory, f"{directory}/", logs / f"{name}.log", self._started)
+
+    def _started(self, node: Node, pid: int) -> None:
+        self._workspace.own(pid)
+        self._router.welcome(node)
 
     def _wait_until_ready(self) -> None:
         """Carry messages until all nodes are set up."""
@@ -208,4 +222,4 @@ class MaelstromWorld(BaseWorld[MaelstromControls]):
                     f"{node.name} has not answered {node.missing} within "
                     f"{self._patience / SECOND:g} s (-o startup=TIME gives it longer): {cause_of(node.log)}"
                 )
-            self._controls.step(end)
+            self._router.step(end)

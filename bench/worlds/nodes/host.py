@@ -73,8 +73,11 @@ class Host:
     __slots__ = (
         "__dict__", "_seed", "_world", "backlog", "blocked", "clock", "context", "disk", "epoch", "held", "is_client",
         "key", "last_sync", "let_go", "lines", "links", "make", "mark", "name", "open", "outputs", "parts", "role",
-        "stopped_by", "syncs", "tickets", "timers", "wrong",
+        "syncs", "tickets", "timers", "wrong",
     )  # fmt: skip
+
+    tries = 0
+    """A node serves as soon as it is started."""
 
     def __init__(self, name: str, make: Callable[[], Node], seed: int, world: Clock, is_client: bool) -> None:
         self.name = name
@@ -89,8 +92,6 @@ class Host:
         self.disk = Disk()
         self.links: dict[str, Link] = {}
         self.lines: list[str] = []
-        self.stopped_by: int | None = None
-        """The unit that has killed or paused it last: its end alone lets the node go on."""
         self.syncs = 0
         """How many syncs it has begun: how long each takes is drawn by its number."""
         self.tickets = 0

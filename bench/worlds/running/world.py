@@ -3,7 +3,7 @@
 import secrets
 import socket
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import replace
 from functools import partial
@@ -26,16 +26,17 @@ from ....systems.running.clients import client_of, sites_of
 from ....systems.running.names import secrets_of
 from ....systems.system import System
 from ...definition.test import Test
-from ..actions import Action, Arm, Completed, Discard, Heal, Healed, Inject, Invoke, Lost, Report, Undo, Undone
+from ..actions import Action, Completed, Discard, Heal, Healed, Invoke, Lost, Report, Undone
+from ..base import BaseWorld
 from ..machine.facts import settings_and_limits
 from ..machine.namespace_sockets import Inside
 from ..machine.recorder import Recorder
 from ..machine.thread_client import Client
 from ..nodes.clock import MonotonicClock
 from ..world import WorldRecord
-from .faults import CommandFaults, Surroundings
 from .guardian import Guardian
 from .guardian_connection import GONE, GuardianLine
+from .injector import CommandInjector, Surroundings
 from .ledger import Ledger
 from .observers import LOOK, Observers, reason_of
 from .plan import families_of
@@ -50,7 +51,7 @@ show what the former primary still answers."""
 HERE: Final = Inside(partial(socket.socket, socket.AF_INET), ())
 
 
-class RunningWorld:
+class RunningWorld(BaseWorld[CommandInjector]):
     """Clients c0, c1, … on this machine, and servers that are only reached through their ports and through commands.
 
     Fetched logs are written to the directory `logs`. To be used in a `with` statement, at whose end the faults are
@@ -93,9 +94,9 @@ class RunningWorld:
             self._set_up(replace(self._contact(0), timeout=PATIENCE))
             self._clock.origin = time.monotonic_ns()
             self._observers.start(self._client, self._sites)
-            self._clients = [*map(self._new_client, range(self._test.clients))]
+            self._clients: Sequence[Client] = [*map(self._new_client, range(self._test.clients))]
             parts = Surroundings(self._cluster, self._guardian, self._observers, lambda: self.now, self._inbox.put)
-            self._commands = CommandFaults(self._test, self._system.fault_model, parts)
+            self._injector = CommandInjector(self._test, self._system.fault_model, parts)
             self._stack = stack.pop_all()
         return self
 
@@ -103,11 +104,11 @@ class RunningWorld:
     def __exit__(self, *error: object) -> None:
         self._ended = self.now
         with self._stack:
-            self._commands.close()
+            self._injector.close()
             self._observers.close()
             for client in self._clients:
                 client.close()
-            if self._commands.output is None and self._test.probe and not self._test.probe.undo:
+            if self._injector.output is None and self._test.probe and not self._test.probe.undo:
                 self._notes.append(
                     "the command has no --undo, so it runs on to its end, after which the run's data is removed"
                 )
@@ -126,28 +127,22 @@ class RunningWorld:
                     self._keys.add(str(op.key))
                     self._ledger.add_key(str(op.key))
                 self._open[op.operation] = thread, op
-                self._clients[thread].invoke(op)
             case Discard(thread):
                 for operation in [number for number, (its, _) in self._open.items() if its == thread]:
                     self._observe(operation, "info")
-                self._clients[thread].discard()
-            case Inject(fault) | Arm(fault):
-                self._commands.add(fault)
-            case Undo(unit):
-                self._commands.end(unit)
             case Heal():
                 self._healing = True
-                self._commands.heal()
+        super().perform(action)
 
     def advance(self, until: int | None) -> list[Report]:
         """Wait for the next report, to `until` at most (nanoseconds). Returns [] if there is none yet."""
         if self._guardian.gone:
             raise WorldError(GONE.problems[0])
-        if self._healing and self._commands.idle and self._inbox.empty():
+        if self._healing and self._injector.idle and self._inbox.empty():
             self._healing = False
             self._reconnect(first=0)
             return [Healed()]
-        if self._commands.in_force and self.now - self._reconnected > RECONNECT:
+        if self._injector.in_force and self.now - self._reconnected > RECONNECT:
             self._reconnect(first=len(self._clients) // 2)
         try:
             report = self._inbox.get(timeout=LOOK if until is None else min(LOOK, max(0, until - self.now) / SECOND))
@@ -167,10 +162,10 @@ class RunningWorld:
 
     def record(self) -> WorldRecord:
         return WorldRecord(
-            effects=tuple(msgspec.structs.replace(effect) for _, effect in sorted(self._commands.effects.items())),
+            effects=tuple(msgspec.structs.replace(effect) for effect in self.effects),
             facts=self._facts(),
             warnings=self._warnings(),
-            objection=self._commands.objection,
+            objection=self._injector.objection,
             servers=self._recorder.record({site.name: self._log(site.name) for site in self._sites}, self._ended),
         )
 
@@ -181,11 +176,11 @@ class RunningWorld:
         return (*facts, *settings_and_limits(self._system, self._test))
 
     def _warnings(self) -> tuple[str, ...]:
-        injected = {effect.family for effect in self._commands.effects.values()}
+        injected = {effect.family for effect in self._injector.effects.values()}
         left = " and no ".join(family for family in families_of(self._test, self._cluster) if family not in injected)
         short = left and self._ended > self._test.time - SECOND
         unreached = (f"there was time for no {left}: give a longer --time",) if short else ()
-        return (*self._commands.notes, *self._commands.restarts, *unreached, *self._notes)
+        return (*self._injector.notes, *self._injector.restarts, *unreached, *self._notes)
 
     def findings(self) -> tuple[Finding, ...]:
         """Differences in the run's data between the servers, which are compared only if all have recovered."""
@@ -249,7 +244,7 @@ class RunningWorld:
             self._removed = True
 
     def _fetch_logs(self) -> None:
-        texts = {"command": self._commands.output}
+        texts = {"command": self._injector.output}
         if "logs" in self._cluster.commands and self._logs is not None and not self._guardian.gone:
             since = time.time() - self.now / SECOND
             asked = {n: self._guardian.ask("fetch", [log_step(self._cluster, n, since)]) for n in self._cluster.nodes}

@@ -9,7 +9,7 @@ from typing import Any, cast
 
 from ....errors import ContractError
 from ....histories.event import Invocation
-from ....systems.database import READS, Refused, Site, Unknown
+from ....systems.database import Refused, Site, Unknown, outcome_of
 from ....systems.node import ClientNode, Context, Node
 from ....systems.services.segments import Data, Datagram, Fin, Rst, Syn, SynAck, Unreachable, WindowUpdate
 from .cluster import Cluster
@@ -181,12 +181,10 @@ class SessionNode(Service, ClientNode):
                     await asyncio.sleep(REST)
                     raise
             output = await asked(self.session, op)
-        except Refused as error:
-            outcome, reason = "fail", str(error)
-        except Unknown as error:
-            outcome, reason = "fail" if op.f in READS else "info", str(error)
-            session, self.session = self.session, None
-            if session is not None:
+        except (Refused, Unknown) as error:
+            outcome, reason = outcome_of(op, error), str(error)
+            if isinstance(error, Unknown) and self.session is not None:
+                session, self.session = self.session, None
                 await ended(session)
         except Exception as error:
             self.machine.fail(error)

@@ -8,7 +8,7 @@ from typing import Any, Final
 from ....errors import ContractError
 from ....histories.event import Invocation
 from ....nemesis.fault import Moment
-from ....nemesis.injector import Faults
+from ....nemesis.injector import LeverInjector
 from ....support import native
 from ....systems.codec import Codec
 from ....systems.node import Message
@@ -93,8 +93,8 @@ class Loop:
         self._watched = pickle_nodes or bool(monitors)
         self._platform = platform
 
-    def attach(self, faults: Faults[Any]) -> None:
-        """Tell `faults` of the moments that triggers wait for."""
+    def attach(self, faults: LeverInjector) -> None:
+        """Tell the injector of the moments that triggers wait for."""
         self._faults = faults
         self._armed = faults.armed
         self._moments = faults.moments

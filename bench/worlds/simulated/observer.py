@@ -50,11 +50,12 @@ class ObservedSimulator(Simulator):
         self._begun: dict[str, int] = {}
         """The positions of events whose handlers go on after they have let something go, by node."""
 
-    def kill(self, host: Host, family: Family = "kill") -> None:
+    def kill(self, name: str, family: Family = "kill") -> None:
         """Note what memory and disk have lost, too."""
+        host = self._hosts[name]
         disk = dict(host.disk.visible)
         memory, _ = self._known.get(host.name, ({}, disk))
-        super().kill(host, family)
+        super().kill(name, family)
         left = emptied(memory)
         lost = (*changed((), memory, left), *changed((), disk, dict(host.disk.visible), stored=True))
         self._known[host.name] = (left, dict(host.disk.visible))

@@ -1,10 +1,10 @@
 """The actions that clients and faults apply to simulated nodes, such as invoke, kill and pause."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, nullcontext
+from dataclasses import dataclass
 from functools import partial
 
-from ....errors import UsageError
 from ....histories.event import Invocation
 from ....nemesis.disk_after_kill import after_kill
 from ....nemesis.family import Family
@@ -12,12 +12,19 @@ from ....nemesis.fault import Effect, Fault
 from ....systems.node import ClientNode
 from ....systems.storage import Disk
 from ..nodes.host import Host
-from ..nodes.links import Link, Parcel, chance, pick
+from ..nodes.links import chance, pick
 from .loop import CALL, TIMER, Loop
 
 
 class Simulator(Loop):
-    """Nodes in virtual time, which take operations and faults between two events."""
+    """Nodes in virtual time, which take operations and faults between two events.
+
+    It is the levers `Time`, `Servers`, `Links` and `Clocks` (nemesis/levers.py).
+    """
+
+    @property
+    def seen(self) -> Mapping[str, Host]:
+        return {name: host for name, host in self._hosts.items() if not host.is_client}
 
     def standstill(self) -> AbstractContextManager[None]:
         """Do nothing: between two events all nodes stand still."""
@@ -34,8 +41,9 @@ class Simulator(Loop):
         self._handle(host, type(node).on_invoke, node, host.parts[""].context, op)
         self._settle(host, op)
 
-    def start(self, host: Host) -> None:
+    def start(self, name: str) -> None:
         """Boot a node, nested nodes first, as one handler."""
+        host = self._hosts[name]
         parts = host.boot()
         self._note("start", host, host.epoch)
         for part in parts:
@@ -47,25 +55,20 @@ class Simulator(Loop):
         self._sequence += 1
         self._heappush(self._heap, (self.now + delay, self._sequence, CALL, function, arguments))
 
-    def kill(self, host: Host, family: Family = "kill") -> None:
+    def kill(self, name: str, family: Family = "kill") -> None:
         """Take a node's memory, timers and held outputs, and of its unsynced writes none or all after some point.
 
         Families of disk faults take the disk, or keep any of the unsynced writes, the last one perhaps in part.
         """
+        host = self._hosts[name]
         unsynced = host.disk.unsynced
         self._damage(host, family)
         self._stop(host, family)
         self._note("kill", host, unsynced)
 
-    def hamper(self, host: Host, fault: Fault, effect: Effect) -> None:
-        """Nodes are no processes: there is nothing to hamper."""
-        raise UsageError(f"faults: the simulated world has no processes for {fault.family}")
-
-    def relieve(self, host: Host, unit: int) -> None:
-        """Do nothing: no unit hampers simulated nodes."""
-
-    def drift(self, host: Host, gain: int) -> None:
+    def drift(self, name: str, gain: int) -> None:
         """Have a node's clock run faster than time, by parts per billion, from now on; its timers run on it."""
+        host = self._hosts[name]
         clock = host.go_wrong()
         others = [event for event in self._heap if event[3] is not host or event[2] != TIMER]
         mine = [event for event in self._heap if event[3] is host and event[2] == TIMER]
@@ -78,13 +81,23 @@ class Simulator(Loop):
             self._heappush(self._heap, (self.now + clock.takes(time), *event[1:]))
         self._note("clock", host, gain)
 
-    def jump(self, host: Host, step: int) -> None:
+    def jump(self, name: str, step: int) -> None:
         """Have a node's clock step; its timers do not notice."""
+        host = self._hosts[name]
         host.go_wrong().step += step
         self._note("clock", host, step)
 
-    def forward(self, link: Link, unit: int, parcels: Sequence[Parcel]) -> None:
+    def cut(self, src: str, dst: str, effect: Effect) -> None:
+        self._hosts[src].links[dst].cut(effect)
+
+    def disturb(self, src: str, dst: str, fault: Fault, effect: Effect) -> None:
+        self._hosts[src].links[dst].disturb(fault, effect)
+
+    def mend(self, src: str, dst: str, unit: int) -> None:
         """Send what the unit kept back on its way. A link that was held releases one message after the other."""
+        link = self._hosts[src].links[dst]
+        if not (parcels := link.mend(unit)):
+            return
         held, due = self._faults.effects[unit].family == "links.hold", self.now
         for number, (sequence, message, path, sent) in enumerate(parcels):
             if link.cuts and link.reliable:
@@ -100,19 +113,21 @@ class Simulator(Loop):
         self._stop(host, "kill")
         host.disk = Disk()
         host.open = None
-        self.start(host)
+        self.start(host.name)
 
     def let_go(self, host: Host) -> None:
         """Deal with what the present handler has asked for so far, as if it had ended here."""
         self._settle(host, "write")
 
-    def pause(self, host: Host) -> None:
+    def pause(self, name: str) -> None:
         """Stop a node; what comes for it waits."""
+        host = self._hosts[name]
         host.blocked = True
         self._note("pause", host, None)
 
-    def resume(self, host: Host) -> None:
+    def resume(self, name: str) -> None:
         """Let a node go on with what it was about to send, and then with what came meanwhile, in order."""
+        host = self._hosts[name]
         host.blocked = False
         self._note("resume", host, None)
         self._drain(host)
@@ -139,3 +154,21 @@ class Simulator(Loop):
             if method == self._deliver:
                 self._miss(*arguments)
         self._emit(host, last)  # after the resets for unread data, or the peer would see a clean end of file
+
+
+@dataclass(frozen=True)
+class SimulatedClient:
+    """A client node, to which the runner or the injector gives operations."""
+
+    simulator: Simulator
+    host: Host
+
+    @property
+    def open(self) -> int | None:
+        return self.host.open
+
+    def invoke(self, op: Invocation) -> None:
+        self.simulator.invoke(self.host, op)
+
+    def discard(self) -> None:
+        self.simulator.discard(self.host)

@@ -159,10 +159,10 @@ class Steering(Simulator):
         """Fire a timer."""
         self._expire(host, name, host.timers[name][0])
 
-    def kill(self, host: Host, family: Family = "kill") -> None:
+    def kill(self, name: str, family: Family = "kill") -> None:
         """Kill a node. The move decides which unsynced writes survive."""
-        self.stalled.discard(host.name)
-        super().kill(host, family)
+        self.stalled.discard(name)
+        super().kill(name, family)
 
     def _damage(self, host: Host, family: Family) -> None:
         if self._steered:

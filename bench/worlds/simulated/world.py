@@ -8,7 +8,8 @@ from typing import Any, Self
 
 from ....errors import ContractError
 from ....nemesis.fault import Unit
-from ....nemesis.injector import ADMIN, Faults
+from ....nemesis.injector import ADMIN, LeverInjector
+from ....nemesis.levers import Levers
 from ....reports.record import Finding
 from ....reports.story.steps import MOST, Step
 from ....support.garbage_collection import rare_collections
@@ -18,7 +19,7 @@ from ....systems.node import Node
 from ....systems.random_streams import derive
 from ....systems.system import Deployment, FaultModel, Monitor, Remarks
 from ...definition.moves import parse
-from ..actions import Action, Healed, Injected, Report
+from ..actions import Action, Healed, Report
 from ..base import BaseWorld
 from ..nodes.guard import Guard, hold, release
 from ..nodes.host import Host, nested
@@ -28,7 +29,7 @@ from .changes import frozen
 from .log import EventLog
 from .observer import ObservedSimulator, steps_of
 from .shared_state import Shared
-from .simulator import Simulator
+from .simulator import SimulatedClient, Simulator
 from .steering import Steering
 
 _NEVER = 1 << 63
@@ -42,7 +43,7 @@ class _ObservedSteering(ObservedSimulator, Steering):
     """Follows a trace, and records the effects of each handler."""
 
 
-class Simulation(BaseWorld[Simulator]):
+class Simulation(BaseWorld[LeverInjector]):
     """A deployment and its clients c0, c1, …, run in virtual time from one seed.
 
     `model` bounds the faults, unless `beyond_tolerance`; `monitors` watch the servers. `codec` sends every message
@@ -79,7 +80,7 @@ class Simulation(BaseWorld[Simulator]):
         self._collections = rare_collections()
         self._hosts: dict[str, Host] = {}
         kinds = (Steering, _ObservedSteering) if moves else (Simulator, ObservedSimulator)
-        self._controls = kinds[observed](
+        self._simulator = simulator = kinds[observed](
             self._hosts,
             derive(seed, "network"),
             network=network,
@@ -94,21 +95,32 @@ class Simulation(BaseWorld[Simulator]):
         if deployment.admin is not None:
             makers[ADMIN] = deployment.admin
         for name, make in makers.items():
-            host = Host(name, make, seed, self._controls, is_client=name not in deployment.servers)
-            host.let_go = partial(self._controls.let_go, host)
-            host.context = self._controls.context
+            host = Host(name, make, seed, self._simulator, is_client=name not in deployment.servers)
+            host.let_go = partial(self._simulator.let_go, host)
+            host.context = self._simulator.context
             self._hosts[name] = host
-        self._clients = [self._hosts[name] for name in threads]
+        callers = {name: SimulatedClient(simulator, host) for name, host in self._hosts.items() if host.is_client}
+        self._clients = [callers[name] for name in threads]
         for host in self._hosts.values():
             host.links = {
                 name: Link(host.name, name, ordered=model.fifo, reliable=model.reliable) for name in self._hosts
             }
-        self._faults = Faults(self._hosts, deployment.groups, model, seed, beyond_tolerance, self._controls)
+        levers = Levers(time=simulator, servers=simulator, links=simulator, clocks=simulator, admin=callers.get(ADMIN))
+        self._injector = LeverInjector(
+            levers,
+            simulator.reports,
+            groups=deployment.groups,
+            clients=tuple(callers),
+            model=model,
+            seed=seed,
+            beyond_tolerance=beyond_tolerance,
+        )
+        simulator.attach(self._injector)
         if codec:
-            self._controls.codec = Codec({type(node) for make in makers.values() for _, node in nested("", make())})
+            self._simulator.codec = Codec({type(node) for make in makers.values() for _, node in nested("", make())})
         self._boot()
-        if isinstance(self._controls, Steering):
-            self._controls.follow(parse(moves))
+        if isinstance(self._simulator, Steering):
+            self._simulator.follow(parse(moves))
         nodes = [part.instance for host in self._hosts.values() for part in host.parts.values()]
         self._shared = Shared(makers.values(), nodes, trusted=[_OURS])
         self._check_every = min(4 + self._shared.size // 16, 50)
@@ -137,7 +149,7 @@ class Simulation(BaseWorld[Simulator]):
     @property
     def now(self) -> int:
         """Virtual time, nanoseconds from the start of the run."""
-        return self._controls.now
+        return self._simulator.now
 
     def perform(self, action: Action) -> None:
         """Do what the runner decided, now; whatever there is to report comes with the next `advance`."""
@@ -147,28 +159,28 @@ class Simulation(BaseWorld[Simulator]):
     def begin(self, unit: Unit) -> None:
         """Begin a fault whose targets are chosen already."""
         with self._guard:
-            self._controls.reports.append(Injected(self._faults.begin(unit)))
+            self._injector.begin(unit)
 
     def advance(self, until: int | None) -> list[Report]:
         """Let time pass, to `until` at most (nanoseconds), and stop at the first event that is to be reported.
 
         Returns its reports, or [] if there are none up to `until`, or if nothing is left to happen.
         """
-        controls = self._controls
+        simulator = self._simulator
         self._unseen += 1
         if self._unseen > self._check_every:
             self._unseen = 0
             self._shared.check()
-        if not controls.reports:
+        if not simulator.reports:
             with self._guard:
-                controls.run(_NEVER if until is None else until)
-        if not controls.reports and until is not None:
-            controls.now = max(controls.now, until)
-        return self._taken()
+                simulator.run(_NEVER if until is None else until)
+        if not simulator.reports and until is not None:
+            simulator.now = max(simulator.now, until)
+        return simulator.reports.take()
 
     def redraw(self, seed: int) -> None:
         """Have chance decide anew from now on: how long messages and syncs take, and what nodes draw."""
-        self._controls.redraw(derive(seed, "network"))
+        self._simulator.redraw(derive(seed, "network"))
         for host in self._hosts.values():
             host.random.seed(derive(seed, "node", host.name))
 
@@ -179,7 +191,7 @@ class Simulation(BaseWorld[Simulator]):
 
     def record(self) -> WorldRecord:
         """The warnings are the platform's, and one if the nodes could not follow the trace."""
-        skipped = self._controls.skipped if isinstance(self._controls, Steering) else ()
+        skipped = self._simulator.skipped if isinstance(self._simulator, Steering) else ()
         reason = "because the nodes now send other messages or set other timers"
         lost = [f"step {step} of the trace could not be taken, {reason}" for step in skipped[:1]]
         try:
@@ -217,13 +229,13 @@ class Simulation(BaseWorld[Simulator]):
 
     def observe_states(self, since: float, until: float) -> None:
         """Limit the time (nanoseconds) in which an observed run records state changes."""
-        assert isinstance(self._controls, ObservedSimulator)
-        self._controls.window = since, until
+        assert isinstance(self._simulator, ObservedSimulator)
+        self._simulator.window = since, until
 
     @property
     def steps(self) -> tuple[Step, ...]:
         """The events in order, as they are known; what handlers did only if they were observed."""
-        seen = self._controls.observations if isinstance(self._controls, ObservedSimulator) else {}
+        seen = self._simulator.observations if isinstance(self._simulator, ObservedSimulator) else {}
         return steps_of(tuple(self._log.kept), seen)
 
     def event_log_hash(self) -> str:
@@ -232,7 +244,7 @@ class Simulation(BaseWorld[Simulator]):
 
     def roles(self) -> dict[str, str]:
         """What each server that is up believes to be."""
-        return self._faults.roles()
+        return self._injector.roles()
 
     def sent(self, senders: Iterable[str], receivers: Sequence[str]) -> int:
         """The number of messages that these nodes have sent to those nodes."""
@@ -251,18 +263,18 @@ class Simulation(BaseWorld[Simulator]):
 
     def _heal(self) -> None:
         super()._heal()
-        self._controls.reports.append(Healed())
+        self._simulator.reports.append(Healed())
 
     def _boot(self) -> None:
         with self._guard:
-            platform, controls = self._platform, self._controls
+            platform, simulator = self._platform, self._simulator
             try:
-                for host in self._hosts.values():
-                    controls.start(host)
+                for name in self._hosts:
+                    simulator.start(name)
                 while platform is not None and platform.starting:
-                    later = controls.now + MILLISECOND
-                    controls.run(later)
-                    controls.now = later
+                    later = simulator.now + MILLISECOND
+                    simulator.run(later)
+                    simulator.now = later
             except BaseException:
                 if platform is not None:
                     platform.close(self.nodes.values())

@@ -35,7 +35,7 @@ from splitbrain import (
 from splitbrain.bench.worlds.actions import Inject, Injected, Undo
 from splitbrain.bench.worlds.databases.world import ExternalWorld
 from splitbrain.bench.worlds.machine.workspace import clean, marked
-from splitbrain.nemesis.injector import Faults
+from splitbrain.nemesis.injector import LeverInjector
 from splitbrain.systems import temporary
 from splitbrain.systems.database import Refused, Unknown
 
@@ -163,7 +163,7 @@ def test_a_server_that_ends_by_itself_is_a_crash_or_a_note(monkeypatch: pytest.M
             return super().invoke(op)
 
     monkeypatch.setattr(registers, "Client", Mortal)
-    monkeypatch.setattr(Faults, "excuse", lambda self, name: "files.full" if excused else "")
+    monkeypatch.setattr(LeverInjector, "excuse", lambda self, name: "files.full" if excused else "")
     result = run(TEST)
     assert result.record.grade == ("valid" if excused else "crashed"), result.record.sentence
     (crash,) = result.record.crashes

@@ -24,7 +24,7 @@ def world() -> Iterator[LocalWorld]:
 @pytest.fixture
 def driver(world: LocalWorld) -> Iterator[Driver]:
     yield Driver(world)
-    world._faults.heal()
+    world._injector.heal()
 
 
 def see(world: LocalWorld, server: str, wanted: str) -> None:
@@ -37,7 +37,7 @@ def see(world: LocalWorld, server: str, wanted: str) -> None:
 def kill_and_start(world: LocalWorld, driver: Driver, server: str) -> None:
     killed = driver.begin("kill", server)
     world.perform(Undo(killed.fault.unit))
-    while not world._controls.complete:
+    while not world._coordinator.complete:
         driver.reports += world.advance(None)
 
 

@@ -144,7 +144,9 @@ def test_the_first_value_is_0_which_some_programs_take_for_nothing(workload: str
 @pytest.mark.parametrize(("clients", "nodes"), [(5, 9), (2, 9), (3, 3), (7, 3)])
 def test_every_node_is_asked(clients: int, nodes: int) -> None:
     names = [f"n{number}" for number in range(nodes)]
-    asked = {next(client.servers) for client in clients_of(clients, names) for _ in range(nodes)}
+    asked = {
+        next(client.servers) for client in clients_of(clients, names, lambda client, op: None) for _ in range(nodes)
+    }
     assert asked == set(names)
 
 

@@ -51,7 +51,7 @@ class Surroundings:
     tell: Callable[[Report | BaseException], None]
 
 
-class CommandFaults:
+class CommandInjector:
     """Carries out each fault in a thread of its own, so that clients go on while its commands run.
 
     `notes` are warnings. `output` is that of the probed command, and None while this command runs.
@@ -101,7 +101,7 @@ class CommandFaults:
         """A sentence for each node that came back before its fault was undone."""
         return [f"{what} by itself ({count} time{'s' * (count > 1)})" for what, count in self._restarts.items()]
 
-    def add(self, fault: Fault) -> None:
+    def inject(self, fault: Fault) -> None:
         """Begin a fault now, or when the fault that it follows has started or stopped."""
         with self._lock:
             trigger = fault.at if isinstance(fault.at, Trigger) else None
@@ -110,12 +110,17 @@ class CommandFaults:
             elif not self._healing:
                 self._spawn(partial(self._run, fault, trigger))
 
-    def end(self, unit: int) -> None:
+    arm = inject
+
+    def undo(self, unit: int) -> None:
         self._ending.add(unit)
 
     def heal(self) -> None:
         """End all faults, and begin no more."""
         self._healing = True
+
+    def given_up(self) -> None:
+        """Do nothing: the observers count the timeouts of clients."""
 
     def close(self) -> None:
         self._closed.set()
@@ -311,7 +316,7 @@ class CommandFaults:
             self._passed.add((moment, unit))
             armed, self._armed = self._armed, []
             for fault in armed:
-                self.add(fault)
+                self.inject(fault)
 
     def _judge(self, sentence: str, effective: bool) -> None:
         self._effective[sentence] = effective or self._effective.get(sentence, False)

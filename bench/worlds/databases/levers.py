@@ -1,0 +1,105 @@
+"""The levers of a database's world (nemesis/levers.py): its servers, their clocks and files, and the network."""
+
+from collections.abc import Mapping
+
+from ....nemesis.family import DISKS, Family
+from ....nemesis.fault import Effect, Fault
+from ..machine.networks.network import Network
+from ..machine.networks.round_trips import RoundTrips
+from ..machine.recorder import Recorder
+from ..machine.shims.power import Outage, written_through
+from ..machine.supervisor import Supervisor
+from ..machine.workspace import Workspace
+from ..nodes.clock import Clock
+from .server import Server
+
+
+class DatabaseSupervisor(Supervisor[Server]):
+    """Also records when a server has no role, and uses the shims for the levers `Clocks` and `Power` and for disks."""
+
+    def __init__(self, servers: Mapping[str, Server], workspace: Workspace, recorder: Recorder) -> None:
+        super().__init__(servers)
+        self._workspace = workspace
+        self._recorder = recorder
+        self._failing: dict[tuple[str, int], tuple[Effect, int]] = {}
+        """The effect of each fault of a disk, and the disk's count of failed calls when the fault began."""
+        self._outages: dict[str, Outage] = {}
+
+    def start(self, name: str) -> None:
+        super().start(name)
+        for pid in self.seen[name].pids:
+            self._workspace.own(pid)
+
+    def kill(self, name: str, family: Family) -> None:
+        super().kill(name, family)
+        self._recorder.role(name, "")
+
+    def pause(self, name: str) -> None:
+        super().pause(name)
+        self._recorder.role(name, "")
+
+    def resume(self, name: str) -> None:
+        self._recorder.role(name, self.seen[name].role)
+        super().resume(name)
+
+    def hamper(self, name: str, fault: Fault, effect: Effect) -> None:
+        disk = self.seen[name].disk
+        if disk is None or fault.family not in DISKS:
+            super().hamper(name, fault, effect)
+            return
+        self._failing[name, fault.unit] = effect, disk.count
+        if fault.family == "files.errors":
+            disk.set(syncs="fail", rate=fault.rate)
+        else:
+            disk.set(writes="full", rate=fault.rate)
+
+    def relieve(self, name: str, unit: int) -> None:
+        disk = self.seen[name].disk
+        if disk is None or (name, unit) not in self._failing:
+            super().relieve(name, unit)
+            return
+        effect, before = self._failing.pop((name, unit))
+        effect.count += disk.count - before
+        disk.set()
+
+    def drift(self, name: str, gain: int) -> None:
+        if (clock := self.seen[name].clock) is not None:
+            clock.drift(gain)
+
+    def jump(self, name: str, step: int) -> None:
+        if (clock := self.seen[name].clock) is not None:
+            clock.jump(step)
+
+    def track_writes(self, name: str) -> str:
+        server = self.seen[name]
+        assert server.interceptor is not None
+        if durable := written_through(server.site.directory, (process.pid for process in server.processes())):
+            return f"it writes {durable.name} with O_DSYNC"
+        self._outages[name] = Outage(server.site.directory, server.interceptor)
+        return ""
+
+    def drop_writes(self, name: str) -> int:
+        return self._outages.pop(name).end() if name in self._outages else 0
+
+
+class PacketLinks:
+    """The lever `Links`. The network acts on packets, and `trips` records how long a round trip must take."""
+
+    def __init__(self, network: Network, trips: RoundTrips, clock: Clock) -> None:
+        self._network = network
+        self._trips = trips
+        self._clock = clock
+
+    def cut(self, src: str, dst: str, effect: Effect) -> None:
+        effect.packets = True
+        self._network.cut(src, dst, effect.unit)
+        self._trips.begin(src, dst, effect.unit, self._clock.now)
+
+    def disturb(self, src: str, dst: str, fault: Fault, effect: Effect) -> None:
+        effect.packets = True
+        self._network.disturb(src, dst, fault)
+        self._trips.begin(src, dst, fault.unit, self._clock.now, fault)
+
+    def mend(self, src: str, dst: str, unit: int) -> None:
+        self._trips.end(src, dst, unit, self._clock.now)
+        self._network.mend(src, dst, unit)

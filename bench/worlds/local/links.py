@@ -1,0 +1,52 @@
+"""Faults between the nodes of the local world: on packets if the network can do that, else on messages in the nodes."""
+
+from collections.abc import Mapping
+
+from ....nemesis.fault import Effect, Fault
+from ..machine.networks.network import Network
+from .client import Client
+from .frames import Cut, Disturb, Mend
+from .server import Server
+
+
+class LocalLinks:
+    """The lever `Links`. A fault of messages is a command to both ends of the link."""
+
+    def __init__(self, nodes: Mapping[str, Server | Client], network: Network) -> None:
+        self._nodes = nodes
+        self._network = network
+        self._rules: dict[tuple[str, str, int], Cut | Disturb] = {}
+        """The commands in force, by link and unit."""
+
+    def cut(self, src: str, dst: str, effect: Effect) -> None:
+        if "partition" in self._network.wire and self._network.carries(src, dst):
+            effect.packets = True
+            self._network.cut(src, dst, effect.unit)
+        else:
+            command = self._rules[src, dst, effect.unit] = Cut(src, dst, effect.unit)
+            self._tell(src, dst, command)
+
+    def disturb(self, src: str, dst: str, fault: Fault, effect: Effect) -> None:
+        if fault.family in self._network.wire:
+            effect.packets = True
+            self._network.disturb(src, dst, fault)
+        else:
+            command = self._rules[src, dst, fault.unit] = Disturb(src, dst, fault)
+            self._tell(src, dst, command)
+
+    def mend(self, src: str, dst: str, unit: int) -> None:
+        if self._rules.pop((src, dst, unit), None) is None:
+            self._network.mend(src, dst, unit)
+        else:
+            self._tell(src, dst, Mend(src, dst, unit))
+
+    def remind(self, server: Server) -> None:
+        """Tell a server that has started again of the faults on its links."""
+        for (src, dst, _), command in self._rules.items():
+            if server.name in (src, dst):
+                server.tell(command)
+
+    def _tell(self, src: str, dst: str, command: Cut | Disturb | Mend) -> None:
+        for end in (self._nodes[src], self._nodes[dst]):
+            if end.up:
+                end.tell(command)

@@ -1,0 +1,43 @@
+"""Calls that are due at a later time, for worlds that wait in real time without an event loop."""
+
+import heapq
+from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
+from itertools import count
+
+from ....support.units import SECOND
+from ..nodes.clock import Clock
+
+
+class Timers:
+    """The lever `Time`. The world waits for `seconds_left` at most, and then calls `run_next`."""
+
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self._heap: list[tuple[int, int, Callable[..., None], tuple[object, ...]]] = []
+        self._order = count()
+
+    @property
+    def now(self) -> int:
+        return self._clock.now
+
+    def call(self, delay: int, function: Callable[..., None], *arguments: object) -> None:
+        """Call the function after `delay` nanoseconds."""
+        heapq.heappush(self._heap, (self.now + delay, next(self._order), function, arguments))
+
+    def standstill(self) -> AbstractContextManager[None]:
+        """Do nothing: foreign programs go on, and a fault is aimed at the state that was seen last."""
+        return nullcontext()
+
+    def run_next(self) -> bool:
+        """Make the earliest call that is due. Returns False if none is due."""
+        if not self._heap or self._heap[0][0] > self.now:
+            return False
+        _, _, function, arguments = heapq.heappop(self._heap)
+        function(*arguments)
+        return True
+
+    def seconds_left(self, until: int | None) -> float | None:
+        """Seconds to the next call, or to the time `until` if that is sooner. None if there is neither."""
+        due = [time for time in (until, self._heap[0][0] if self._heap else None) if time is not None]
+        return max(0, min(due) - self.now) / SECOND if due else None

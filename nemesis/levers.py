@@ -1,0 +1,109 @@
+"""The abilities that a world offers to the injector of faults, such as killing a server or cutting a link.
+
+Nodes are given by name. Times are nanoseconds.
+"""
+
+from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager
+from dataclasses import dataclass
+from typing import Any, Protocol
+
+from ..histories.event import Invocation
+from .family import Family
+from .fault import Effect, Fault
+
+
+class Seen(Protocol):
+    """The present state of a server. The injector reads only the parts that it needs."""
+
+    role: str
+    """The role that was reported last. A trigger that waits for a role fires when this role changes."""
+
+    @property
+    def up(self) -> bool: ...
+    @property
+    def blocked(self) -> bool:
+        """Whether a server that is up is paused."""
+
+    @property
+    def tries(self) -> int:
+        """The number of starts since it last served; always 0 in a world that does not wait for servers to serve."""
+
+    @property
+    def node(self) -> Any:
+        """The memory that the fault model may ask about."""
+
+    def believes(self) -> str:
+        """The role that a server that is up has now."""
+
+
+class Time(Protocol):
+    @property
+    def now(self) -> int: ...
+    def call(self, delay: int, function: Callable[..., None], *arguments: object) -> None: ...
+    def standstill(self) -> AbstractContextManager[None]:
+        """Keep the state of all servers fixed, as far as the world can, while a fault is aimed and begun."""
+
+
+class Servers(Protocol):
+    @property
+    def seen(self) -> Mapping[str, Seen]: ...
+    def start(self, name: str) -> None: ...
+    def kill(self, name: str, family: Family) -> None: ...
+    def pause(self, name: str) -> None: ...
+    def resume(self, name: str) -> None: ...
+
+
+class Links(Protocol):
+    """The directions between nodes. The effect counts the messages or packets that a fault has hit."""
+
+    def cut(self, src: str, dst: str, effect: Effect) -> None: ...
+    def disturb(self, src: str, dst: str, fault: Fault, effect: Effect) -> None: ...
+    def mend(self, src: str, dst: str, unit: int) -> None:
+        """End the unit's fault on this link, and release the messages that it has kept back."""
+
+
+class Clocks(Protocol):
+    def drift(self, name: str, gain: int) -> None:
+        """Make a server's clock run faster than time, by parts per billion."""
+
+    def jump(self, name: str, step: int) -> None: ...
+
+
+class Resources(Protocol):
+    """The processor time and the files of servers."""
+
+    def hamper(self, name: str, fault: Fault, effect: Effect) -> None: ...
+    def relieve(self, name: str, unit: int) -> None: ...
+
+
+class Power(Protocol):
+    def track_writes(self, name: str) -> str:
+        """Record the writes of a paused server from now on. Returns why they cannot be dropped; "" if they can."""
+
+    def drop_writes(self, name: str) -> int:
+        """Drop the unsynced writes of a server that was killed. Returns the number of files that changed."""
+
+
+class Admin(Protocol):
+    """The client that carries out administrative operations."""
+
+    @property
+    def open(self) -> int | None:
+        """The number of the operation that it works on."""
+
+    def invoke(self, op: Invocation) -> None: ...
+    def discard(self) -> None: ...
+
+
+@dataclass(frozen=True)
+class Levers:
+    """The abilities of one world. A world leaves out the levers that it does not have."""
+
+    time: Time
+    servers: Servers
+    links: Links
+    clocks: Clocks | None = None
+    resources: Resources | None = None
+    power: Power | None = None
+    admin: Admin | None = None
