@@ -3,8 +3,8 @@
 from collections.abc import Iterable, Iterator, Mapping
 
 from ..definition import catalogue
-from ..directories.provenance import Provenance, differences
 from ..driving.preparation import recorded_now
+from ..worlds.provenance import Provenance, differences
 from .job import Job
 
 

@@ -23,7 +23,7 @@ from msgspec.structs import replace
 from ...errors import RunDirectoryError, UsageError
 from ...reports.event_files import as_json
 from ...systems.temporary import root
-from ..directories.provenance import Provenance
+from ..worlds.provenance import Provenance
 from .code_version import changes, code_of
 from .job import Job, without_result
 from .loop import work_off

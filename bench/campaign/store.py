@@ -23,7 +23,7 @@ from ...errors import RunDirectoryError
 from ...reports.event_files import as_json
 from ...support import output_file
 from ..directories.names import CAMPAIGN
-from ..directories.provenance import Provenance
+from ..worlds.provenance import Provenance
 from .plan import Plan
 from .row import VERSION, Row
 

@@ -14,9 +14,9 @@ from ...reports.record import RunRecord
 from ...reports.words import printable
 from ..directories.directory import find_run, place, read_plan, read_record, read_recorded, unknown_fields
 from ..directories.names import EVENTS, TEST
-from ..directories.provenance import differences
 from ..driving.preparation import recorded_now, resolve
 from ..run import Recording
+from ..worlds.provenance import differences
 from .common_options import budget, runs_dir
 from .json_output import Output, json_option, result_document
 from .terminal import run_and_show, shown_path

@@ -37,12 +37,12 @@ from ...reports.violation import Violation
 from ...reports.words import printable
 from ...support import output_file
 from ..definition.test import Test, as_data, run_id
+from ..worlds.provenance import Provenance
 from .kept_runs import decoded
 from .names import FAULTS, SERVERS, TEST
 from .names import HISTORY as HISTORY
 from .names import REPORT as REPORT
 from .names import RESULTS as RESULTS
-from .provenance import Provenance
 
 LOGS, CAPTURE, DATA = "nodes", "network.pcap", "data"
 

@@ -20,10 +20,10 @@ from ..definition.test import TASK_ORDERS, Test
 from ..definition.workload import Workload
 from ..definition.world_names import RUNNING, WORLDS
 from ..directories.directory import Recorded
-from ..directories.provenance import KERNEL, provenance
 from ..world_support import refuse, within
 from ..worlds.databases.programs import chosen_programs, find, versions
 from ..worlds.nodes.host import messages_of
+from ..worlds.provenance import KERNEL, provenance
 
 
 @dataclass(frozen=True)

@@ -9,7 +9,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from splitbrain.bench.directories.provenance import Provenance, differences, provenance
+from splitbrain.bench.worlds.provenance import Provenance, differences, provenance
 
 RECORDED = Provenance(
     splitbrain="0.1.0", python="3.11.7", commits={"splitbrain": "a" * 40}, dependencies={"msgspec": "0.19"}

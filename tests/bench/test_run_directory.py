@@ -9,8 +9,8 @@ import pytest
 from splitbrain.bench.cli import main
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.directories.directory import Recorded, RunDirectory, find_run, read_recorded
-from splitbrain.bench.directories.provenance import Provenance
 from splitbrain.bench.run import run
+from splitbrain.bench.worlds.provenance import Provenance
 from splitbrain.errors import RunDirectoryError
 
 PING = Test(system="ping_pong", workload="ping", seed=1, operations=5)
