@@ -27,11 +27,10 @@ from ..support.interrupts import PRESSES
 from .definition.catalogue import has_bundled_client
 from .definition.test import Test
 from .definition.workload import Workload
-from .definition.world_names import RUNNING
-from .directories.directory import CAPTURE, DATA
+from .directories.directory import CAPTURE, DATA, Recorded
 from .driving.driver import Played, Record, drive
 from .driving.driver import Progress as Progress
-from .driving.preparation import Prepared, prepare, recorded_now
+from .driving.preparation import Prepared, prepare
 from .driving.replay_command import again
 from .driving.result import record_of, unpromised, warnings_of
 from .driving.runner import Runner, Summary
@@ -41,7 +40,7 @@ from .judging.guarded_checker import Guarded
 from .judging.live_check import Watch
 from .judging.stages import CHECK_INTERRUPTED, Verdicts, judging
 from .keeper import Keeper
-from .worlds.choice import world_of
+from .worlds.kind import Setting
 from .worlds.loops import own_loop
 
 
@@ -143,10 +142,10 @@ def run(
     _require_meant(test, directory, progress, tell)
     prepared = prepare(test, None if recording is None else recording.faults, pcap=pcap, keep_data=keep_data)
     place = None if directory is None else Path(directory)
-    late = not keep_valid and test.world == "simulated"
+    late = not keep_valid and prepared.kind.repeatable
     say = progress or (lambda _: None)
     PRESSES.taken()  # Ctrl-C that nobody has taken yet was meant for the run before
-    with Keeper(place, lambda: recorded_now(prepared.test, prepared.system), late=late) as keeper:
+    with Keeper(place, lambda: _recorded(prepared), late=late) as keeper:
         driven = _drive(prepared, keeper, progress, pcap, keep_data)
         judging = _Analysis(prepared, driven, keeper, say, tell, recording)
         left = judging.judge(budget_of(budget))
@@ -156,6 +155,11 @@ def run(
         keeper.rest(result.record, judging.judged, driven.played, servers)
     interrupted = PRESSES.taken() or result.interrupted or keeper.interrupted
     return replace_data(result, directory=keeper.path, unwritten=keeper.unwritten, interrupted=interrupted)
+
+
+def _recorded(prepared: Prepared) -> Recorded:
+    """The run's `test.json`: the test, and the code that it depends on."""
+    return Recorded(test=prepared.test, provenance=prepared.kind.provenance(prepared.system, prepared.test))
 
 
 def _require_meant(test: object, directory: object, progress: object, tell: object) -> None:
@@ -186,33 +190,31 @@ def _drive(
     """Start the nodes, and let clients and faults go on until the end."""
     test, system, workload = prepared.test, prepared.system, prepared.workload
     say = progress or (lambda _: None)
-    watched = bool(system.monitors) and test.world == "simulated"
+    watched = bool(system.monitors) and prepared.kind.inspect is not None
     watch = Watch(workload.checkers, watched) if test.stop_on_violation else None
     with closing(Record(keeper.journal, watch)) as events:
         runner = Runner(test, system, workload, prepared.faults, events)
         say(Progress("starting", 0, 0))
+        setting = Setting(
+            test,
+            system,
+            prepared.deployment,
+            logs=keeper.logs(),
+            capture=keeper.path / CAPTURE if pcap and keeper.path else None,
+            data=keeper.path / DATA if keep_data and keeper.path else None,
+            trace=keeper.keeps,
+            say=lambda waits: say(Progress("starting", 0, 0, waits)),
+        )
         try:
-            with (
-                own_loop(),
-                world_of(
-                    test,
-                    system,
-                    prepared.deployment,
-                    keeper.logs(),
-                    keeper.path / CAPTURE if pcap and keeper.path else None,
-                    trace=keeper.keeps,
-                    data=keeper.path / DATA if keep_data and keeper.path else None,
-                    say=lambda waits: say(Progress("starting", 0, 0, waits)),
-                ) as world,
-            ):
-                ending = drive(runner, world, watch, progress, test)
+            with own_loop(), prepared.kind.open(setting) as world:
+                ending = drive(runner, world, watch, progress, prepared)
         except SystemExit:
             raise ContractError(f"the code of {test.system} called sys.exit") from None
     with PRESSES.held():
         history = History.from_events(events.events)
         summary = replace_data(runner.summary, findings=(*runner.summary.findings, *ending.findings))
         scripted = tuple(unit.fault for unit in summary.units)
-        faults = scripted if workload.script else _come_to(prepared.faults, summary, test, bool(ending.interrupted))
+        faults = scripted if workload.script else _come_to(prepared, summary, bool(ending.interrupted))
         played = Played(history, summary, faults, world.record(), ending.interrupted)
         warnings = (
             *unpromised(system, prepared.deployment),
@@ -271,12 +273,12 @@ class _Analysis:
             if self.judged.interrupted or played.interrupted:
                 return servers
             PRESSES.hear()
-            if prepared.test.world == "simulated":
+            if prepared.kind.inspect is not None:
                 story, steps = self._inquire(seconds, tried) if self.result.found_by else (None, ())
                 events = () if trace.compressed else trace.events()
                 servers = servers_of(tuple(prepared.deployment.servers), events, steps)
-            elif prepared.system.program:
-                from .inquiry.messages import story_of
+            elif self.result.found_by:
+                from .inquiry.messages import story_of  # A valid run does without its many modules.
 
                 story = story_of(played, self._driven.events, verdicts)
             story = story or outline(played.history, verdicts, servers)
@@ -335,14 +337,15 @@ def _stages(played: Played, workload: Workload, budget: Budget) -> Iterator[tupl
         yield Verdicts(()), CHECK_INTERRUPTED
 
 
-def _come_to(faults: tuple[Fault, ...], summary: Summary, test: Test, interrupted: bool) -> tuple[Fault, ...]:
+def _come_to(prepared: Prepared, summary: Summary, interrupted: bool) -> tuple[Fault, ...]:
     """The plan without the faults that the run did not come to; all of it if a complete run came to none."""
+    faults = prepared.faults
     if interrupted:
         begun = {unit.fault.unit for unit in summary.units}
         return tuple(fault for fault in faults if fault.unit in begun)
-    if test.schedule:
+    if prepared.test.schedule:
         return faults
-    if test.world == RUNNING:  # its plan is far longer than the run, and the faults begin in their order
+    if prepared.kind.planner is not None:  # its plan is far longer than the run, and the faults begin in their order
         return faults[: max(1, len(summary.units))]
     reached = tuple(fault for fault in faults if fault.unit not in summary.left)
     return reached if reached or summary.healed_at is None else faults

@@ -226,6 +226,9 @@ KILLS: Final[Sequence[Family]] = tuple(family for family, about in FAMILIES.item
 STOPS: Final[Sequence[Family]] = (*KILLS, "pause")
 """The families that stop servers."""
 
+STORAGE: Final[Sequence[Family]] = ("disk.loss", "disk.reorder", "disk.torn")
+"""The families that damage the disk of a node while they kill it."""
+
 CLOCKS: Final[Sequence[Family]] = ("clock.drift", "clock.jump")
 """The families that make clocks wrong."""
 

@@ -22,7 +22,6 @@ ORDERS = {
             "definition",
             "workloads",
             "worlds",
-            "world_support",
             "directories",
             "judging",
             "driving",
@@ -33,7 +32,8 @@ ORDERS = {
         *("shrinking", "exploring", "campaign", "labs", "suites", "serving", "cli"),
     ),
     "bench.worlds": (
-        *("crash", "loops", "actions", "world", "base", "nodes", "services", "machine", "shims", "ssh"),
+        *("crash", "loops", "actions", "world", "provenance", "abilities", "kind"),
+        *("base", "nodes", "services", "machine", "shims", "ssh"),
         *("simulated", "local", "databases", "maelstrom", "running", "choice"),
     ),
 }

@@ -2,8 +2,7 @@
 
 from collections.abc import Iterable, Iterator, Mapping
 
-from ..definition import catalogue
-from ..driving.preparation import recorded_now
+from ..driving.preparation import provenance_of
 from ..worlds.provenance import Provenance, differences
 from .job import Job
 
@@ -11,7 +10,7 @@ from .job import Job
 def code_of(tests: Iterable[Job]) -> dict[str, Provenance]:
     """What the tests of each system depend on, here and now."""
     of_system = {job.test.system: job for job in tests}
-    return {name: recorded_now(job.test, catalogue.system(name)).provenance for name, job in sorted(of_system.items())}
+    return {name: provenance_of(job.test) for name, job in sorted(of_system.items())}
 
 
 def changes(before: Mapping[str, Provenance], now: Mapping[str, Provenance]) -> Iterator[str]:

@@ -12,6 +12,7 @@ from ...support.tracebacks import line_of
 from ..definition.test import Test
 from ..driving.replay_command import command
 from ..run import Progress, RunResult, run
+from ..worlds.choice import kind_of_test
 from .row import ERROR, NOT_STARTED, Row
 
 
@@ -33,7 +34,7 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def alone(self) -> bool:
         """Whether nothing else may run on the machine meanwhile: in real time, load turns into timeouts."""
-        return self.test.world != "simulated"
+        return not kind_of_test(self.test).repeatable
 
 
 def carry_out(

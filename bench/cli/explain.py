@@ -20,6 +20,7 @@ from ..exits import INVALID, of_grade
 from ..judging.stages import judging
 from ..keeper import results_of
 from ..run import Recording, run
+from ..worlds.choice import kind_of_test
 from .common_options import runs_dir, shrinking
 from .json_output import Output, json_option, run_document
 from .terminal import explain_hint, reporter, show, shown_path, shrunk
@@ -45,7 +46,7 @@ def explain_run(directory: Path, shrink_seconds: float, *, events: bool) -> Outp
     test = read_recorded(path).test
     results = _results(path, test)
     remarks: list[Line] = []
-    can_shrink = results.violation is not None and test.world == "simulated" and not test.requests
+    can_shrink = results.violation is not None and kind_of_test(test).repeatable and not test.requests
     if can_shrink and shrink_seconds and read_results(path / SMALLEST) is None:
         remarks = _shrink(path, test, results, shrink_seconds)
     smallest = read_results(path / SMALLEST)

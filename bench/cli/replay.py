@@ -14,7 +14,7 @@ from ...reports.record import RunRecord
 from ...reports.words import printable
 from ..directories.directory import find_run, place, read_plan, read_record, read_recorded, unknown_fields
 from ..directories.names import EVENTS, TEST
-from ..driving.preparation import recorded_now, resolve
+from ..driving.preparation import provenance_of
 from ..run import Recording
 from ..worlds.provenance import differences
 from .common_options import budget, runs_dir
@@ -39,8 +39,7 @@ def command(recorded: str, exact: bool, runs_dir: Path, budget: Budget) -> Outpu
     path = find_run(recorded, runs_dir)
     before = read_recorded(path)
     record = read_record(path)
-    system, _ = resolve(before.test)
-    current = recorded_now(before.test, system).provenance
+    current = provenance_of(before.test)
     changed = differences(before.provenance, current)
     if changed:
         what = f"{path}: recorded by other code: {'; '.join(changed)}"

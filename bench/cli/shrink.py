@@ -22,6 +22,7 @@ from ..run import Recording, RunResult, run
 from ..shrinking.emit import emitted
 from ..shrinking.history import smallest
 from ..shrinking.search import shrink
+from ..worlds.choice import kind_of_test
 from .common_options import budget, runs_dir
 from .json_output import Output, json_option, path_of, result_document
 from .terminal import reporter, run_and_show, show, shown_path
@@ -51,7 +52,7 @@ def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budge
     test = read_recorded(path).test
     if emit_test is not None and emit_test.exists():
         raise UsageError(f"{emit_test} exists already, and stays as it is: choose another name")
-    if test.world != "simulated":
+    if not kind_of_test(test).repeatable:
         if emit_test is not None:
             raise UsageError(f"--emit-test: {shown_path(path)} was a run in real time, which no test can repeat")
         return _history(path, test, runs_dir, budget)

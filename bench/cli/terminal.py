@@ -14,6 +14,7 @@ from ...errors import SplitbrainError
 from ...reports.summary import STYLES, Line, details, headline, paint
 from ...reports.words import counted, printable
 from ...support.units import SECOND
+from ..worlds.choice import kind_of_test
 from .output import echo
 
 if TYPE_CHECKING:
@@ -188,7 +189,8 @@ def run_and_show(
                 raise
             result, shrink_seconds = told[-1], 0.0
         smallest, remarks = None, list[Line]()
-        can_shrink = test.world == "simulated" and result.found_by and not (result.interrupted or result.unwritten)
+        whole = not (result.interrupted or result.unwritten)
+        can_shrink = result.found_by and whole and kind_of_test(test).repeatable
         if shrink_seconds and can_shrink and result.directory is not None and not failed:
             smallest, remarks = shrunk(result, result.directory, shrink_seconds, progress)
     if failed:
@@ -285,7 +287,7 @@ def where(result: "RunResult") -> Sequence[Line]:
     if not (result.directory / REPORT).exists():
         return (*lost, Line(""), Line(f"History: {history}", "dim"))
     beside = [("Data", DATA)] if (result.directory / DATA).is_dir() else []
-    if result.test.world != "simulated":
+    if kind_of_test(result.test).inspect is None:
         beside.append(("Logs", LOGS))
     more = (Line(f"{what}: {shown_path(result.directory / name)}", "dim") for what, name in beside)
     events = explain_hint(result.record, result.directory)

@@ -21,6 +21,7 @@ from ..driving.preparation import resolve
 from ..driving.replay_command import command as command_of
 from ..exits import INVALID, NOT_A_PASS, VALID
 from ..run import Recording, run
+from ..worlds.choice import kind_of_test
 from ..worlds.databases.programs import find, versions
 from .common_options import budget, runs_dir
 from .option_types import number
@@ -88,7 +89,7 @@ def command(
 def _tests(test: Test, binaries: Sequence[str], name: str | None) -> dict[str, Test]:
     """The test of each version, by a label that has the version which the program reports."""
     database = resolve(test)[0].database
-    if database is None or test.world != "local" or not (programs := programs_of(database)):
+    if database is None or not kind_of_test(test).abilities(test).local or not (programs := programs_of(database)):
         raise UsageError(
             f"{test.system} is not a database whose programs the bench starts here: use `splitbrain replay`"
         )

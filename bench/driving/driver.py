@@ -11,11 +11,11 @@ from ...histories.history import History
 from ...histories.journal import Journal, MemoryJournal
 from ...nemesis.fault import Effect, Fault
 from ...reports.record import Finding
-from ..definition.test import Test
 from ..judging.live_check import Watch
 from ..worlds.actions import Crashed
 from ..worlds.crash import OUT_OF_FILES, out_of_files, sentence_of
 from ..worlds.world import World, WorldRecord
+from .preparation import Prepared
 from .runner import Runner, Summary
 
 
@@ -83,7 +83,7 @@ class Record:
 
 
 def drive(
-    runner: Runner, world: World, watch: Watch | None, progress: Callable[[Progress], None] | None, test: Test
+    runner: Runner, world: World, watch: Watch | None, progress: Callable[[Progress], None] | None, prepared: Prepared
 ) -> Ending:
     """Drive the run to its end, or to the first violation.
 
@@ -91,11 +91,11 @@ def drive(
     happens while the nodes start. (When the first operation comes depends on the seed, and must not decide.)
     """
     runner.expect(world.restart)
-    started = world.now if test.world == "simulated" else 0
+    started = world.now if prepared.kind.repeatable else 0
     runner.begin(started)
     try:
         if runner.script is not None:
-            runner.script(runner, world, test)
+            runner.script(runner, world, prepared.test)
         while not runner.done and not (watch and watch.stopped):
             for action in runner.next(world.now):
                 world.perform(action)

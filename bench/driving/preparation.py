@@ -11,19 +11,17 @@ from ...errors import ContractError, UsageError
 from ...nemesis.fault import Fault
 from ...nemesis.handwritten import is_plan, load_schedule, require_sense
 from ...nemesis.schedule import plan, upgrades
-from ...nemesis.selection import parse
-from ...systems.database import programs_of
+from ...nemesis.selection import SWARM, parse
 from ...systems.random_streams import stream
 from ...systems.system import Deployment, System
 from ..definition import catalogue
 from ..definition.test import TASK_ORDERS, Test
 from ..definition.workload import Workload
-from ..definition.world_names import RUNNING, WORLDS
-from ..directories.directory import Recorded
-from ..world_support import refuse, within
-from ..worlds.databases.programs import chosen_programs, find, versions
+from ..worlds.abilities import require_families, require_not_lacking, require_world
+from ..worlds.choice import kind_of
+from ..worlds.kind import WorldKind
 from ..worlds.nodes.host import messages_of
-from ..worlds.provenance import KERNEL, provenance
+from ..worlds.provenance import Provenance
 
 
 @dataclass(frozen=True)
@@ -35,6 +33,7 @@ class Prepared:
     workload: Workload
     deployment: Deployment
     faults: tuple[Fault, ...]
+    kind: WorldKind
 
 
 def prepare(test: Test, faults: tuple[Fault, ...] | None, *, pcap: bool, keep_data: bool) -> Prepared:
@@ -43,23 +42,20 @@ def prepare(test: Test, faults: tuple[Fault, ...] | None, *, pcap: bool, keep_da
     Raises UsageError if the test names what does not exist or cannot be done, ContractError if the system gives no
     nodes.
     """
-    if test.world not in (*WORLDS, RUNNING):
-        raise UsageError(f"no world named {test.world!r}: there are {', '.join(WORLDS)}")
     system, workload = resolve(test)
-    if keep_data and not (system.database or system.program):
-        raise UsageError(f"--keep-data is for servers that are programs: those of {test.system} have no directories")
-    if keep_data and test.remote is not None:
-        raise UsageError("--keep-data is for servers on this machine: leave it out")
+    kind = kind_of(system, test)
+    abilities = kind.abilities(test)
+    require_world(abilities, test, capture=pcap, keep_data=keep_data)
     deployment = deploy(system, test)
     if faults is None:
         test = scheduled(test, deployment)
         named = families(test, system, deployment)
     else:
         named = {fault.family for fault in faults}
-    refuse(test, named, pcap, system.database is not None)
+    require_families(abilities, test, named)
     if faults is None:
         faults = _plan(test, system, workload, deployment)
-    return Prepared(test, system, workload, deployment, faults)
+    return Prepared(test, system, workload, deployment, faults, kind)
 
 
 def resolve(test: Test) -> tuple[System, Workload]:
@@ -77,7 +73,7 @@ def resolve(test: Test) -> tuple[System, Workload]:
         catalogue.bug(tested, test.bug)
     for name, value in test.options:
         catalogue.option(tested, name, value)
-    return within(tested, test), chosen.of(test, tested.level(dict(test.options)))
+    return kind_of(tested, test).fit(tested, test), chosen.of(test, tested.level(dict(test.options)))
 
 
 def deploy(system: System, test: Test) -> Deployment:
@@ -119,15 +115,19 @@ def scheduled(test: Test, deployment: Deployment) -> Test:
 
 
 def families(test: Test, system: System, deployment: Deployment) -> Collection[str]:
-    """The families and patterns of the test's faults. Raises UsageError for what the system does not tolerate."""
-    if system.cluster is not None:
-        from ..worlds.running.plan import families_of  # seldom needed
+    """The families and patterns of the test's faults.
 
-        return families_of(test, system.cluster)
-    if test.schedule:
-        return {fault.family for fault in test.schedule}
+    Raises UsageError for what the system does not tolerate, and for what the test names and the world lacks.
+    """
+    kind = kind_of(system, test)
+    if kind.planner is not None:
+        return kind.planner.families(system, test)
     model = system.fault_model.among(deployment.groups)
-    return parse(test.faults, model, beyond_tolerance=test.beyond_tolerance)
+    chosen = {fault.family for fault in test.schedule}
+    names = chosen or parse(test.faults, model, beyond_tolerance=test.beyond_tolerance)
+    if chosen or test.faults != SWARM:
+        require_not_lacking(kind.abilities(test), names)
+    return names
 
 
 def plan_of(test: Test) -> tuple[Fault, ...]:
@@ -136,11 +136,15 @@ def plan_of(test: Test) -> tuple[Fault, ...]:
     return _plan(test, system, workload, deploy(system, test))
 
 
-def _plan(test: Test, system: System, workload: Workload, deployment: Deployment) -> tuple[Fault, ...]:
-    if system.cluster is not None:
-        from ..worlds.running import plan as running  # seldom needed
+def provenance_of(test: Test) -> Provenance:
+    """The code that a run of the test would depend on here and now. Raises as `resolve` does."""
+    system, _ = resolve(test)
+    return kind_of(system, test).provenance(system, test)
 
-        return test.schedule or running.plan(test, system.cluster)
+
+def _plan(test: Test, system: System, workload: Workload, deployment: Deployment) -> tuple[Fault, ...]:
+    if planner := kind_of(system, test).planner:
+        return test.schedule or planner.plan(system, test)
     faults = test.schedule or plan(
         test.faults,
         model=system.fault_model,
@@ -154,19 +158,3 @@ def _plan(test: Test, system: System, workload: Workload, deployment: Deployment
         return faults
     first = 1 + max((fault.unit for fault in faults), default=-1)
     return faults + upgrades(tuple(deployment.servers), workload.lasts(test), first, system.fault_model.tempo)
-
-
-def recorded_now(test: Test, system: System) -> Recorded:
-    """The `test.json` that this test would get if it ran now: the test, and the versions that it depends on."""
-    if system.program:
-        return Recorded(test=test, provenance=provenance(system.deploy.__module__, dict(test.binaries)))
-    if system.processes is not None:
-        return Recorded(test=test, provenance=provenance(system.deploy.__module__, {}, KERNEL))
-    programs = {} if system.database is None else programs_of(system.database)
-    if test.remote is not None:  # the programs are on the hosts, and the result has their versions
-        return Recorded(test=test, provenance=provenance(system.deploy.__module__, {}))
-    chosen, newer = chosen_programs(programs, dict(test.binaries), test.upgrade)
-    said = versions(programs, find(programs, chosen))
-    for name, version in versions({name: programs[name] for name in newer}, newer).items():
-        said[f"{name} after the upgrade"] = version
-    return Recorded(test=test, provenance=provenance(system.deploy.__module__, said))

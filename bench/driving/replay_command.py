@@ -15,7 +15,7 @@ from ..definition.catalogue import SYSTEMS, workload
 from ..definition.defaults import defaults_of
 from ..definition.hosts import PYTHON, Remote
 from ..definition.test import OPTIONS, Test
-from ..definition.world_names import RUNNING
+from ..worlds.choice import kind_of_test
 
 FIRST: Final = ("bug", "workload", "faults", "world", "seed")
 """The options that a reader looks for first in a command."""
@@ -28,19 +28,19 @@ def command(test: Test) -> str:
     """
     if test.system.startswith("__main__:") or test.trace or (test.schedule and not is_plan(test.faults)):
         return f"from splitbrain import *; run({test!r})"
-    if test.world == RUNNING:
-        return shlex.join(_on_cluster(test))
+    if implied := kind_of_test(test).implied:
+        return shlex.join(_on_cluster(test, implied))
     words = ["splitbrain", "run", test.system, *_options(test)]
     return shlex.join([*words, *(() if test.remote is None else _reached(test.remote))])
 
 
-def _on_cluster(test: Test) -> list[str]:
+def _on_cluster(test: Test, implied: tuple[str, ...]) -> list[str]:
     """The command for a cluster that already runs, without the options that the cluster decides."""
     probe = test.probe
     if probe is None:
-        return ["splitbrain", "run", test.system, *_options(test, without=("world", "servers"))]
+        return ["splitbrain", "run", test.system, *_options(test, without=implied)]
     return [
-        *("splitbrain", "probe", test.system, *_options(test, without=("world", "servers", "faults"))),
+        *("splitbrain", "probe", test.system, *_options(test, without=(*implied, "faults"))),
         *("--before", duration(probe.before), "--after", duration(probe.after)),
         *(("--undo", probe.undo) if probe.undo else ()),
         *("--", *probe.command),
@@ -48,7 +48,7 @@ def _on_cluster(test: Test) -> list[str]:
 
 
 def _options(test: Test, without: tuple[str, ...] = ()) -> list[str]:
-    words, defaults = [], {} if test.world == RUNNING else _defaults(test)
+    words, defaults = [], {} if without else _defaults(test)
     for name in dict.fromkeys((*FIRST, *OPTIONS)):
         option, value = OPTIONS[name], getattr(test, name)
         is_chosen = value not in (None, defaults.get(name, option.usual))
@@ -90,7 +90,7 @@ def again(test: Test, unseeded: Sequence[str] = (), equal: bool | None = None) -
     The command line fixes Python's hashes. A run from Python may have had others, and with them another order of sets,
     on which no bundled system depends. `unseeded` names libraries whose random numbers the seed does not control.
     """
-    if test.world != "simulated":
+    if not kind_of_test(test).repeatable:
         return "runs the same test again"
     if unseeded:
         return f"replays it, except for random numbers that native code draws (in {', '.join(unseeded)})"
@@ -112,7 +112,7 @@ def facts(test: Test) -> tuple[tuple[str, str], ...]:
         ""
         if test.network == "loopback"
         else f" with {test.network}"
-        if test.world == "remote"
+        if test.remote is not None
         else f" in {test.network}"
     )
     network += "" if test.remote is None else f", {counted(len(test.remote.hosts), 'host')}"

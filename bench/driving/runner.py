@@ -69,6 +69,7 @@ from ..worlds.actions import (
     Undo,
     Undone,
 )
+from ..worlds.choice import kind_of
 from .liveness import Probes
 
 T = TypeVar("T")
@@ -153,7 +154,7 @@ class Runner:
         self._due = [(fault.begins, fault.unit, fault) for fault in plan]
         heapq.heapify(self._due)
         self._armed: dict[int, Fault] = {}
-        drawn_for_real_time = test.world != "simulated" and not test.schedule
+        drawn_for_real_time = not kind_of(system, test).repeatable and not test.schedule
         respites = drawn_for_real_time and not system.fault_model.interval
         self._respite = FaultPacer(workload.lasts(test), workload.pace(test)) if respites else None
         self._waited = 0

@@ -14,6 +14,7 @@ from ..definition.generators import Context, Request
 from ..definition.test import Test
 from ..definition.workload import Calls
 from ..driving.preparation import deploy, resolve
+from ..worlds.choice import kind_of
 
 LINEARIZABLE: Final = "linearizable"
 INVARIANTS: Final = "invariants"
@@ -55,7 +56,7 @@ class Problem:
         self.test, self.goals, self.kinds = test, goals, kinds
         self.system, workload = resolve(test)
         self.deployment = deploy(self.system, test)
-        if self.system.database or self.system.program or self.deployment.platform:
+        if kind_of(self.system, test).inspect is None or self.deployment.platform:
             raise UsageError(
                 f"{test.system} does not run as splitbrain.Node objects here, so its state cannot be copied: "
                 "test it with `splitbrain run` or `splitbrain campaign`"

@@ -30,7 +30,6 @@ from ...reports.words import TimeFormat, plain, show
 from ...support.units import MILLISECOND, SECOND
 from ..driving.preparation import Prepared
 from ..judging.live_check import Watch
-from ..worlds.simulated.world import Simulation
 from .rerun import observed
 from .trials import Trials
 
@@ -88,7 +87,8 @@ class Inquiry:
             world, summary = observed(prepared, watch, self._wait, self._window(suspects))
         except OutOfTimeError:
             return Story(sentences=(), note="There was no time left to find out how it came about.")
-        self.equal = world.record().trace.hash == self._record.event_log
+        seen = world.record()
+        self.equal = seen.trace.hash == self._record.event_log
         if not self.equal:
             return Story(
                 sentences=(),
@@ -101,17 +101,17 @@ class Inquiry:
         keys = (show(each.input if each.key is None else each.key) for each in evidence)
         named = (word for verdict in self._verdicts for word in re.findall(r'"\w+"', verdict.reason.partition(";")[0]))
         narrator = Narrator(trace, " ".join((*keys, *named, *(what for _, _, what in islice(self._seen(), 1)))))
-        found = self._told(narrator, Fates(trace, summary.units, world.effects, TimeFormat()))
+        found = self._told(narrator, Fates(trace, summary.units, seen.effects, TimeFormat()))
         if not found.sentences:
             return None
         found = self._with_repeat(found, trace)
         if minimal:
-            causes = self._in_time(world.effects, evidence)
+            causes = self._in_time(seen.effects, evidence)
             found = replace(found, needs=tuple(each.unit for each in causes), note=_all_needed(causes))
         is_steered = prepared.test.trace or prepared.workload.script
         if tried and not is_steered and (self._verdicts or self._record.findings or self._record.crashes):
-            found = self._confirmed(found, world, minimal)
-        needed = [each for each in world.effects if each.unit in found.needs]
+            found = self._confirmed(found, seen.effects, minimal)
+        needed = [each for each in seen.effects if each.unit in found.needs]
         return detailed(found, narrator, self._history, evidence, needed, self._end)
 
     def _window(self, suspects: Sequence[Evidence]) -> tuple[float, float]:
@@ -203,9 +203,9 @@ class Inquiry:
 
     # Which faults matter
 
-    def _confirmed(self, story: Story, world: Simulation, minimal: bool) -> Story:
+    def _confirmed(self, story: Story, injected: Sequence[Effect], minimal: bool) -> Story:
         """Leave out what is aside and speaks of faults that do not matter; say which do, and since when it was lost."""
-        found, effects = story.sentences, {effect.unit: effect for effect in world.effects}
+        found, effects = story.sentences, {effect.unit: effect for effect in injected}
         named = [] if minimal else sorted({fault for each in found for fault in each.faults})
         told = (found[0].time, found[-1].time)
         trials = Trials(

@@ -1,7 +1,7 @@
 """Repeats a simulated run, with all steps recorded or with other faults and delays, to find the cause of a failure."""
 
 from collections.abc import Callable, Sequence
-from contextlib import closing
+from contextlib import AbstractContextManager, closing
 from dataclasses import dataclass
 from math import inf
 
@@ -12,8 +12,9 @@ from ..driving.driver import Record, drive
 from ..driving.preparation import Prepared
 from ..driving.runner import Runner, Summary
 from ..judging.live_check import Watch
+from ..worlds.kind import Setting
 from ..worlds.loops import own_loop
-from ..worlds.simulated.world import Simulation
+from ..worlds.world import InspectedWorld
 
 
 @dataclass(frozen=True)
@@ -26,7 +27,7 @@ class Noise:
 
 def observed(
     prepared: Prepared, watch: Watch | None, waited: Callable[[], None], window: tuple[float, float] = (0, inf)
-) -> tuple[Simulation, Summary]:
+) -> tuple[InspectedWorld, Summary]:
     """Repeat the very same run, with every step recorded. `waited` is called now and then, and may raise to end it.
 
     State changes are recorded only within the `window` of time (nanoseconds).
@@ -34,7 +35,7 @@ def observed(
     with closing(Record(None, watch)) as events, own_loop(), _world(prepared, observed=True) as world:
         world.observe_states(*window)
         runner = Runner(prepared.test, prepared.system, prepared.workload, prepared.faults, events)
-        if drive(runner, world, watch, lambda _: waited(), prepared.test).interrupted:
+        if drive(runner, world, watch, lambda _: waited(), prepared).interrupted:
             raise KeyboardInterrupt  # which alone ends a simulation early
         return world, runner.summary
 
@@ -61,16 +62,7 @@ def varied(
         return events.events, runner.summary
 
 
-def _world(prepared: Prepared, *, observed: bool) -> Simulation:
-    test, system = prepared.test, prepared.system
-    return Simulation(
-        prepared.deployment,
-        test.clients,
-        test.seed,
-        model=system.fault_model,
-        monitors=system.monitors,
-        trace=observed,
-        beyond_tolerance=test.beyond_tolerance,
-        observed=observed,
-        moves=test.trace,
-    )
+def _world(prepared: Prepared, *, observed: bool) -> AbstractContextManager[InspectedWorld]:
+    inspect = prepared.kind.inspect
+    assert inspect is not None
+    return inspect(Setting(prepared.test, prepared.system, prepared.deployment, trace=observed, observed=observed))

@@ -20,6 +20,7 @@ from ..driving.preparation import plan_of
 from ..run import Recording, RunResult, run
 from ..shrinking.emit import subject
 from ..shrinking.search import shrink
+from ..worlds.choice import kind_of_test
 
 if TYPE_CHECKING:
     pass
@@ -70,7 +71,7 @@ def _message(result: RunResult, runs: Path) -> str:
     """What a developer needs: the evidence, in the smallest case at hand, and how to go on from there."""
     if result.test.requests and _hypothesis():
         return "\n".join(_shown(result))
-    repeats = result.test.world == "simulated" and result.found_by and not _hypothesis()
+    repeats = kind_of_test(result.test).repeatable and result.found_by and not _hypothesis()
     small = _kept(_smaller(result), runs) if repeats else None
     if small is None:
         return "\n".join([*_shown(result), "", f"This {result.record.again}:", f"  {result.record.command}"])

@@ -1,69 +1,51 @@
-"""Chooses the world for a test."""
+"""Chooses the kind of world for a test."""
 
-from collections.abc import Callable
-from contextlib import AbstractContextManager
-from pathlib import Path
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Final
 
-from ...systems.system import Deployment, System
+from ...errors import SplitbrainError, UsageError
+from ...support.loading import resolve
+from ...systems.system import System
+from ..definition import catalogue
 from ..definition.test import Test
-from .world import World
+from ..definition.world_names import RUNNING, WORLDS
+from .kind import WorldKind
+
+KINDS: Final[Mapping[str, str]] = {
+    "simulated": "splitbrain.bench.worlds.simulated.kind:KIND",
+    "local": "splitbrain.bench.worlds.local.kind:KIND",
+    "databases": "splitbrain.bench.worlds.databases.kind:KIND",
+    "maelstrom": "splitbrain.bench.worlds.maelstrom.kind:KIND",
+    "running": "splitbrain.bench.worlds.running.kind:KIND",
+}
 
 
-def world_of(
-    test: Test,
-    system: System,
-    deployment: Deployment,
-    logs: Path | None,
-    capture: Path | None = None,
-    *,
-    trace: bool = False,
-    data: Path | None = None,
-    say: Callable[[str], None] = lambda _: None,
-) -> AbstractContextManager[World]:
-    """The world of a test. With `logs`, a directory, what happens is kept, and servers log there. `capture` is the
-    file that packets are written to. `trace` has a simulation remember its messages. What programs have in their
-    directories in the end is copied to `data`, and `say` is told what their start waits for."""
-    # Each world is imported when it is chosen: all but the simulated one need Linux.
-    if system.cluster is not None:
-        from .running.world import RunningWorld
+def kind_of(system: System | None, test: Test) -> WorldKind:
+    """The kind of world in which the system runs, whether it is fitted or not. Without it, `test.world` decides.
 
-        return RunningWorld(test, system, logs, say)
-    if system.database is not None and test.remote is not None:
-        from .databases.on_hosts import RemoteDatabaseWorld
+    Raises UsageError if the test names no world. The kind's `fit` refuses a system and a world that do not match.
+    """
+    if test.world not in (*WORLDS, RUNNING):
+        raise UsageError(f"no world named {test.world!r}: there are {', '.join(WORLDS)}")
+    simulated = test.world == "simulated"
+    servers = system if system is None or simulated else system.processes or system
+    if test.world == RUNNING or test.probe is not None or (system and system.cluster):
+        name = "running"
+    elif servers and (servers.database is not None or test.workload in servers.adapters):
+        name = "databases"
+    elif servers and servers.program:
+        name = "maelstrom"
+    else:
+        name = "simulated" if simulated else "local"
+    kind: WorldKind = resolve(KINDS[name])
+    return kind
 
-        return RemoteDatabaseWorld(test, deployment, system, logs, say)
-    if system.database is not None:
-        from .databases.world import ExternalWorld
 
-        return ExternalWorld(test, deployment, system, logs, capture, data, say)
-    if system.program:
-        from .maelstrom.world import MaelstromWorld
-
-        return MaelstromWorld(test, deployment, system.program, system.fault_model, logs, data)
-    if test.world == "simulated":
-        from .simulated.world import Simulation
-
-        return Simulation(
-            deployment,
-            test.clients,
-            test.seed,
-            model=system.fault_model,
-            monitors=system.monitors,
-            trace=trace,
-            moves=test.trace,
-            beyond_tolerance=test.beyond_tolerance,
-        )
-    from .local.world import LocalWorld
-
-    if test.remote is None:
-        return LocalWorld(test, deployment, system.fault_model, logs, capture)
-    from .local.on_hosts import Hosts  # paramiko is an extra
-
-    remote = test.remote
-    return LocalWorld(
-        test,
-        deployment,
-        system.fault_model,
-        logs,
-        machines=lambda servers, _: Hosts(remote, system, servers, test.network, logs),
-    )
+def kind_of_test(test: Test) -> WorldKind:
+    """The kind of world for a test, also for a stored one whose system is not there any more."""
+    system = None
+    if test.world != RUNNING:  # the file of a cluster need not be read for this
+        with suppress(SplitbrainError):
+            system = catalogue.system(test.system)
+    return kind_of(system, test)

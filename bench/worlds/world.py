@@ -1,4 +1,4 @@
-"""The contract of a world: what is known of it before it starts, how it is driven, and what it has seen in the end."""
+"""The contract of a world: how it is driven, and what it has seen in the end."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Protocol
@@ -9,6 +9,7 @@ from ...histories.operation import Value
 from ...nemesis.fault import Effect
 from ...reports.record import Finding, Grade
 from ...reports.server_record import ServerRecord
+from ...reports.story.steps import Step
 from .actions import Action, Report
 
 
@@ -71,4 +72,18 @@ class World(Protocol):
         """What is wrong now that nothing is asked any more. The servers are still up."""
 
     def record(self) -> WorldRecord:
-        """What the world has seen. Called once, after leaving."""
+        """What the world has seen. Called after leaving."""
+
+
+class InspectedWorld(World, Protocol):
+    """A repeatable world in which the bench sees each handler of each node."""
+
+    @property
+    def steps(self) -> tuple[Step, ...]:
+        """The events in order; with what handlers did, if the world is observed."""
+
+    def observe_states(self, since: float, until: float) -> None:
+        """Limit the time (nanoseconds) in which an observed world records state changes."""
+
+    def redraw(self, seed: int) -> None:
+        """Have chance decide anew from now on: how long messages and syncs take, and what nodes draw."""

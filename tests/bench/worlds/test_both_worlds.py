@@ -9,7 +9,8 @@ from notebooks import Driver, deploy, example, system
 from splitbrain.bench.definition.network_names import NETWORKS
 from splitbrain.bench.definition.world_names import WORLDS
 from splitbrain.bench.worlds.actions import Discard, Undo
-from splitbrain.bench.worlds.choice import world_of
+from splitbrain.bench.worlds.choice import kind_of
+from splitbrain.bench.worlds.kind import Setting
 from splitbrain.bench.worlds.machine.networks.network import missing
 from splitbrain.nemesis.fault import Moment, Trigger
 from splitbrain.support.units import MILLISECOND
@@ -29,7 +30,8 @@ def shared(request: pytest.FixtureRequest) -> Iterator[Driver]:
         if reason := sshd.missing():
             pytest.skip(f"no hosts to reach over SSH: {reason}")
         changes["remote"] = sshd.reached(request.getfixturevalue("hosts"))
-    with world_of(example(**changes), system, deploy(2, None), None) as world:
+    test = example(**changes)
+    with kind_of(system, test).open(Setting(test, system, deploy(2, None))) as world:
         yield Driver(world)
 
 

@@ -17,7 +17,8 @@ from notebooks import Driver, deploy, example, system
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import Progress, run
 from splitbrain.bench.worlds.actions import Lost, Undo
-from splitbrain.bench.worlds.choice import world_of
+from splitbrain.bench.worlds.kind import Setting
+from splitbrain.bench.worlds.local.kind import KIND
 from splitbrain.bench.worlds.local.on_hosts import Hosts
 from splitbrain.bench.worlds.local.world import LocalWorld
 from splitbrain.bench.worlds.ssh import agent_connection
@@ -118,11 +119,11 @@ def test_clocks_of_hosts_have_the_origin_of_the_run_in_common(made: sshd.Hosts) 
 def test_a_world_leaves_no_process_directory_thread_or_descriptor_behind(made: sshd.Hosts, tmp_path: Path) -> None:
     test = example(world="remote", network="nftables", remote=sshd.reached(made, 2))
     directories, threads = left(), threading.active_count()
-    with world_of(test, system, deploy(2, None), None):
+    with KIND.open(Setting(test, system, deploy(2, None))):
         pass  # so that whatever is opened once has been
     descriptors = sorted(os.listdir("/proc/self/fd"))
     for _ in range(CYCLES):
-        with world_of(test, system, deploy(2, None), tmp_path) as world:
+        with KIND.open(Setting(test, system, deploy(2, None), tmp_path)) as world:
             driver = Driver(world)
             assert driver.told("look", "s2") == "0:"
             driver.begin("partition", "s1", shape="isolate")
@@ -136,7 +137,7 @@ def test_a_world_leaves_no_process_directory_thread_or_descriptor_behind(made: s
 @pytest.mark.slow
 def test_a_server_that_ends_by_itself_ends_the_run(made: sshd.Hosts, tmp_path: Path) -> None:
     test = example(world="remote", remote=sshd.reached(made, 2))
-    with world_of(test, system, deploy(2, None), tmp_path) as world:
+    with KIND.open(Setting(test, system, deploy(2, None), tmp_path)) as world:
         driver = Driver(world)
         assert driver.told("look", "s2") == "0:"
         (victim,) = (pid for pid in made.hosts[1].processes() if b"host" in Path(f"/proc/{pid}/cmdline").read_bytes())
@@ -148,7 +149,7 @@ def test_a_server_that_ends_by_itself_ends_the_run(made: sshd.Hosts, tmp_path: P
 
 def test_more_servers_than_hosts_share_them(made: sshd.Hosts) -> None:
     test = example(world="remote", remote=sshd.reached(made, 1))
-    with world_of(test, system, deploy(2, None), None) as world:
+    with KIND.open(Setting(test, system, deploy(2, None))) as world:
         driver = Driver(world)
         assert (driver.notes("s1"), driver.notes("s2")) == ((0, ""), (0, ""))
         assert driver.told("pass", "s1", "s2") == "passed by s1"
@@ -169,7 +170,7 @@ def test_a_host_that_cannot_be_used_is_an_error_of_one_line(
 ) -> None:
     test = example(world="remote", remote=sshd.reached(made, 1, **changes))
     with pytest.raises(UsageError, match=reason) as raised:
-        world_of(test, system, deploy(2, None), None)
+        KIND.open(Setting(test, system, deploy(2, None)))
     assert "\n" not in str(raised.value)
 
 
@@ -180,9 +181,9 @@ def test_a_key_that_is_another_ones_is_refused_unless_nobody_looks(made: sshd.Ho
     wrong.write_text(f"{one} {keys[other]}\n")
     test = example(world="remote", remote=sshd.reached(made, 1, known_hosts=str(wrong)))
     with pytest.raises(UsageError, match=f"{one}: its key is not the one in {wrong}"):
-        world_of(test, system, deploy(2, None), None)
+        KIND.open(Setting(test, system, deploy(2, None)))
     test = example(world="remote", remote=sshd.reached(made, 1, known_hosts=str(wrong), check=False))
-    with world_of(test, system, deploy(2, None), None) as world:
+    with KIND.open(Setting(test, system, deploy(2, None))) as world:
         assert Driver(world).told("look", "s2") == "0:"
 
 
@@ -192,7 +193,7 @@ def test_a_python_without_what_servers_need_says_what_to_install(made: sshd.Host
     bare.chmod(0o755)
     test = example(world="remote", remote=sshd.reached(made, 1, python=str(bare)))
     with pytest.raises(UsageError, match=r"has no msgspec: run there: .* -m pip install msgspec"):
-        world_of(test, system, deploy(2, None), None)
+        KIND.open(Setting(test, system, deploy(2, None)))
 
 
 def test_a_host_that_prints_something_before_the_agent_does_is_told_so(made: sshd.Hosts, tmp_path: Path) -> None:
@@ -201,7 +202,7 @@ def test_a_host_that_prints_something_before_the_agent_does_is_told_so(made: ssh
     chatty.chmod(0o755)
     test = example(world="remote", remote=sshd.reached(made, 1, python=str(chatty)))
     with pytest.raises(UsageError, match=r"says what no agent says: .*: the user's start-up files must print nothing"):
-        world_of(test, system, deploy(2, None), None)
+        KIND.open(Setting(test, system, deploy(2, None)))
 
 
 def test_a_host_that_is_dead_at_the_start_is_an_error_and_the_others_are_left_alone(made: sshd.Hosts) -> None:
@@ -209,13 +210,13 @@ def test_a_host_that_is_dead_at_the_start_is_an_error_and_the_others_are_left_al
     dead = f"{made.hosts[0].host}:2"
     test = example(world="remote", remote=replace(remote, hosts=(remote.hosts[0], dead)))
     with pytest.raises(UsageError, match=f"{dead}: cannot be reached: Connection refused"):
-        world_of(test, system, deploy(2, None), None)
+        KIND.open(Setting(test, system, deploy(2, None)))
 
 
 def test_several_servers_on_a_host_cannot_be_cut_off_by_its_firewall(made: sshd.Hosts) -> None:
     test = example(world="remote", network="nftables", remote=sshd.reached(made, 1))
     with pytest.raises(UsageError, match="it has several servers: leave out --network nftables"):
-        world_of(test, system, deploy(2, None), None)
+        KIND.open(Setting(test, system, deploy(2, None)))
 
 
 @pytest.fixture
@@ -235,7 +236,7 @@ def test_a_host_that_dies_takes_its_server_with_it_and_the_run_goes_on(
 ) -> None:
     monkeypatch.setattr(agent_connection, "BEAT", 0.1)
     test = example(world="remote", remote=sshd.reached(dying))
-    with world_of(test, system, deploy(2, None), None) as world:
+    with KIND.open(Setting(test, system, deploy(2, None))) as world:
         assert isinstance(world, LocalWorld)
         assert isinstance(world._machines, Hosts)
         driver = Driver(world)

@@ -1,0 +1,90 @@
+"""The abilities of a world, and the refusal of tests that ask for more."""
+
+import sys
+from collections.abc import Collection, Mapping
+
+from msgspec import Struct
+
+from ...errors import UsageError
+from ...nemesis.family import DISKS, PACKETS, PROCESSES, Family
+from ..definition.network_names import CAPTURING, CARRIED, NETWORKS
+from ..definition.test import Test
+
+
+class Abilities(Struct, frozen=True, kw_only=True):
+    """What a world can do for one test."""
+
+    name: str
+    """How a refusal names the world, as in "the simulated world"."""
+    networks: Collection[str] = ("loopback",)
+    """The values of `--network` that it takes."""
+    carried: Collection[Family] = ()
+    """The families that the test's network carries out, packet by packet."""
+    needs_linux: bool = False
+    local: bool = False
+    """Whether the servers are processes of this machine."""
+    database: bool = False
+    """Whether the servers are the programs of a database."""
+    directories: bool = False
+    """Whether each server has a real directory."""
+    lacks: Mapping[str, str] = {}
+    """Further families and patterns that it cannot inject, each with the reason and what to do."""
+
+
+def of_processes(test: Test) -> Abilities:
+    """The abilities of a world whose servers are processes, on this machine or on hosts."""
+    if test.world == "remote":
+        return Abilities(name="the remote world", networks=("loopback", "nftables"), needs_linux=True)
+    carried = CARRIED.get(test.network, ())
+    return Abilities(name=f"--network {test.network}", networks=NETWORKS, carried=carried, needs_linux=True, local=True)
+
+
+def require_world(able: Abilities, test: Test, *, capture: bool, keep_data: bool) -> None:
+    """Raises UsageError unless the world can run here, in the test's network, and keep what is asked for."""
+    if keep_data and not able.directories:
+        raise UsageError(f"--keep-data is for servers that are programs: those of {test.system} have no directories")
+    if keep_data and test.remote is not None:
+        raise UsageError("--keep-data is for servers on this machine: leave it out")
+    if able.needs_linux and not sys.platform.startswith("linux"):
+        raise UsageError(
+            f"--world {test.world} starts processes, which needs Linux, and this is {sys.platform}: "
+            "bundled systems run in --world simulated"
+        )
+    if (test.world == "remote") != (test.remote is not None):
+        raise UsageError("hosts (--host, --hosts) and --world remote need each other")
+    if test.network not in NETWORKS:
+        raise UsageError(f"no network named {test.network!r}: there are {', '.join(NETWORKS)}")
+    if test.network not in able.networks:
+        raise UsageError(f"--network {test.network} is for --world local: the {test.world} world has its own")
+    if test.upgrade and not (able.database and able.local):
+        raise UsageError("--upgrade is for databases that the bench starts on this machine: leave it out")
+    if capture and not (able.local and test.network in CAPTURING):
+        raise UsageError(f"--pcap: {able.name} has no packets: use --world local --network {' or '.join(CAPTURING)}")
+
+
+def require_families(able: Abilities, test: Test, families: Collection[str]) -> None:
+    """Raises UsageError unless the world has the packets, processes and programs that these families act on."""
+    packets = [family for family in PACKETS if family in families and family not in able.carried]
+    if packets:
+        networks = " or ".join(name for name in NETWORKS if CARRIED[name].issuperset(packets))
+        raise UsageError(f"faults: {able.name} cannot do {', '.join(packets)}: use --world local --network {networks}")
+    processes = [family for family in PROCESSES if family in families]
+    if processes and not able.local:
+        raise UsageError(f"faults: {able.name} has no processes here: use --world local for {', '.join(processes)}")
+    if able.database and "links.hold" in families and "links.hold" not in able.carried:
+        raise UsageError(
+            f"faults: {able.name} cannot hold data: use --world local with --network namespaces or proxies"
+        )
+    if "upgrade" in families and not test.upgrade:
+        raise UsageError("faults: upgrade needs two versions: give --upgrade OLD:NEW")
+    disks = [family for family in (*DISKS, "power") if family in families]
+    if disks and not able.database:
+        raise UsageError(f"faults: {', '.join(disks)} is for databases: use families of disk.* here")
+
+
+def require_not_lacking(able: Abilities, names: Collection[str]) -> None:
+    """Raises UsageError if the world lacks one of these families or patterns. Names all that have the same reason."""
+    lacking = [name for name in able.lacks if name in names]
+    if lacking:
+        reason = able.lacks[lacking[0]]
+        raise UsageError(f"faults: {', '.join(name for name in lacking if able.lacks[name] == reason)}: {reason}")

@@ -1,0 +1,63 @@
+"""The kind of a world: all that is known of it before it starts, and how it is opened."""
+
+from collections.abc import Callable, Collection
+from contextlib import AbstractContextManager
+from dataclasses import dataclass
+from pathlib import Path
+
+from ...nemesis.fault import Fault
+from ...systems.system import Deployment, System
+from ..definition.test import Test
+from .abilities import Abilities
+from .provenance import Provenance
+from .world import InspectedWorld, World
+
+
+@dataclass(frozen=True)
+class Setting:
+    """All that any world is opened with."""
+
+    test: Test
+    system: System
+    """As `WorldKind.fit` gave it."""
+    deployment: Deployment
+    logs: Path | None = None
+    """A directory that exists, in which servers log. Without it their logs are not kept."""
+    capture: Path | None = None
+    """The file that packets are written to."""
+    data: Path | None = None
+    """The directories of programs are copied here in the end."""
+    trace: bool = False
+    """Whether the events of the trace are kept."""
+    observed: bool = False
+    """Whether an inspected world records what each handler did, which takes several times as long."""
+    say: Callable[[str], None] = lambda _: None
+    """Is told what the start waits for."""
+
+
+@dataclass(frozen=True)
+class Planner:
+    """Plans the faults of a world in place of the nemesis. They begin in their order, and outlast the run."""
+
+    families: Callable[[System, Test], Collection[str]]
+    """The families of the test's faults. Raises UsageError for those that cannot be injected."""
+    plan: Callable[[System, Test], tuple[Fault, ...]]
+
+
+@dataclass(frozen=True, kw_only=True)
+class WorldKind:
+    """What is known of a world before it starts. Each world has one, as `KIND` in a `kind.py` that loads everywhere."""
+
+    fit: Callable[[System, Test], System]
+    """The system as it runs here. Raises UsageError for options that make no sense here."""
+    abilities: Callable[[Test], Abilities]
+    provenance: Callable[[System, Test], Provenance]
+    """The code that a run of the fitted system would depend on now."""
+    open: Callable[[Setting], AbstractContextManager[World]]
+    repeatable: bool = False
+    """Whether time is virtual, and equal tests give equal runs. Only then are runs repeated and shrunk."""
+    inspect: Callable[[Setting], AbstractContextManager[InspectedWorld]] | None = None
+    """Opens a world whose nodes are objects of this process: monitors watch them, and their steps can be recorded."""
+    planner: Planner | None = None
+    implied: tuple[str, ...] = ()
+    """The options of a test that the system's name decides here, and that a command must leave out."""

@@ -1,0 +1,52 @@
+"""The kind of the world of a cluster that already runs."""
+
+import sys
+from contextlib import AbstractContextManager
+from dataclasses import replace
+from typing import Final
+
+from ....errors import UsageError
+from ....systems.cluster import RunningCluster
+from ....systems.system import System
+from ...definition.test import Test
+from ...definition.world_names import RUNNING
+from ..abilities import Abilities
+from ..kind import Planner, Setting, WorldKind
+from ..provenance import provenance
+from ..world import World
+from .plan import families_of, plan
+
+
+def _fit(system: System, test: Test) -> System:
+    """Liveness is not judged in a probe, because its command may never be undone."""
+    _cluster(system)
+    if sys.platform == "win32":
+        raise UsageError("the commands for a running cluster need a POSIX shell: on Windows use WSL")
+    if (test.world, test.servers, test.remote, test.binaries) != (RUNNING, system.servers, None, ()):
+        raise UsageError(f"{system.name} already runs: leave out --world, --servers, --hosts and --binary")
+    return replace(system, fault_model=replace(system.fault_model, liveness=None)) if test.probe else system
+
+
+def _cluster(system: System) -> RunningCluster:
+    if system.cluster is None:
+        raise UsageError(f"{system.name} is not a cluster that already runs: give its URL or its file")
+    return system.cluster
+
+
+def _open(setting: Setting) -> AbstractContextManager[World]:
+    from .world import RunningWorld  # It needs POSIX.
+
+    return RunningWorld(setting.test, setting.system, setting.logs, setting.say)
+
+
+KIND: Final = WorldKind(
+    fit=_fit,
+    abilities=lambda test: Abilities(name="the running world"),
+    provenance=lambda system, test: provenance(system.deploy.__module__, {}),
+    open=_open,
+    planner=Planner(
+        families=lambda system, test: families_of(test, _cluster(system)),
+        plan=lambda system, test: plan(test, _cluster(system)),
+    ),
+    implied=("world", "servers"),
+)

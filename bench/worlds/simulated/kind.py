@@ -1,0 +1,39 @@
+"""The kind of the simulated world: nodes and asyncio services in this process, in virtual time."""
+
+from typing import Final
+
+from ....systems.system import System
+from ...definition.test import Test
+from ..abilities import Abilities
+from ..kind import Setting, WorldKind
+from ..provenance import KERNEL, Provenance, provenance
+from .world import Simulation
+
+
+def _provenance(system: System, test: Test) -> Provenance:
+    return provenance(system.deploy.__module__, {}, 0 if system.processes is None else KERNEL)
+
+
+def _open(setting: Setting) -> Simulation:
+    test, system = setting.test, setting.system
+    return Simulation(
+        setting.deployment,
+        test.clients,
+        test.seed,
+        model=system.fault_model,
+        monitors=system.monitors,
+        trace=setting.trace,
+        beyond_tolerance=test.beyond_tolerance,
+        observed=setting.observed,
+        moves=test.trace,
+    )
+
+
+KIND: Final = WorldKind(
+    fit=lambda system, test: system,
+    abilities=lambda test: Abilities(name="the simulated world"),
+    provenance=_provenance,
+    open=_open,
+    repeatable=True,
+    inspect=_open,
+)
