@@ -1,6 +1,7 @@
 """Histories in archives, zip or tar: their paths go on inside, as in `store.zip/etcd/latest/history.edn`."""
 
 import os
+import re
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from typing import IO, TYPE_CHECKING, Final
@@ -8,7 +9,7 @@ from typing import IO, TYPE_CHECKING, Final
 from ..errors import HistoryError
 
 if TYPE_CHECKING:
-    from tarfile import TarFile
+    from tarfile import TarFile, TarInfo
     from zipfile import ZipFile
 
 _ZIP: Final = (b"PK\x03\x04", b"PK\x05\x06")
@@ -16,9 +17,28 @@ _PACKED: Final = (b"\x1f\x8b", b"BZh", b"\xfd7zXZ\0")
 _USTAR: Final = slice(257, 262)
 """Where a tar says that it is one."""
 
+_SHEETS: Final = rb"xl/workbook\.(?:xml|bin)|mimetypeapplication/vnd\.oasis\.opendocument\.spread|Index/Document\.iwa"
+_WORKBOOKS: Final = frozenset(("xl/workbook.xml", "xl/workbook.bin", "META-INF/manifest.xml", "Index/Document.iwa"))
+"""How a workbook shows in the bytes of a zip archive, and in the names of its files."""
+
+_RATIO, _ANY = 500, 64 << 20
+"""A file may unpack to 500 times its size, or to 64 MiB. Real histories are packed to a tenth or a fiftieth."""
+
+
+def require_ratio(size: int, packed: int) -> None:
+    """Raises `HistoryError` if this many bytes are too many to come from so few packed ones."""
+    if size > max(_ANY, _RATIO * packed):
+        raise HistoryError(f"unpacks to more than {_RATIO} times its size: if it is a history, unpack it first")
+
+
+def is_workbook(data: bytes) -> bool:
+    """Whether the bytes are those of a spreadsheet of Excel, LibreOffice or Numbers. Most are zip archives."""
+    is_zip = data.startswith(_ZIP) and re.search(_SHEETS, data) is not None
+    return is_zip or data.startswith(b"\xd0\xcf\x11\xe0")
+
 
 def members(path: str) -> Sequence[str] | None:
-    """The paths of the files in the archive, sorted; None if the file is no archive.
+    """The paths of the files in the archive, sorted; None if the file is no archive, or a workbook.
 
     Raises `HistoryError` if it is damaged.
     """
@@ -30,7 +50,9 @@ def members(path: str) -> Sequence[str] | None:
         if isinstance(archive, ZipFile):
             names = [name for name in archive.namelist() if not name.endswith("/")]
         else:
-            names = [member.name for member in archive if member.isfile()]
+            names = [member.name for member in _checked(archive, path) if member.isfile()]
+    if not _WORKBOOKS.isdisjoint(names):
+        return None
     return sorted(os.path.join(path, os.path.normpath(name)) for name in names)
 
 
@@ -58,9 +80,19 @@ def opened(path: str | os.PathLike[str]) -> Iterator[IO[bytes] | None]:
             names = {os.path.normpath(name): name for name in found.namelist()}
             file = found.open(names[inside]) if inside in names else None
         else:
-            member = next((each for each in found if os.path.normpath(each.name) == inside), None)
+            member = next((each for each in _checked(found, archive) if os.path.normpath(each.name) == inside), None)
             file = None if member is None else found.extractfile(member)
         yield file
+
+
+def _checked(archive: "TarFile", path: str) -> "Iterator[TarInfo]":
+    """The members of a tar. One that unpacks to too much is refused, because to pass it over is to unpack it."""
+    for member in archive:
+        try:
+            require_ratio(member.size, os.path.getsize(path))
+        except HistoryError as error:
+            raise HistoryError(error.reason, os.path.join(path, member.name)) from None
+        yield member
 
 
 def _is_archive(path: str) -> bool:

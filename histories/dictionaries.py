@@ -11,7 +11,7 @@ from typing import Any, TypeGuard
 
 from ..errors import HistoryError
 from .history import History
-from .reading import Spelled, parse
+from .reading import Spelled, parse, require_effect
 from .store import read
 
 NAME = "the records"
@@ -20,7 +20,10 @@ NAME = "the records"
 def from_records(records: Iterable[object], fields: Spelled = "", answers: Spelled = "") -> History:
     """The history in these records, which mean what they would mean in a file; the options are those of `load`."""
     lines = [json.dumps(_as_dictionary(each), default=_as_json) for each in records]
-    return read(NAME, "\n".join(lines).encode(), None, parse(fields, answers)) if lines else History()
+    options = parse(fields, answers)
+    history = read(NAME, "\n".join(lines).encode(), None, options) if lines else History()
+    require_effect(history.reading.unused if history.reading else (), options)
+    return history
 
 
 def are_records(given: object) -> TypeGuard[Sequence[object]]:

@@ -8,7 +8,7 @@ from codecs import BOM_UTF8, BOM_UTF16_BE, BOM_UTF16_LE, BOM_UTF32_BE, BOM_UTF32
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from importlib import import_module
-from io import BufferedReader, FileIO
+from io import BufferedReader, BytesIO, FileIO
 from typing import IO, Any, Final
 
 from ..errors import HistoryError
@@ -16,6 +16,11 @@ from . import archives, etcd_report
 
 STDIN: Final = "-"
 """The path that stands for standard input."""
+
+LARGEST: Final = 8 << 30
+"""How many bytes a file may have, when it is unpacked."""
+
+_CHUNK: Final = 1 << 22
 
 
 def read(path: str | os.PathLike[str], size: int = -1) -> bytes:
@@ -36,7 +41,7 @@ def read(path: str | os.PathLike[str], size: int = -1) -> bytes:
     except NotADirectoryError:
         with archives.opened(path) as inside:
             if inside is not None:
-                return _text(_unpacked(inside, size))
+                return _member(inside, os.fspath(path), size)
         members = archives.members(archives.around(path)) or ()
         return _joined(etcd_report.clients(os.fspath(path), members), size, HistoryError("no such file", str(path)))
     except FileNotFoundError:
@@ -51,11 +56,28 @@ def read(path: str | os.PathLike[str], size: int = -1) -> bytes:
         raise HistoryError("larger than the memory that there is", str(path)) from None
 
 
+def _member(file: IO[bytes], path: str, size: int) -> bytes:
+    """The text of a file in an archive."""
+    try:
+        return _text(_unpacked(file, size, os.path.getsize(archives.around(path))))
+    except HistoryError as error:
+        raise HistoryError(error.reason, path) from None
+
+
 def _joined(files: Sequence[str], size: int, why: HistoryError) -> bytes:
     """The texts of the files, one after the other. Raises the error if there is none."""
     if not files:
         raise why from None
     return b"\n".join(read(file, size) for file in files)
+
+
+def watches(report: str) -> Sequence[str]:
+    """The files of watches with responses in a report of etcd, which is a folder or in an archive."""
+    if os.path.isdir(report):
+        found = etcd_report.in_folder(report, etcd_report.WATCHES)
+    else:
+        found = etcd_report.clients(report, archives.members(archives.around(report)) or (), etcd_report.WATCHES)
+    return [os.path.relpath(each, report) for each in found if read(each, _CHUNK).strip(b"{}[] \r\n")]
 
 
 def is_stream(path: str | os.PathLike[str]) -> bool:
@@ -73,25 +95,44 @@ def _is_standard_input(file: IO[bytes]) -> bool:
         return False
 
 
-def _unpacked(file: IO[bytes], size: int) -> bytes:
-    if isinstance(file, BufferedReader) and _is_plain(file.peek(_LONGEST)):
+def _unpacked(file: IO[bytes], size: int, archive: int | None = None) -> bytes:
+    """The first `size` bytes that the file holds, or all. `archive` is the size of the archive that the file is in."""
+    if archive is None and isinstance(file, BufferedReader) and _is_plain(file.peek(_LONGEST)):
         raw = file.raw
-        if size >= 0 or not isinstance(raw, FileIO) or not raw.seekable():
-            return file.read(size)
-        raw.seek(file.tell())  # where it would copy all once more, for what it has read already
-        return raw.readall()
+        if size < 0 and isinstance(raw, FileIO) and raw.seekable():
+            _require_size(os.fstat(raw.fileno()).st_size)
+            raw.seek(file.tell())  # where it would copy all once more, for what it has read already
+            return raw.readall()
     begin = file.read(_LONGEST)
+    whole = _Rejoined(begin, file)
     modules = next((modules for mark, modules in _PACKED.items() if begin.startswith(mark)), None)
     if modules is None:
-        return begin if 0 <= size <= len(begin) else begin + file.read(size if size < 0 else size - len(begin))
+        return _limited(whole.read, size, lambda: archive or whole.count)
     unpack = _unpacker(modules)
     try:
-        with unpack(_Rejoined(begin, file)) as unpacked:
-            return bytes(unpacked.read(size))
+        with unpack(whole) as unpacked:
+            return _limited(unpacked.read, size, lambda: archive or whole.count)
+    except (HistoryError, MemoryError):
+        raise
     except EOFError:
         raise HistoryError("the compressed file has no end: copy it again") from None
     except Exception as error:  # each module has its own
         raise HistoryError(f"the compressed file is damaged: {error}") from None
+
+
+def _limited(more: Callable[[int], bytes], size: int, packed: Callable[[], int]) -> bytes:
+    """Read `size` bytes or all, and stop as soon as they are too many. `packed` tells how many bytes they came from."""
+    found = BytesIO()
+    while chunk := more(_CHUNK if size < 0 else size - found.tell()):
+        found.write(chunk)
+        _require_size(found.tell())
+        archives.require_ratio(found.tell(), packed())
+    return found.getvalue()
+
+
+def _require_size(size: int) -> None:
+    if size > LARGEST:
+        raise HistoryError(f"larger than {LARGEST >> 30} GiB: split the history by key, and check each part")
 
 
 def _is_plain(begin: bytes) -> bool:
@@ -125,16 +166,19 @@ class _Rejoined:
     def __init__(self, begin: bytes, rest: IO[bytes]) -> None:
         self._begin = begin
         self._rest = rest
+        self.count = 0
+        """How many bytes were read so far."""
 
     def read(self, size: int = -1) -> bytes:
         """The next bytes."""
         if not self._begin:
-            return self._rest.read(size)
-        if size < 0:
-            begin, self._begin = self._begin, b""
-            return begin + self._rest.read()
-        begin, self._begin = self._begin[:size], self._begin[size:]
-        return begin
+            found = self._rest.read(size)
+        elif size < 0:
+            found, self._begin = self._begin + self._rest.read(), b""
+        else:
+            found, self._begin = self._begin[:size], self._begin[size:]
+        self.count += len(found)
+        return found
 
     def readable(self) -> bool:
         """It is."""

@@ -40,15 +40,27 @@ ALL: Final = "<all>"
 """Words that stand for an answer equal to the input, and for all answers."""
 
 
+class Doubt(Struct, frozen=True):
+    """An answer to a question that no option can give, because nothing here can judge the file if it is true."""
+
+    label: str
+    advice: str
+    only_adds: bool = False
+    """Whether it can only add violations, so that an invalid history stays invalid."""
+
+
 class Question(Struct, frozen=True):
     """Something that the file leaves open. Each choice has a label and its options; the first one was taken."""
 
     subject: str
     choices: Mapping[str, Options]
+    doubt: Doubt | None = None
 
     def __str__(self) -> str:
         taken, *others = map(command_line, self.choices.values())
-        return f"the file does not say {self.subject}: it was read with {taken}, and may need {' or '.join(others)}"
+        need = f", and may need {' or '.join(others)}" if others else ""
+        doubt = f"; if it is {self.doubt.label}, {self.doubt.advice}" if self.doubt else ""
+        return f"the file does not say {self.subject}: it was read with {taken}{need}{doubt}"
 
 
 class Reading(Struct, frozen=True):
@@ -69,6 +81,10 @@ class Reading(Struct, frozen=True):
     records: int = 0
     doubted: tuple[str, ...] = ()
     """Operations whose names allow several meanings. Their options are shown even where the name stays."""
+    spellings: Mapping[str, str] = {}
+    """Cells of a table that are typed like differently spelled ones: `value` keeps such a cell apart, as a text."""
+    unused: tuple[tuple[str, str], ...] = ()
+    """The given options that name a word or an operation which this file does not have."""
 
     @property
     def options(self) -> Options:
@@ -93,10 +109,19 @@ class Reading(Struct, frozen=True):
                     found["answers", f"{word(f)}:{said}"] = meaning
                 elif said != meaning:
                     found["answers", said] = meaning
+        found |= {("answers", said): meaning for said, meaning in self.spellings.items()}
         return found | {("f", f): ours for f, ours in self.names.items() if f != ours or f in self.doubted}
 
     def __str__(self) -> str:
         return command_line(self.options)
+
+
+def require_effect(unused: Iterable[tuple[str, str]], options: Options) -> None:
+    """Raises `UsageError` if there are options that changed nothing."""
+    for flag, name in unused:
+        what = "no operation has this name" if flag == "f" else "no outcome or answer is this word"
+        option = command_line({(flag, name): options[flag, name]})
+        raise UsageError(f"{option} changes nothing, because {what}: correct the option, or leave it out")
 
 
 def field_option(meaning: str, *names: str, unit: str = "") -> Options:

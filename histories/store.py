@@ -10,12 +10,12 @@ from ..errors import HistoryError, RunDirectoryError, UsageError
 from ..support import output_file
 from ..support.garbage_collection import without_collector
 from ..support.loading import resolve
-from . import files
+from . import etcd_report, files
 from .argument_errors import as_history, mistaken
 from .formats.detect import detect, has_operations, records_in, require_format
 from .history import History
 from .jepsen_store import HISTORIES
-from .reading import NO_OPTIONS, Options, Spelled, parse
+from .reading import NO_OPTIONS, Options, Spelled, parse, require_effect
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -41,7 +41,9 @@ def load(
     The history's `reading` says how the file was read, and its `warnings` what was left out, rearranged or left open.
     Raises `HistoryError` with path, line and reason for a file that cannot be read, `UsageError` for a bad argument.
     """
-    return load_with(path, format, parse(fields, answers))
+    history = load_with(path, format, options := parse(fields, answers))
+    require_effect(history.reading.unused if history.reading else (), options)
+    return history
 
 
 def load_with(path: str | os.PathLike[str], format: str | None, options: Options) -> History:
@@ -82,6 +84,12 @@ def _foreign(name: str, data: bytes, format: str, options: Options) -> History:
 
     records = records_in(name, data, format, options)
     reading = infer(records, options)
+    words = [said.rpartition(":")[2].strip('"') for flag, said in reading.unused if flag == "answers"]
+    if reading.format not in ("records", "jepsen-log", "etcd") and any(os.fsencode(each) in data for each in words):
+        records = records_in(name, data, format, options, constant=False)  # the word may be an outcome or an error
+        reading = infer(records, options)
+    if reading.format == "etcd":
+        reading = etcd_report.with_watches(reading, files.watches(name), options)
     history = apply(reading, records)
     if reading.questions or reading.answers:  # else the bytes need not be kept
         vars(history).update(reread=partial(read, name, data, format, options))

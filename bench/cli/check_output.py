@@ -54,7 +54,7 @@ def choices(checked: CheckResult, command: Sequence[str]) -> Sequence[Line]:
 
     width = max(len(each.label) for each in checked.alternatives)
     return [
-        Line(f"  {each.label:{width}} → {each.grade:9} {join(command)} {each.options}", "command")
+        Line(f"  {each.label:{width}} → {each.grade:9} {each.advice or f'{join(command)} {each.options}'}", "command")
         for each in checked.alternatives
     ]
 

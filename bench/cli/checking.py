@@ -11,6 +11,7 @@ from ...checkers.models import NAMES, Model
 from ...checkers.models.catalogue import named
 from ...checkers.models.operation_names import parse_names
 from ...errors import HistoryError, RunDirectoryError, SplitbrainError, UsageError
+from ...histories.reading import require_effect
 from ...reports.words import printable, printable_json
 from ...support.garbage_collection import rare_collections
 from ...support.interrupts import PRESSES
@@ -57,19 +58,22 @@ def check_paths(
         raise UsageError(f"--report is for one history: there are {len(found)} in {paths[0]}")
     if report is not None and os.path.realpath(report) in {os.path.realpath(file) for _, file in found}:
         raise UsageError(f"--report {report}: that is the history itself: name another file")
+    unused: list[set[tuple[str, str]]] = []
     try:
         for name, file in found:
             codes.append(NOT_A_PASS)  # should it be interrupted
             try:
-                asked = Asked(
-                    _model_for(name, by_pattern), by, format, engine, names, ",".join(fields), ",".join(answers)
-                )
+                words = ",".join(fields), ",".join(answers)
+                asked = Asked(_model_for(name, by_pattern), by, format, engine, names, *words, len(found) > 1)
                 again = _again(name, asked, models, level, workload)
                 for checked in _told(judge(file, asked, budget, name), as_json, again, alone=len(found) == 1):
                     codes[-1] = of_grade(checked.grade)
             except SplitbrainError as error:
                 codes[-1] = _refuse(name, error)  # The others are still to be checked.
                 continue
+            unused.append({*checked.reading.unused} if checked.reading else set())
+            if len(unused) == len(found):
+                require_effect(sorted(set.intersection(*unused)), asked.options)
             if report is not None:
                 try:
                     write_report(checked, report)

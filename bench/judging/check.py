@@ -66,7 +66,9 @@ def _verdict(checked: CheckResult) -> Verdict:
         else:
             reason = f"there was nothing to judge: {reason}"
     if checked.alternatives:
-        reason += "".join(f"\n  {each.label} → {each.grade}: {each.options}" for each in checked.alternatives)
+        reason += "".join(
+            f"\n  {each.label} → {each.grade}: {each.advice or each.options}" for each in checked.alternatives
+        )
     verdicts = sorted(checked.verdicts, key=lambda verdict: _WORST.index(verdict.validity))
     first = verdicts[0]
     if len(verdicts) > 1 or (first.validity, first.reason) != (validity, reason):

@@ -18,7 +18,7 @@ from ...checkers.transactions.files import load
 from ...checkers.verdict import Validity, Verdict
 from ...errors import AnswerError, ContractError, HistoryError, OperationError
 from ...histories.history import History
-from ...histories.reading import Options, Reading, parse, word
+from ...histories.reading import Options, Reading, parse, require_effect, word
 from ..directories.names import HISTORY
 from .checker_choice import CheckerChoice, judges, judges_of_run, judges_of_workload, run_of
 from .grades import grade_broken, grade_history
@@ -43,6 +43,8 @@ class Asked(Struct, frozen=True):
     names: Mapping[str, str] = {}
     fields: str = ""
     answers: str = ""
+    is_shared: bool = False
+    """Whether the options are for several files, of which one may lack a word that they name."""
 
     @property
     def options(self) -> Options:
@@ -152,6 +154,7 @@ def judge(given: str | History, asked: Asked, budget: Budget, name: str = "") ->
         return
     file = inside if os.path.isfile(inside := os.path.join(given, HISTORY)) else given
     history = load(given, asked.format, asked.options)
+    require_effect(history.reading.unused if history.reading and not asked.is_shared else (), asked.options)
     try:
         yield from _readings(history, asked, budget, name or given, run_of(file))
     except OperationError as error:

@@ -11,7 +11,7 @@ from msgspec import Struct
 from ...checkers.checker import Budget
 from ...errors import HistoryError
 from ...histories.history import History
-from ...histories.reading import Options, Question, command_line
+from ...histories.reading import Doubt, Options, Question, Reading, command_line
 
 MOST: Final = 100
 """How many readings of one file are judged."""
@@ -23,6 +23,8 @@ class Alternative(Struct, frozen=True):
     label: str
     grade: str
     options: str
+    advice: str = ""
+    """What to do instead, if no option gives this answer."""
 
 
 class Comparison(Struct, frozen=True):
@@ -46,11 +48,12 @@ class _GradedReading(Struct, frozen=True):
     options: Options
     questions: Sequence[Question]
     grade: str
+    unused: Sequence[tuple[str, str]] = ()
 
     def answering(self, count: int | None = None) -> Options:
         """The options, with the choice that was taken for the first questions."""
         taken = (next(iter(each.choices.values())) for each in self.questions[:count])
-        return {key: value for options in (self.options, *taken) for key, value in options.items()}
+        return {key: value for each in (self.options, *taken) for key, value in each.items() if key not in self.unused}
 
 
 class _Fork(Struct, frozen=True):
@@ -58,13 +61,15 @@ class _Fork(Struct, frozen=True):
 
     subject: str
     branches: dict[str, _GradedReading]
+    doubt: Doubt | None
 
     def shown(self, beginning: str, instead: dict[str, _GradedReading]) -> Comparison:
         branches = (self.branches | instead).items()
         found = (
             Alternative(label, each.grade or "unknown", command_line(each.answering())) for label, each in branches
         )
-        return Comparison(f"{beginning} {self.subject}:", tuple(found))
+        doubts = [Alternative(self.doubt.label, "unknown", "", self.doubt.advice)] if self.doubt else []
+        return Comparison(f"{beginning} {self.subject}:", (*found, *doubts))
 
 
 def compare(history: History, judge: Callable[[History, Budget], ReadingGrade], budget: Budget) -> Comparison:
@@ -79,8 +84,8 @@ def compare(history: History, judge: Callable[[History, Budget], ReadingGrade], 
             return _GradedReading(options, () if options or not history.reading else history.reading.questions, "")
         if checked.interrupted:
             raise KeyboardInterrupt
-        questions = read.reading.questions if read.reading else ()
-        return _GradedReading(options, questions, checked.grade if checked.has_model else "")
+        reading = read.reading or Reading()
+        return _GradedReading(options, reading.questions, checked.grade if checked.has_model else "", reading.unused)
 
     first = judged({})
     waiting, count = deque[tuple[_GradedReading, _Fork | None, str]]([(first, None, "")]), 1
@@ -92,7 +97,10 @@ def compare(history: History, judge: Callable[[History, Budget], ReadingGrade], 
             for label in [label for label in labels if place and not others[label].grade]:
                 others[label] = judged({**parent.options, **question.choices[label]})  # an earlier answer may not fit
             count += len(others)
-            fork = origin or _Fork(question.subject, {taken: parent, **others})
+            fork = origin or _Fork(question.subject, {taken: parent, **others}, question.doubt)
+            is_settled = question.doubt is None or (question.doubt.only_adds and parent.grade == "invalid")
+            if not is_settled and parent is first and first.grade:
+                return fork.shown("It depends on", {})
             for each in others.values():
                 if each.grade not in ("", "vacuous", first.grade):  # a recorder has some word for success
                     return fork.shown("It depends on", {branch: each} if origin else {})

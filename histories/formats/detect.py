@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from ...errors import HistoryError, UsageError
+from .. import archives
 from ..history import History
 from ..reading import Options
 from .notations.lines import UNDECODABLE
@@ -30,11 +31,16 @@ def require_format(name: str) -> None:
         raise UsageError(f"unknown format {name!r}: the formats are {', '.join(FORMATS)}")
 
 
-def records_in(path: str, data: bytes, format: str, options: Options, *, native: bool = True) -> "History | Table":
-    """The records of another recorder; a history already if all their fields are known. Raises `HistoryError`."""
+def records_in(
+    path: str, data: bytes, format: str, options: Options, *, native: bool = True, constant: bool = True
+) -> "History | Table":
+    """The records of another recorder. Raises `HistoryError`.
+
+    With `constant`, they are a history already if all their fields are known.
+    """
     from .rows.known_formats import read_natively
 
-    is_constant = all(flag != "fields" for flag, _ in options)
+    is_constant = constant and all(flag != "fields" for flag, _ in options)
     if native and is_constant and (plain := read_natively(data, format)):
         return plain
     if format == "jepsen-log" and not is_constant:
@@ -51,12 +57,16 @@ def records_in(path: str, data: bytes, format: str, options: Options, *, native:
     records = iter(source)
     first = [*islice(records, 1)]
     if format == "etcd" or any(map(etcd.is_request, first)):
+        if not is_constant:
+            raise UsageError("--fields changes nothing in a report of etcd, whose fields are known: leave it out")
         return etcd.read(source)
     return Table(source, chain(first, records), format)
 
 
 def detect(path: str, data: bytes) -> str:
     """The name of the format that the beginning of the bytes shows. Raises `HistoryError` if it shows none."""
+    if archives.is_workbook(data):
+        raise HistoryError("a workbook, which is not read: save the sheet with the history as CSV", path)
     first, text, number = first_object(data), data.lstrip()[:SIZE].decode(errors="replace"), first_line(data)[0]
     if "format" in first and (first["format"] == "splitbrain" or first.keys() <= {"format", "version"}):
         return "splitbrain"
@@ -69,9 +79,10 @@ def detect(path: str, data: bytes) -> str:
             raise HistoryError("results of Jepsen are in none of the known formats: name its history.edn", path, number)
         return "jepsen"
     from .jepsen.log import LINE
-    from .notations.records import Records, beginning, fields_of, is_yaml
+    from .notations.records import Records, beginning, fields_of
+    from .notations.yaml_lists import is_yaml, may_be_flow
 
-    if is_yaml(text):
+    if is_yaml(text) or may_be_flow(text):
         return "records"
     if not first and any(map(LINE.search, re.findall(r"(?m)^.*:(?:invoke|ok|fail|info)\s.*", text))):
         return "jepsen-log"

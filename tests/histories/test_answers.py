@@ -57,7 +57,7 @@ FORMATS: Final = {"paired": paired, "events": events("t"), "elle": events("time"
         ([(0, "tryLock", None, True), (1, "tryLock", None, True)], "invalid"),
         ([(0, "enqueue", 1, None), (1, "dequeue", None, 1), (1, "dequeue", None, "empty")], "valid"),
         ([(0, "enqueue", 1, None), (1, "poll", None, 1), (1, "poll", None, "QueueEmpty")], "valid"),
-        ([(0, "enqueue", 1, None), (1, "dequeue", None, 1), (1, "dequeue", None, -1)], "valid"),
+        ([(0, "enqueue", 1, None), (1, "dequeue", None, 1), (1, "dequeue", None, -1)], "unknown"),
         ([(0, "enqueue", 1, None), (1, "dequeue", None, "empty")], "invalid"),
         ([(0, "enqueue", "empty", None), (1, "dequeue", None, "empty")], "valid"),
         ([(0, "read", None, "(nil)"), (0, "write", 1, None), (1, "read", None, 1)], "valid"),

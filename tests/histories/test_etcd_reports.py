@@ -201,3 +201,15 @@ def test_what_certainly_was_not_done_and_what_was(tmp_path: Path) -> None:
         store.record(0, 0, 3, 4, (written, answer))
         store.record(1, 1, 5, 6, before if found == "1" else store.range("a"))
         assert run(["check", str(store.save(tmp_path / f"{next(iter(answer))}-{found}"))]) == code, (answer, found)
+
+
+def test_watches_are_not_passed_over_in_silence(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    report = recorded(0).save(tmp_path / "report")
+    (report / "client-2" / "watch.json").write_text('{"Request": {"Key": "a"}, "Responses": [{"Revision": 2}]}')
+    with ZipFile(tmp_path / "report.zip", "w") as archive:
+        for file in report.rglob("*.json"):
+            archive.write(file, file.relative_to(tmp_path))
+    for path in (report, f"{report}/", tmp_path / "report.zip"):
+        assert run(["check", str(path)]) == 2
+        assert "client-2/watch.json" in capsys.readouterr().out
+        assert run(["check", str(path), "--fields", "none=watch.json"]) == 0

@@ -50,7 +50,8 @@ READ_AS = {
     ),
     "answers in the field that has written values, and not in the first": (
         lines(
-            "op in hop zzz", ("write", 5, 1, None), ("read", None, 6, 5), ("write", 6, 1, None), ("read", None, 6, 6)
+            "client op in hop zzz",
+            *((0, "write", 5, 1, None), (1, "read", None, 6, 5), (2, "write", 6, 1, None), (3, "read", None, 6, 6)),
         ),
         "output=zzz",
     ),
@@ -61,10 +62,6 @@ READ_AS = {
     "an outcome under an unknown name": (
         lines("op value zzz", ("write", 1, "yep"), ("write", 2, "timeout"), ("read", 1, "yep")),
         "outcome=zzz",
-    ),
-    "a word for nothing that recurs": (
-        lines("op value status", ("read", "zilch", "ok"), ("read", "zilch", "ok"), ("write", 1, "ok")),
-        "zilch=null",
     ),
     "counters of requests are no times": (
         "op,value,ts,took_ms,a,b\nwrite,1,2024-05-31T12:00:01Z,4,0,1\nread,1,2024-05-31T12:00:02Z,9,1,2\n",

@@ -5,6 +5,7 @@ import gzip
 import io
 import lzma
 import os
+import shutil
 import sys
 import threading
 from collections.abc import Callable
@@ -14,7 +15,8 @@ import pytest
 
 from splitbrain.bench.definition.hosts import read_hosts
 from splitbrain.errors import HistoryError
-from splitbrain.histories.files import read
+from splitbrain.histories import archives
+from splitbrain.histories.files import LARGEST, read
 from splitbrain.nemesis.handwritten import load_schedule
 
 TEXT = '{"name": "größe"}\n' * 3
@@ -72,3 +74,23 @@ def test_hosts_and_plans_are_read_the_same_way(tmp_path: Path, encoding: str) ->
     assert read_hosts(hosts) == ("10.0.0.1", "root@b:23")
     plan.write_text('[{"family":"kill","on":"s1","at":1,"lasts":100000000}]', encoding=encoding)
     assert [fault.family for fault in load_schedule(plan)] == ["kill"]
+
+
+@pytest.mark.parametrize("kind", ["gz", "zip", "tar.gz"])
+def test_a_file_that_unpacks_to_too_much_is_refused(kind: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(archives, "_ANY", 1000)
+    (tmp_path / "in").mkdir()
+    (tmp_path / "in" / "h").write_bytes(blanks := b" " * 5_000_000)
+    if kind == "gz":
+        (path := tmp_path / "h.gz").write_bytes(gzip.compress(blanks))
+    else:
+        path = Path(shutil.make_archive(str(tmp_path / "a"), {"tar.gz": "gztar"}.get(kind, kind), tmp_path / "in"), "h")
+    with pytest.raises(HistoryError, match=r"h[.gz]*: unpacks to more than 500 times its size"):
+        read(path)
+
+
+def test_a_file_that_is_too_large_is_refused_unread(tmp_path: Path) -> None:
+    with open(tmp_path / "h", "wb") as file:
+        file.truncate(LARGEST + 1)
+    with pytest.raises(HistoryError, match="larger than 8 GiB"):
+        read(tmp_path / "h")

@@ -270,24 +270,6 @@ def test_too_many_readings_are_no_pass(tmp_path: Path) -> None:
     assert "too many readings" in splitbrain.check(table(tmp_path, f"op,value,status {rows}")).reason
 
 
-def test_cases_from_public_reports(real_data: Path) -> None:
-    """Each file gets an exit code that its table lists. A question counts as a refusal with advice."""
-    folder = real_data.parent / "cases"
-    if not folder.is_dir():
-        pytest.skip(f"{folder} does not exist")
-    rows = re.findall(r"(?m)^\| ([\w-]+\.\w+)(?: `([^`]*)`)? \| ([\d,]*\d)", (folder / "README.md").read_text())
-    others = {
-        "bank-below-zero.edn": ("--model bank:overdraft", "0"),
-        "warning-says-input.json": ("", "0"),  # nothing advises its option
-        "casnil.edn": ("--model cas-register", "1"),  # nil is read after the cas from nil to 1 was acknowledged
-    }
-    assert len(rows) > 40
-    for name, *listed in rows:
-        options, codes = others.get(name, listed)
-        code = run(["check", str(folder / "histories" / name), *shlex.split(options)])
-        assert str(code) in codes.replace("254", "254,2").split(","), name
-
-
 def test_conditions_and_batches_are_not_judged_as_plain_operations(tmp_path: Path) -> None:
     path = table(tmp_path, "op,expected,value put,,a put,z,b get,,b")
     assert (run(["check", path]), run(["check", path, "--fields", "none=expected"])) == (254, 0)

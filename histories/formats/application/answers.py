@@ -16,7 +16,7 @@ from ...columns import NEVER, OUTCOMES, Columns
 from ...history import History
 from ...operation import Value, is_of_lock
 from ...reading import ALL, ECHO, MEANINGS, Reading
-from ...value import to_value
+from ...value import ATOMS, to_value
 from ..rows.numbering import combinations, recoded
 from ..vocabulary import COMPARING, COUNTING, READING
 
@@ -112,6 +112,8 @@ class Answers:
                 return int(each)
             if type(each) in (int, str, float) and (self.is_written(each) or (type(each) is int and self.are_numbers)):
                 return each
+            if type(each) is list and "add" in self.names.values() and ATOMS.issuperset(map(type, each)):
+                return tuple(map(self.decoded, each))
         return tuple(map(self.decoded, answer)) if type(answer) is tuple else answer
 
 

@@ -88,10 +88,16 @@ class Cells:
     def endings(self) -> Iterator[tuple[str, list[Any]]]:
         """Each column that says how operations ended, with its meaning. Types in Jepsen's words need no errors."""
         types = self.answered("type") if self.reading.invocations else []
+        are_final = bool(types) and {*types} <= {"ok", "fail", "info", None}
+        if are_final and self.fields("error") and (words := self.reading.outcomes):  # unless the user names an error
+            rows = zip(self.f, types, self.errors(), strict=True)
+            types = [
+                e if e not in (None, "ok", "fail", "info") and word(e) in words.get(f, ()) else t for f, t, e in rows
+            ]
         if types:
             yield "type", types
         yield from (("outcome", each) for each in self._outcome_columns())
-        if self.fields("error") and not (types and {*types} <= {"ok", "fail", "info", None}):
+        if self.fields("error") and not are_final:
             yield "error", [each if type(each) in (str, int) else each and "error" for each in self.errors()]
         for field in self.fields("remark"):
             yield "remark", [*map(failure_in, picked(self.table.column(field), self.layout.answered))]

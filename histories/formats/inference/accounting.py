@@ -10,6 +10,7 @@ from ...reading import field_option
 from ..vocabulary import CHANGING, COUNTING, READING, WRITING, known_meaning
 from .field_names import HARMLESS, MAYBE_KEYS, OFFICIAL, head, stem
 from .intervals import overlap
+from .qualifiers import doubt_about
 from .sample import Field
 from .signs import elements, types
 from .values import FEW, Values
@@ -27,6 +28,7 @@ class Accounting(Values):
         found = [] if is_harmless or has_codes else [*self._as_value(field)]
         found += self._as_outcome(field) if not is_harmless or has_codes or has_words else ()
         found += () if is_harmless else self._as_identity(field)
+        found += ["output"] * ("output" not in found and self._fills_answers(field))
         found = [each for each in found if not draft.is_given(each)]
         if "outcome" in found and self.is_surely_outcome(field):
             meanings = ["outcome"]
@@ -40,7 +42,7 @@ class Accounting(Values):
             meanings = ["none", *found]
         kept = {each: [] if each in ("none", "client") else draft.having(each) for each in meanings}
         options = {"no meaning" if m == "none" else f"the {m}": field_option(m, field.name, *kept[m]) for m in meanings}
-        draft.ask(f"what `{field.name}` is", options)
+        draft.ask(f"what `{field.name}` is", options, doubt_about(self, field) if meanings[0] == "none" else None)
         is_node = meanings == ["none"] and self.free("node")[:1] == [field] and not draft.having("node")
         self.give("node" if is_node else meanings[0], [field])
 
@@ -56,6 +58,12 @@ class Accounting(Values):
         is_rich, is_late = fitting > 2 and not is_counter, self.is_late(field)
         is_own = is_late and field.is_only_of(READING | COUNTING, answered=True)
         return 0 if 2 * fitting < len(said) and not (fitting and is_own) else 1 + is_rich + is_late + is_own
+
+    def _fills_answers(self, field: Field) -> bool:
+        """Whether only reads have the field, and only those reads that have no answer elsewhere."""
+        cells = (each.of(READING, answered=True) for each in (field, self.having("output", "value")))
+        beside = {answer for own, answer in zip(*cells, strict=True) if own is not None}
+        return beside == {None} and not field.answers(self.present - READING) and not self.present <= READING
 
     def _lacks_answers(self, field: Field) -> bool:
         """Whether reads lack answers without the field. Those of registers may all be null, if it has none better."""

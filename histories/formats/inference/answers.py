@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from ....errors import HistoryError
 from ...history import History
-from ...reading import ALL, ECHO, word
+from ...reading import ALL, ECHO, Doubt, word
 from ..application.answers import Answers
 from ..vocabulary import CHANGING, COMPARING, COUNTING, FAILURE, READING, REFUSABLE, WRITING, is_blank, known_meaning
 from .draft import Draft
@@ -19,6 +19,9 @@ _FEW: Final = 4
 
 _SPECIAL: Final = frozenset((None, 0, 1, -1, ()))
 """Answers other than texts that may be words. The numbers also stand for false and true."""
+
+_SPELLED: Final = Doubt("written values inside other text", "record the answers as the values that were read")
+_CREATING: Final = Doubt("a write of a missing key only", "record each as a cas from null", only_adds=True)
 
 
 def infer_answers(draft: Draft, history: History) -> None:
@@ -62,18 +65,20 @@ class _Search(Answers):
         said = self.said[f]
         return self.names[f] == "acquire" and 0 in said and len(said) <= _FEW and said.isdisjoint((1, -1))
 
-    def rename(self, f: str, *kinds: str) -> None:
+    def rename(self, f: str, *kinds: str, doubt: Doubt | None = None) -> None:
         """Take the operation for the first kind, and ask about the others."""
         self.draft.doubted += (f,) * (len(kinds) > 1 or ("f", f) in self.draft.options)
         if ("f", f) not in self.draft.options:
-            self.draft.ask(f"what `{f}` does", {kind: {("f", f): kind} for kind in kinds})
+            self.draft.ask(f"what `{f}` does", {kind: {("f", f): kind} for kind in kinds}, doubt)
             self.draft.names[f] = kinds[0]
 
-    def decide(self, f: str, said: str, meanings: Sequence[str], *, anywhere: bool = True) -> str:
+    def decide(
+        self, f: str, said: str, meanings: Sequence[str], *, anywhere: bool = True, doubt: Doubt | None = None
+    ) -> str:
         """The meaning of a word for this operation: the user's, or the first, with a question about the others."""
         given = self.draft.given_meaning(f, said, anywhere=anywhere)
-        found = given or self.draft.meaning(said, meanings, f)
-        if given or meanings != ["value"]:
+        found = given or self.draft.meaning(said, meanings, f, doubt)
+        if given or doubt or meanings != ["value"]:
             self.draft.answers.setdefault(f, {})[said] = found
         return found
 
@@ -87,7 +92,9 @@ class _Search(Answers):
         for f in self.named({"push", "put", "add"} if self.named({"dequeue"}) else ()):
             self.rename(f, "enqueue")
         for f in self.named({"insert"} if self.has_lists or self.kinds <= {"insert", "read", "get", "delete"} else ()):
-            self.rename(f, "add" if self.has_lists else "write")
+            keys = self.of(f, self.columns.key)
+            is_repeated = not self.has_lists and len(self.distinct(keys)) < len(keys)
+            self.rename(f, "add" if self.has_lists else "write", doubt=_CREATING if is_repeated else None)
 
     def require_inputs(self) -> None:
         writes = [] if self.draft.is_given("input") else self.named(WRITING)
@@ -127,8 +134,17 @@ class _Search(Answers):
         is_clear = number > 1 or self.counts or "b'" in str(other)  # a single answer may be a fault of the system
         if other and self.decide(f, ALL, ["decoded"] if is_clear else ["value", "decoded"]) == "decoded":
             self.said[f] = {*map(self.decoded, self.said[f])}
+        elif not other and any(map(self._mentions_written, found)):
+            self.decide(f, ALL, ["value"], doubt=_SPELLED)
         elif not self.counts and len(texts := [v for v in found if type(v) is str and not _known(v)]) > _FEW:
             self.decide(f, ALL, ["value"] if any(map(self.is_written, texts)) else ["value", "info"])
+
+    def _mentions_written(self, answer: Any) -> bool:
+        """Whether a text that is no known word has a written value in it, as `n=4` and `4;9` have."""
+        if type(answer) is not str or _known(answer) or "append" in self.kinds or self.is_written(answer):
+            return False
+        pieces = re.findall(r"[^\s,;:=|/@#\'\"()\[\]{}<>]+", answer[:1000])
+        return any(self.is_written(self.decoded(each)) for each in pieces)
 
     def previous(self, f: str) -> None:
         """A change may answer the value that it replaced."""
@@ -198,27 +214,29 @@ class _Search(Answers):
             return [nothing]  # a query that found no row
         has_texts = self.draft.having("found") or "append" in self.kinds or self.kinds <= {"get", "put", "delete"}
         if type(value) is not str and takes and value != 1:
-            return ["null", "value"] if type(value) is int and not value else ["null"]
+            return ["null", "value"] if type(value) is int else ["null"]
         if type(value) is not str or (value == "" and has_texts):
             is_odd = value == -1 or (value == 0 and (self.draft.format == "records" or value in self.placeholders))
             is_odd |= value is False
             is_odd &= kind in ("read", "get") and not self.counts and bool(self.kinds & CHANGING)
             if not is_odd:
                 return ["value"]
-            is_sure = (value is False or value == -1 or value in self.placeholders) and self._is_habit(f, value)
-            return ["null"] if is_sure else ["value", "null"]
+            is_usual = (value is False or value == -1 or value in self.placeholders) and self._is_habit(f, value)
+            return ["null", *["value"] * (value not in self.placeholders)] if is_usual else ["value", "null"]
+        is_alike = _shape(value) in map(_shape, islice(self.written, 1000))  # `pending`, where words are written
         if known in ("null", "absent") or value in self.placeholders or (takes and "empty" in value.lower()):
-            return [nothing]
+            return [nothing, *["value"] * (is_alike and not is_blank(value) and value not in self.placeholders)]
         if known in ("fail", "info") and len(value) > 2:
             is_error = " " not in value or re.search(FAILURE, value.split()[0]) or re.match(FAILURE, value)
-            return [known if takes else "info", *["value"] * (not is_error)]  # a refused dequeue has taken nothing
+            is_sure = is_error and not is_alike and not self.has_outcomes  # else the outcome says that it was answered
+            return [known if takes else "info", *["value"] * (not is_sure)]  # a refused dequeue has taken nothing
         if ALL in self.draft.answers.get(f, ()) and self.decoded(value) != value:
             return ["value"]
         is_word = any(value in self.said[each] for each in self.named(CHANGING))
-        if (_shape(value) in map(_shape, islice(self.written, 1000)) and not is_word) or value.lstrip("-").isdecimal():
+        if (is_alike and not is_word) or value.lstrip("-").isdecimal():
             return ["value"] if re.search(r"\d", value) else ["value", nothing]
         if self._is_habit(f, value):
-            return [nothing] if self.has_outcomes and not is_negative(value) else [nothing, "info"]
+            return [nothing, "value", *["info"] * (not self.has_outcomes or is_negative(value))]
         return ["value", nothing, "info"]
 
     def _is_habit(self, f: str, value: Any) -> bool:

@@ -1,10 +1,10 @@
 """A reading while it is inferred: the user's options, the decisions so far, and the open questions."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 
-from ...reading import ALL, ECHO, MEANINGS, Options, Question, Reading, word
-from ..vocabulary import READING, VAGUE, WRITING, operation
+from ...reading import ALL, ECHO, MEANINGS, Doubt, Options, Question, Reading, word
+from ..vocabulary import READING, VAGUE, WRITING, known_meaning, operation
 
 
 class Draft:
@@ -18,12 +18,42 @@ class Draft:
         self.names: dict[str, str] = {}
         self.doubted: tuple[str, ...] = ()
         self.questions: dict[str, Question] = {}
+        self.spellings: dict[str, str] = {}
+        self.used: set[str] = set()
+        """The entries of `--answers` that were looked up."""
 
     def reading(self) -> Reading:
         """The reading so far."""
         fields = {meaning: names for meaning, names in self.fields.items() if names or self.is_given(meaning)}
-        words = self.invocations, self.outcomes, self.answers, self.names
-        return Reading(self.format, fields, self.units, *words, (*self.questions.values(),), self.records, self.doubted)
+        return Reading(
+            self.format,
+            fields,
+            self.units,
+            self.invocations,
+            self.outcomes,
+            self.answers,
+            self.names,
+            tuple(self.questions.values()),
+            self.records,
+            self.doubted,
+            self.spellings,
+            tuple(self._unused()),
+        )
+
+    def _unused(self) -> Iterator[tuple[str, str]]:
+        """The options for absent words and operations. One that repeats the usual meaning is no mistake.
+
+        `--f` may list all operations of a recorder, as long as one of them is in the file.
+        """
+        listed = {each for (flag, name), meant in self.options.items() if flag == "f" for each in (name, meant)}
+        renames = not listed.isdisjoint((*self.names, *self.names.values()))
+        for (flag, name), meaning in self.options.items():
+            if flag == "f" and not renames and meaning not in (name, operation(name)):
+                yield flag, name
+            elif flag == "answers" and name not in self.used and name not in self.invocations:
+                said = name.rpartition(":")[2].strip('"')
+                if meaning not in ("value", known_meaning(said)):
+                    yield flag, name
 
     def is_given(self, meaning: str) -> bool:
         """Whether the user has said which field has this meaning."""
@@ -43,10 +73,10 @@ class Draft:
         if fields and not self.is_given(meaning):
             self.fields[meaning] = (*self.having(meaning), *fields)
 
-    def ask(self, subject: str, choices: Mapping[str, Options]) -> None:
-        """Note a question, if there are several choices. The caller takes the first."""
-        if len(choices) > 1:
-            self.questions.setdefault(subject, Question(subject, choices))
+    def ask(self, subject: str, choices: Mapping[str, Options], doubt: Doubt | None = None) -> None:
+        """Note a question, if there are several choices or a doubt. The caller takes the first choice."""
+        if len(choices) > 1 or doubt:
+            self.questions.setdefault(subject, Question(subject, choices, doubt))
 
     def choose(self, subject: str, choices: Sequence[Mapping[str, str]]) -> None:
         """Take the first of the choices, each of which has a field for some meanings, and ask about the others."""
@@ -70,14 +100,16 @@ class Draft:
         """The meaning that the user gives to a word: for this operation, or else for all."""
         if not self.options:
             return None
-        keys = [f"{word(f)}:{said}", f"{self.names[f]}:{said}", *[said, said.strip('"'), f'"{said}"'] * anywhere]
-        return next(filter(None, (self.options.get(("answers", key)) for key in keys)), None)
+        keys = [f"{word(f)}:{said}", f"{self.names.get(f)}:{said}", *[said, said.strip('"'), f'"{said}"'] * anywhere]
+        given = [key for key in keys if ("answers", key) in self.options]
+        self.used.update(given)
+        return self.options["answers", given[0]] if given else None
 
-    def meaning(self, said: str, meanings: Sequence[str], f: str = "") -> str:
+    def meaning(self, said: str, meanings: Sequence[str], f: str = "", doubt: Doubt | None = None) -> str:
         """The first meaning that a word may have, with a question about the others. With `f`, only for that one."""
-        if len(meanings) == 1:
+        if len(meanings) == 1 and not doubt:
             return meanings[0]
         key, subject = (f"{word(f)}:{said}", f"what `{said}` means for {f}") if f else (said, f"what `{said}` means")
         subject = {ALL: f"how the answers of {f} are spelled", ECHO: f"why {f} answers its input"}.get(said, subject)
-        self.ask(subject, {MEANINGS.get(each, each): {("answers", key): each} for each in meanings})
+        self.ask(subject, {MEANINGS.get(each, each): {("answers", key): each} for each in meanings}, doubt)
         return meanings[0]

@@ -115,6 +115,11 @@ THINGS: Final = words("item object obj sent received")
 LISTS: Final = words("args arguments params parameters argv")
 """Names of lists with all arguments of an operation."""
 
+LONGEST_GROUP: Final = 50
+"""If more operations share a value on average, it marks a phase of a test or a session, and no transaction."""
+
+_TRANSACTIONS: Final = words("txn tx trx xid txid txnid xact transaction")
+
 _INSIDE: Final[Mapping[str, Mapping[str, str]]] = {
     "client": {"id": "client"},
     "input": {"value": "input", "output": "input", "type": "f", "time": "call"},
@@ -134,6 +139,11 @@ def head(field: str) -> str:
     """The stem without an ending that only says that the field identifies something: `row` of `row_id`."""
     *parts, last = parts_of(field.rpartition(".")[2]) or [""]
     return "".join(parts) if parts and last in ("id", "no", "nr", "num", "number", "name", "idx") else stem(field)
+
+
+def names_transaction(field: str) -> bool:
+    """Whether a part of the name is a word for a transaction."""
+    return not _TRANSACTIONS.isdisjoint(parts_of(field))
 
 
 def named(meaning: str, fields: Iterable[str]) -> list[str]:

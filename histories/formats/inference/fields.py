@@ -1,12 +1,15 @@
 """Infers the meaning of each field that the layout leaves: by its name, its values, or as a question."""
 
-from ..application.operations import failure_in
+from ....errors import HistoryError
+from ...reading import field_option
+from ..application.operations import PARTS, failure_in
 from ..rows.table import Table
-from ..vocabulary import CHANGING, NEMESIS, OPERATIONS, READING, REFUSABLE, known_meaning, operation
+from ..vocabulary import CHANGING, NEMESIS, OPERATIONS, READING, REFUSABLE, WRITING, known_meaning, operation
 from .accounting import Accounting
 from .draft import Draft
 from .field_names import BY_PART, MACHINES, NUMBERED_SPACES, OFFICIAL, SPACES, named, suggested
 from .intervals import overlap
+from .qualifiers import CONDITION
 from .sample import Field
 from .signs import types
 
@@ -29,6 +32,8 @@ def infer_fields(draft: Draft, table: Table) -> None:
         search.give("key", [each for each in search.free("key") if each.is_thing and None not in each.asked][:1])
     for field in sorted(search.free(), key=search.fit_as_answer, reverse=True):
         search.account(field)
+    search.unread_answers()
+    search.unused_fields()
     began, rest = table.first(draft.having("call")), table.first(draft.having("client", "key", "value", "input"))
     for row in sorted({*range(len(began))} - {*search.layout.asked}) if not draft.invocations else ():
         if began[row] is not None and rest[row] not in (None, NEMESIS):
@@ -73,6 +78,36 @@ class _Search(Accounting):
             return "ok" in map(known_meaning, read) or has_rival or (is_everywhere and bool(read))
         is_http = is_everywhere and said <= {200, 201, 204, 404, 409, 412, 500, 503, 504}
         return is_http or bool(read and rivals and said & {True, 200} and field.answers(CHANGING))
+
+    def unread_answers(self) -> None:
+        """Ask about a flag that says "not found" beside the answer of a read."""
+        flag = self.having("found")
+        if any(proof and said is False for proof, said in zip(self.proofs(), flag.answered, strict=True)):
+            choices = {"whether a read found a value": field_option("found", flag.name)}
+            choices["no meaning"] = {**field_option("found"), **field_option("none", flag.name)}
+            self.draft.ask(f"what `{flag.name}` is", {} if self.draft.is_given("found") else choices)
+
+    def unused_fields(self) -> None:
+        """Raises `HistoryError` if `--fields` gives a meaning to a field with values, and no operation can use it."""
+        draft = self.draft
+        users = {
+            meaning: {kind for kind in PARTS if meaning in PARTS[kind]} for each in PARTS.values() for meaning in each
+        }
+        users |= {"swapped": {"cas"}, "fence": {"acquire"}, "found": {*READING}}
+        users["version"] = {"put"} if draft.having("versionfound") else set()
+        users |= {each: set() for each in (("call", "return", "duration") if draft.invocations else ("index", "time"))}
+        for meaning, kinds in users.items():
+            field, others = self.having(meaning), self.present - kinds
+            is_lost = meaning == "expected" and bool(field.inputs(others & WRITING) - field.inputs(READING))
+            is_lost = is_lost and field.name not in draft.having("input", "value", "new")
+            if is_lost and not draft.is_given(meaning):
+                choices = {"only that of a cas": field_option(meaning, field.name)}
+                draft.ask(f"what `{field.name}` is", choices, CONDITION)
+            elif draft.is_given(meaning) and field.inputs() | field.answers() and others == self.present:
+                why = f"only {' and '.join(sorted(kinds)[:2])} use it" if kinds else "no record of this kind uses it"
+                advice = CONDITION.advice if is_lost else f"say none={field.name} if it does not matter"
+                why = f"--fields {meaning}={field.name} changes nothing, because {why}: {advice}"
+                raise HistoryError(why, self.table.source.path)
 
     def identities(self) -> None:
         """The client, the key and the server."""

@@ -22,6 +22,10 @@ def infer_outcomes(draft: Draft, table: Table) -> None:
     cells = Cells(draft.reading(), table)
     if not (endings := [*cells.endings()]):
         return
+    if "error" not in dict(endings) and draft.options:  # beside Jepsen's types, only the user's errors count
+        for f, error in dict.fromkeys(zip(cells.f, cells.errors(), strict=True)):
+            if error not in (None, "ok", "fail", "info") and (meant := draft.given_meaning(f, word(error))):
+                draft.outcomes.setdefault(f, {})[word(error)] = meant
     evidence = _Evidence(cells, dict(endings).get("error", ()))
     for meaning, values in endings:
         column = _Column(draft, cells, evidence, meaning, values)
@@ -29,8 +33,9 @@ def infer_outcomes(draft: Draft, table: Table) -> None:
             said, found = word(value), draft.outcomes.setdefault(f, {})
             if said not in found:
                 own = f if known_meaning(value) else ""
-                is_fixed = (meaning, value) == ("type", "ok")  # an option for `ok` is about an answer with this text
-                given = None if is_fixed else draft.given_meaning(f, said)
+                is_answer = known_meaning(value) == "ok" and (f, value) in evidence.answers  # the option is for that
+                is_answer |= (meaning, value) == ("type", "ok")
+                given = None if is_answer else draft.given_meaning(f, said)
                 found[said] = given or draft.meaning(said, column.meanings(f, value), own)
         is_queue = meaning == "error" and any("empty" in str(w).lower() and known_meaning(w) for _, w in column.seen)
         if is_queue and {*draft.names.values()} == {"put", "get"} and not draft.having("key"):  # as in Python
@@ -50,6 +55,8 @@ class _Evidence:
         self.proven = [kind in READING and proves_answer(v, written) for kind, v in zip(kinds, outputs, strict=True)]
         read = elements({*compress(outputs, self.proven)})
         self.visible = [kind in WRITING and v in read for kind, v in zip(kinds, inputs, strict=True)]
+        rows = zip(cells.f, kinds, outputs, strict=True)
+        self.answers = {(f, answer) for f, kind, answer in rows if kind in READING and type(answer) is str}
         self.timed_out = [known_meaning(each) == "info" for each in errors]
 
 
@@ -64,6 +71,8 @@ class _Column:
         rows = zip(cells.f, values, cells.layout.completed, strict=True)
         self.seen = {(f, w) for f, w, end in rows if w is not None or (end is not None and meaning == "outcome")}
         self.words = {each for _, each in self.seen}
+        self.inner, self.words_of_all = {*values[1:-1]}, {*values}
+        """A remark on the first or last record alone, or on all of them, may be about the whole history."""
         self.proven = {*compress(values, evidence.proven)}
         self.visible = {*compress(values, evidence.visible)}
         self.timed_out = {*compress(values, evidence.timed_out)}
@@ -75,7 +84,8 @@ class _Column:
         if self.meaning == "type" and (value in ("ok", "fail", "info") or len(self.words) == 1):
             return [known if known in ("fail", "info", "absent") else "ok"]
         if self.meaning == "remark":
-            return ["ok"] if is_proven else ["info", "ok"] if value.lower() == "failure" else ["info"]
+            is_vague = value.lower() == "failure" or value not in self.inner or None not in self.words_of_all
+            return ["ok"] if is_proven else ["info", "ok"] if is_vague else ["info"]
         if known:
             return self._of_known(f, value, known, kinds)
         if is_proven or (self.meaning == "outcome" and self._is_success(f, value)):

@@ -93,6 +93,18 @@ class Sample:
 
     def _is_value(self, field: Field) -> bool:
         """Whether the maps in a field are values, such as documents or balances, and no parts of the record."""
+        if self._looks_like_value(field):
+            return True
+        inner = self._inside(field.name)
+        others = [self.field(each) for each, found in self.table.types.items() if dict in found and each != field.name]
+        shared = (
+            f
+            for f in others
+            if f.inputs(WRITING) & field.answers(READING) or f.answers(READING) & field.inputs(WRITING)
+        )
+        return self.draft.free(inner) == inner and any(map(self._looks_like_value, shared))
+
+    def _looks_like_value(self, field: Field) -> bool:
         inner = self._inside(field.name) if field else []
         is_whole = not self.draft.free([field.name]) and self.draft.free(inner) == inner
         if not inner or is_whole or field.meanings == {"error"} or field.stem == "key":

@@ -17,7 +17,7 @@ from ...history import History
 from ...value import to_value
 from ..notations import edn
 from ..notations.lines import Source
-from ..rows.known_formats import history_of, is_complete
+from ..rows.known_formats import history_of, is_complete, may_qualify
 from ..rows.table import Table
 from ..vocabulary import NEMESIS
 from .forms import FIELDS, record_of, value_of
@@ -35,7 +35,7 @@ def read(path: str, data: bytes, is_constant: bool = True) -> History | Table:
     if is_constant and all(map(_is_op, own)):
         try:
             found = history_of(Table(source, (record_of(each) for source.number, each in maps), "jepsen"), unused)
-            if is_complete(found, "jepsen", unused):
+            if is_complete(found, "jepsen", unused) and not may_qualify(data, "jepsen", found, unused):
                 return found
         except HistoryError as error:
             if not unused:

@@ -29,6 +29,9 @@ class Source:
     def __init__(self, path: str, data: bytes, number: int = 0) -> None:
         self.path, self.data, self.number = path, data, number
         self.warnings: list[str] = []
+        self.header: list[str] = []
+        self.cells: dict[int, list[str]] = {}
+        """Of a table, the names of its columns, and by line the cells of each row as they are spelled."""
         self.torn: HistoryError | None = None
         """The error of a last record that was left out. It counts if the record was a whole operation."""
 

@@ -37,6 +37,9 @@ _JOINED: Final = re.compile(
 )
 """How a text begins that has several printed records in one line, or one in several lines."""
 
+_LIST: Final = re.compile(r"\[\s*[\w.:&]*\s*$")
+"""How a list of records opens. The words before it are about the list, and not about its first record."""
+
 _PAIR: Final = re.compile(
     r"""(?<![\w.-])([A-Za-z_][\w.-]*)=(?!>)("(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|\[[^\]]*\]+|\([^)]*\)|\{[^}]*\}|<[^<>]*>"""
     r"""|(?:\w+(?:\(\S*\)|\[\S*\])|[^\s,;)\]}]|;(?![\w.-]+=))*)"""
@@ -84,7 +87,7 @@ def in_line(text: str, at: int = 0, notation: re.Pattern[str] = LOGGED) -> tuple
     Raises one of `UNDECODABLE`.
     """
     objects: list[Record] = []
-    words, start = "", at
+    words, start, is_list = "", at, False
     while (begin := notation.search(text, at)) and begin[0]:
         if not begin["record"]:
             words, at = words + text[at : begin.end()], begin.end()
@@ -94,13 +97,15 @@ def in_line(text: str, at: int = 0, notation: re.Pattern[str] = LOGGED) -> tuple
             found, at = printed.inside(text, begin.start() + 1, shown["sign"] if shown else ":")
         else:
             found, at = _from_json(text, begin.start())
+        is_list |= _LIST.search(before[-100:]) is not None
         if notation is PRINTED:
-            return [_logged(before) | found], at
+            return [_logged("" if is_list else before) | found], at
         name = re.search(r"([\w.-]+)=[\w.&]*$", before[-100:])
         words += before.removesuffix(name[0]) if name else before
         objects += [{name[1]: found}] if name else [found] if isinstance(found, dict) else []
     end = text.find("\n", at) + 1 or len(text)
     words += text[at:end].rstrip("\n")
+    words = " ".join(each[0] for each in _PAIR.finditer(words)) if is_list else words
     return _assembled(objects, words, is_object=bool(_OBJECT.search(text, start, end))), end
 
 

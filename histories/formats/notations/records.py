@@ -4,7 +4,7 @@ import json
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
-from itertools import islice
+from itertools import chain, islice
 from typing import Any, Final
 
 import msgspec
@@ -14,9 +14,10 @@ from ..inference.field_names import RANKS, suggested
 from ..vocabulary import INVOKE, OPERATIONS, normal, operation
 from . import logs, printed
 from .lines import CUT_OFF, UNDECODABLE, Record, Source, describe, shorten
-from .tables import rows, value_of
+from .tables import rows
 from .times import is_time
 from .variants import without_variants
+from .yaml_lists import documents, is_yaml, may_be_flow
 
 BEGINNING: Final = 50
 SIZE: Final = 1 << 18
@@ -56,6 +57,9 @@ class Records(Source):
             return _of_json(self, text)
         if is_yaml(text):
             return _of_yaml(self, text)
+        with suppress(HistoryError):
+            if may_be_flow(text) and (numbered := [(each, self.number) for each in _of_yaml(self, text)]):
+                return (record for record, self.number in numbered)
         notation = logs.notation_of(text)
         return logs.records(self, text, notation) if notation else rows(self, text)
 
@@ -213,31 +217,21 @@ def _beside(document: Record) -> list[Record]:
     return [said] if said else []
 
 
-def is_yaml(text: str) -> bool:
-    """Whether the text begins like a list of maps in YAML."""
-    return bool(re.match(r"(?:(?: *#.*+|---|[\w-]++:.*+|)\r?\n)*+ *- (?:\{|[\w-]+:(?: .*+)?\r?\n +)[\w-]+:\s", text))
-
-
 def _of_yaml(source: Source, text: str) -> Iterator[Record]:
-    """The maps of a list in YAML, which may stand in a map. Plain scalars are typed as the cells of a table are."""
-    import yaml  # slow to load
-
-    def value(node: yaml.Node) -> Any:
-        if isinstance(node, yaml.MappingNode):
-            return {str(name.value): value(held) for name, held in node.value}
-        if isinstance(node, yaml.ScalarNode):
-            return node.value if node.style else None if node.value == "~" else value_of(node.value)
-        return [*map(value, node.value)]
-
-    if re.search(r"(?m)(?:: |- )\*\w+$", text):
-        raise source.blame("YAML with aliases is not read: write each value out, or save the history as JSON")
-    try:
-        document: Any = yaml.compose(text, yaml.SafeLoader)
-    except yaml.YAMLError as error:
-        raise source.blame(f"not YAML: {' '.join(str(error).split())}") from None
-    is_map = isinstance(document, yaml.MappingNode)
-    yield from _beside(value(document)) if is_map else ()
-    for node in [held for _, held in document.value] if is_map else [document]:
-        for each in node.value if _are(dict, value(node)) else ():
-            source.number = each.start_mark.line + 1
-            yield value(each)
+    """The records in documents of YAML. A document is a record itself, or holds lists of them."""
+    found, lines = documents(source, text)
+    for document in found:
+        is_map = isinstance(document, dict)
+        if is_map and are_operations([{name: v for name, v in document.items() if not _are(dict, v)}]) and found[1:]:
+            lists = [[document]]
+        elif is_map:
+            yield from _beside(document)
+            lists = [each for _, each in _lists(document)]
+            lists = [each for each in lists if are_operations(each)] or lists
+        else:
+            lists = [[] if document is None else document if isinstance(document, list) else [document]]
+        for record in chain.from_iterable(lists):
+            if not isinstance(record, dict):
+                raise source.blame(f"{shorten(json.dumps(record))}, in the list of operations, is no map with fields")
+            source.number = lines[id(record)]
+            yield record

@@ -6,13 +6,15 @@ from ast import literal_eval
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import lru_cache
+from io import StringIO
+from itertools import islice
 from typing import Any, Final
 
 import msgspec
 
 from ..inference.field_names import NAMES
 from ..vocabulary import normal, words
-from .lines import UNDECODABLE, Record, Source
+from .lines import UNDECODABLE, Record, Source, left_out
 from .times import ROUNDED
 
 NOTHING: Final = words(r"null None none nil NULL NaN nan NA <NA> NaT N/A undefined \N") | {""}
@@ -22,8 +24,10 @@ _LEAST: Final = 3
 """How many columns a history has at least: who, what and when."""
 
 _BOXES: Final = str.maketrans("│┆║─═┌┬┐├┼┤└┴┘╞╪╡", "|||--++++++++++++")
+_BOXED: Final = re.compile(r"(?m)^\s*[│║┌├╞─═]")
+_LONGEST_CELL: Final = 2**31 - 1
 _COMMENT: Final = re.compile(r'\s*"?(?:#|//|--|%|;)')
-_FOOTER: Final = re.compile(r"#|```|\(?\d+ rows?\b")
+_FOOTER: Final = re.compile(r"```|\(?\d+ rows?\b")
 _INITIAL: Final = re.compile(r"""(?i)\binitial(?:ly|[ _-]?value|[ _-]?state)?\s*(?:is|[:=])?\s*(-?\d+\b|"[^"\n]*")""")
 
 
@@ -32,7 +36,7 @@ def header_of(text: str) -> tuple[str, int] | None:
 
     Lines above it that have fewer cells, such as a title, are no header. A comment is one if data follows, as in numpy.
     """
-    beginning = text.splitlines()[:20]
+    beginning = [*islice(_lines(text), 20)]
     lines = {number: line for number, line in enumerate(beginning) if line.strip() and not _COMMENT.match(line)}
     bare = [re.sub(r'"[^"]*"|\[[^][]*\]|\{[^{}]*\}', "", line) for line in lines.values()]
     for delimiter in sorted(",\t;|", key=lambda each: -max((line.count(each) for line in bare), default=0)):
@@ -50,9 +54,10 @@ def rows(source: Source, text: str) -> Iterator[Record]:
 
     Raises `HistoryError` for a row that is longer than the header, and for a table that was printed in part.
     """
-    if not (found := header_of(text := text.translate(_BOXES))):
+    if not (found := header_of(text := text.translate(_BOXES) if _BOXED.search(text[:10_000]) else text)):
         return
-    (delimiter, first), lines = found, text.splitlines(keepends=True)
+    (delimiter, first), lines, comments = found, [*_lines(text)], []
+    csv.field_size_limit(_LONGEST_CELL)
     if said := _INITIAL.search("".join(lines[:first])):
         yield {"initial": value_of(said[1])}
     reader = csv.reader(lines[first:], delimiter=delimiter, skipinitialspace=True)
@@ -62,22 +67,45 @@ def rows(source: Source, text: str) -> Iterator[Record]:
         if delimiter == lines[first][0] == " " and len("".join(lines[first + 1 :][:1]).split()) > sum(map(bool, names)):
             names = ["", *filter(None, names)]  # above the numbers of the rows, as pandas prints them
         has_inner, source.number = any("." in name for name in names), first + 1 + reader.line_num
+        source.header = names = _distinct(names, delimiter)
         for row in reader:
             if source.number < first + reader.line_num:  # a quotation mark that lacks its partner takes in other rows
                 next(csv.reader(lines[source.number - 1 : first + reader.line_num], reader.dialect, strict=True))
             cells = [*map(str.strip, row)]
             if any(cells) and {*cells} <= {"", "..", "...", "…", "·"}:
                 raise source.blame("rows are missing here: save the whole table, as with to_csv")
-            if "".join(cells).strip("-:+") and row != header and not (len(row) < len(names) and _FOOTER.match(row[0])):
+            is_short = 0 < len(row) < len(names)
+            if is_short and row[0].startswith("#") and not any(each[:1].isdecimal() for each in cells[1:]):
+                comments.append(source.number)
+            elif "".join(cells).strip("-:+") and row != header and not (is_short and _FOOTER.match(row[0])):
                 if any(cells[len(names) :]) or (delimiter == " " and sum(map(bool, row)) < len(names)):
                     raise source.blame(
                         f"{len(row)} cells, but the header names {len(names)}: quote what has a {delimiter!r}"
                     )
                 record = {name: cell_of(cell, delimiter) for name, cell in zip(names, cells, strict=False) if name}
+                source.cells[source.number] = cells
                 yield nested(record) if has_inner else record
             source.number = first + 1 + reader.line_num
     except csv.Error as error:
         raise source.blame(f"no table: {error}: close each quotation mark in this row") from None
+    source.warnings += left_out(comments)
+
+
+def _lines(text: str) -> Iterator[str]:
+    """The lines with their ends. Unlike `str.splitlines`, a form feed or U+2028 in a cell ends no line."""
+    return StringIO(text, newline="")
+
+
+def _distinct(names: list[str], delimiter: str) -> list[str]:
+    """The names of the columns, each different, so that no column hides another one.
+
+    Columns without a name are read too, but for the numbers of the rows at the left and the edges of a printed table.
+    """
+    found: list[str] = []
+    for place, name in enumerate(names):
+        is_edge = delimiter in " |" or not any(names[:place])
+        found.append(f"column {place + 1}" if (name in found if name else not is_edge) else name)
+    return found
 
 
 def cell_of(text: str, delimiter: str = ",") -> Any:

@@ -4,7 +4,7 @@ import re
 from array import array
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from itertools import compress
+from itertools import chain, compress, islice
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -18,9 +18,9 @@ from ...history import History
 from ...operation import is_of_lock
 from ...reading import Reading
 from ...value import to_value
-from ..inference.field_names import HARMLESS, NUMBERED_SPACES, SPACES, stem, suggested
+from ..inference.field_names import HARMLESS, LONGEST_GROUP, NUMBERED_SPACES, SPACES, names_transaction, stem, suggested
 from ..notations.lines import Record, connect_errors
-from ..vocabulary import READING, UNITS, operation
+from ..vocabulary import READING, UNITS, WRITING, operation
 from . import plain
 from .numbering import recoded, split_warnings
 
@@ -36,6 +36,9 @@ _FIELDS: Final = {
 }
 _NODE, _FIELD = 2, 8
 """Where a text stands in a file: see `Place` in foreign.hpp."""
+
+_FILLED: Final = rb"""(?!(?i:null|nil|false|0\b(?!\.)|-1|"(?:none|null|nil|n/?a|-|)"))("[^"]*"|[^,}\s]*)"""
+"""The value of a field, unless it stands for nothing."""
 
 
 def constant(format: str, records: int, unused: Iterable[str] = ()) -> Reading:
@@ -78,6 +81,32 @@ def is_complete(history: History, format: str, unused: Iterable[str]) -> bool:
     return True
 
 
+def may_qualify(data: bytes, format: str, history: History, unused: Iterable[str]) -> bool:
+    """Whether an unused field may be a condition of writes or the id of a transaction, so that its values count."""
+    kinds = {f: operation(f) for f in history.columns.functions}
+    if WRITING.isdisjoint(kinds.values()) or "txn" in kinds.values():
+        return False
+    reads = b"|".join(re.escape(f.encode(errors="replace")) for f, kind in kinds.items() if kind in READING)
+    for field in unused:
+        name = re.escape(field.encode(errors="replace"))
+        entry = (rb":%s[\s,]++" if format == "jepsen" else rb'"%s"\s*:\s*+') % name + _FILLED
+        found = ((each[1], _line_at(data, each.start())) for each in re.finditer(entry, data))
+        asked = (each for each in found if format == "paired" or b"invoke" in each[1])
+        if not (first := [*islice(asked, 1000)]):
+            continue
+        is_repeated = 1 < len(first) / len({value for value, _ in first}) <= LONGEST_GROUP
+        is_read = reads and any(re.search(rb'[":](?:%s)\b' % reads, line) for _, line in chain(first, asked))
+        if not is_read or is_repeated or (format == "jepsen" and stem(field) not in HARMLESS):
+            return True
+    return False
+
+
+def _line_at(data: bytes, place: int) -> bytes:
+    """The line around this place, or the part of it that is near."""
+    before, after = data[max(place - 500, 0) : place], data[place : place + 500]
+    return before.rpartition(b"\n")[2] + after.partition(b"\n")[0]
+
+
 def _are_parts(value: Any, kind: str) -> bool:
     """Whether this is the list of the inputs of a cas or a transfer, and no map of them."""
     is_list = type(value) is tuple and (kind != "cas" or len(value) == 2)
@@ -91,13 +120,15 @@ def read_natively(data: bytes, format: str) -> History | None:
         if found and (read := (_of_jepsen if format in ("jepsen", "elle") else _of_lines)(found, data, format)):
             history, reading = read
             unused = [each for each in reading.fields["none"] if not _is_inert(data, each, history.columns, reading)]
-            return history.with_reading(reading) if is_complete(history, format, unused) else None
+            if is_complete(history, format, unused) and not may_qualify(data, format, history, unused):
+                return history.with_reading(reading)
     return None
 
 
 def _is_inert(data: bytes, field: str, columns: Columns, reading: Reading) -> bool:
     """Whether an unknown field of JSON tells no operations apart: all records have one value, or each has its own."""
     is_unknown = stem(field) not in HARMLESS and suggested(field).keys() <= {"id", "index", "remark"}
+    is_unknown &= not names_transaction(field)
     if not is_unknown or reading.format == "jepsen" or not (any(columns.input) and any(columns.output)):
         return False
     entry = re.compile(b'"%s": ?(?:"[^"]*"|[0-9]+[,}])' % re.escape(field.encode()))

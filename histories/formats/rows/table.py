@@ -70,6 +70,20 @@ class Table:
         rows = (tuple(each for each in row if each is not None) for row in zip(*map(self.column, fields), strict=True))
         return [row if len(row) > 1 else next(iter(row), None) for row in rows]
 
+    def spelled(self, field: str) -> list[str]:
+        """The cells of a column as a table of text spells them; empty where there is none."""
+        header, cells = self.source.header, self.source.cells
+        place = header.index(field) if field in header else len(header)
+        return [row[place] if place < len(row := cells.get(line, ())) else "" for line in self.lines]
+
+    def keep_text(self, fields: Iterable[str], text: str) -> None:
+        """Take the cells with this text for that text, and not for the number or the null that it looks like."""
+        for field in filter(self.raw.__contains__, fields):
+            both = zip(self.spelled(field), self.raw[field], strict=True)
+            self.raw[field] = [text if spelled == text else value for spelled, value in both]
+            self.types[field].add(str)
+        self._kept.clear()
+
     def kept(self, key: object, compute: Callable[[], T]) -> T:
         """A result that is computed once for each key, because inference and application both need it."""
         if repr(key) not in self._kept:

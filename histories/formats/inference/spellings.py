@@ -1,0 +1,62 @@
+"""Keeps cells of a table apart that are spelled differently but typed alike: `1.1` and `1.10`, `NA` and `None`."""
+
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from typing import Any, Final
+
+from ...reading import word
+from ..application.layout import functions_of
+from ..notations.tables import value_of
+from ..rows.table import Table
+from ..vocabulary import CHANGING, COUNTING, READING
+from .draft import Draft
+
+_VALUES: Final = ("input", "value", "output", "expected", "new")
+
+
+def infer_spellings(draft: Draft, table: Table) -> None:
+    """Decide which spellings of one number, truth or null are different keys, clients or values.
+
+    They are different if changes use both. Else it is a question: one program may print what another one wrote.
+    """
+    if not table.source.cells:
+        return
+    kinds = [draft.names.get(f) for f in functions_of(draft.reading(), table)]
+    changes = [kind in CHANGING for kind in kinds]
+    for field in draft.having("key", "client"):
+        cells = [each for each in zip(table.spelled(field), changes, kinds, strict=True) if each[2]]
+        for value, spellings in _alike(text for text, _, _ in cells if text):
+            are_used = spellings <= {text for text, is_change, _ in cells if is_change}
+            _decide(draft, table, [field], value, spellings, is_sure=are_used)
+    fields, writes = draft.having(*_VALUES), CHANGING - COUNTING - {"delete", "acquire", "release", "transfer"}
+    written = _texts(table, draft.having("input", "value", "new"), [kind in writes for kind in kinds]) - {""}
+    read = _texts(table, draft.having("output", "value"), [kind in READING for kind in kinds])
+    for value, spellings in _alike(written | read):
+        own = spellings & written
+        if len(own) > 1 or (own and not isinstance(value, int)):  # pandas makes 1.0 of 1 in a column with gaps
+            _decide(draft, table, fields, value, own if value is None else spellings, is_sure=own == spellings - {""})
+
+
+def _texts(table: Table, fields: Sequence[str], rows: Sequence[bool]) -> set[str]:
+    return {text for field in fields for text, is_in in zip(table.spelled(field), rows, strict=True) if is_in}
+
+
+def _alike(texts: Iterable[str]) -> list[tuple[Any, set[str]]]:
+    """Each value that several of the texts stand for, with these texts."""
+    found = defaultdict(set)
+    for text in sorted({*texts}):
+        if not isinstance(value := value_of(text), list | dict | tuple | set):
+            found[type(value), value].add(text)
+    return [(value, spellings) for (_, value), spellings in found.items() if len(spellings) > 1]
+
+
+def _decide(draft: Draft, table: Table, fields: Sequence[str], value: Any, texts: set[str], *, is_sure: bool) -> None:
+    """Keep the unusual spellings of the value as texts, unless they stand for it."""
+    doubted = ["value", "null"] if value is None else ["decoded", "value"]
+    for text in sorted(texts - {"" if value is None else word(value)}):
+        is_apart = is_sure and not isinstance(value, int) and len(texts) > 1  # 1 and 1.0 are equal in most programs
+        said = word(text)
+        meaning = draft.given_meaning("", said) or draft.meaning(said, ["value"] if is_apart else doubted)
+        draft.spellings[said] = meaning
+        if meaning == "value":
+            table.keep_text(fields, text)

@@ -1,0 +1,86 @@
+"""Records in YAML: a list of maps, which may stand inside maps, or a map in each document."""
+
+import re
+from typing import Any, Final
+
+from ...value import MAX_DEPTH
+from .lines import Record, Source
+from .tables import value_of
+
+_NAME: Final = r"""(?:[\w.-]++|'[^'\n]*+'|"[^"\n]*+"):(?=\s)"""
+_ASIDE: Final = r" *+(?:#.*+)?\r?\n"
+_BEGINNING: Final = re.compile(
+    rf"(?:{_ASIDE}|(?:---|%YAML|{_NAME}| ++\S|- ).*+\n)*?"  # comments, and settings before the list
+    rf"(?: *+-\s++(?:&\S++\s++)?(?:\{{{_NAME}|{_NAME}.*+\n(?:{_ASIDE}| ++.*+\n)*? ++{_NAME})"
+    rf"|--- *+(?:\{{|\r?\n){_NAME}(?:.*+\n)+?---\s)"
+)
+_FLOW: Final = re.compile(rf"(?:\{{{_NAME}(?:.|\n+ )*?: )?\[\{{{_NAME}")
+_LOOKED_AT: Final = 1 << 14
+
+_CONSTANTS: Final = {
+    **dict.fromkeys(("", "~", "null", "Null", "NULL", ".nan", ".NaN")),
+    **dict.fromkeys((".inf", ".Inf"), float("inf")),
+}
+
+
+def is_yaml(text: str) -> bool:
+    """Whether the text begins like records in YAML."""
+    return _BEGINNING.match(text[:_LOOKED_AT]) is not None
+
+
+def may_be_flow(text: str) -> bool:
+    """Whether the text begins like records in the brackets of YAML, which some languages print too."""
+    return _FLOW.match(text[:_LOOKED_AT]) is not None
+
+
+def documents(source: Source, text: str) -> tuple[list[Any], dict[int, int]]:
+    """The documents in the text, and the line of each map by its `id`. Raises `HistoryError`.
+
+    The values are built from the events of the parser, so an alias is refused before it can expand.
+    """
+    import yaml  # slow to load
+
+    found: list[Any] = []
+    lines: dict[int, int] = {}
+    begun: list[tuple[Any, list[Any]]] = []
+    items = found
+    try:
+        for event in yaml.parse(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader)):
+            if isinstance(event, yaml.ScalarEvent):
+                is_name = begun and len(items) % 2 == 0 and isinstance(begun[-1][0], yaml.MappingStartEvent)
+                items.append(event.value if event.style or is_name else _plain(event.value))
+                continue
+            source.number = event.start_mark.line + 1 if event.start_mark else 0
+            if isinstance(event, yaml.AliasEvent):
+                raise source.blame("YAML with aliases is not read: write each value out, or save the history as JSON")
+            if isinstance(event, yaml.CollectionStartEvent):
+                if len(begun) >= MAX_DEPTH:
+                    raise source.blame(f"nested deeper than {MAX_DEPTH}: use flatter values")
+                begun.append((event, items))
+                items = []
+            elif isinstance(event, yaml.CollectionEndEvent):
+                (start, outer), value = begun.pop(), items
+                items = outer
+                items.append(value if isinstance(event, yaml.SequenceEndEvent) else _map(value, start.tag))
+                lines[id(items[-1])] = start.start_mark.line + 1
+    except yaml.YAMLError as error:
+        mark = getattr(error, "problem_mark", None)
+        source.number = mark.line + 1 if mark else source.number
+        raise source.blame(f"not YAML: {getattr(error, 'problem', None) or error}") from None
+    return found, lines
+
+
+def _map(items: list[Any], tag: str | None) -> Record | list[Any]:
+    """The map of names and values that alternate. A set is written as a map without values."""
+    names = [*map(str, items[::2])]
+    if tag == "tag:yaml.org,2002:set":
+        return [*map(_plain, names)]
+    return dict(zip(names, items[1::2], strict=True))
+
+
+def _plain(scalar: str) -> Any:
+    """The value of a scalar without quotation marks. `NA` and `None` are texts in YAML."""
+    if scalar in _CONSTANTS:
+        return _CONSTANTS[scalar]
+    value = value_of(scalar)
+    return scalar if value is None else value

@@ -1,0 +1,227 @@
+"""No field, answer, option or file that could change the verdict is passed over without a question or an error."""
+
+import json
+import shlex
+from pathlib import Path
+
+import pytest
+
+import splitbrain
+from splitbrain.bench.cli.main import run
+
+
+def records(text):
+    """Operations that follow one another, from a header and rows with blanks between them. `-` is no value."""
+    header, *rows = (row.split(",") for row in text.split())
+    typed = ([None if cell == "-" else int(cell) if cell.isdecimal() else cell for cell in row] for row in rows)
+    return [
+        {**dict(zip(header, row, strict=True)), "call": 10 * at + 1, "return": 10 * at + 5}
+        for at, row in enumerate(typed)
+    ]
+
+
+def as_records(rows):
+    return "\n".join(map(json.dumps, rows))
+
+
+def as_paired(rows):
+    places = [{"in": None, "out": None, "out" if row["op"] == "read" else "in": row["value"]} for row in rows]
+    return as_records(
+        {n: v for n, v in row.items() if n != "value"} | own for row, own in zip(rows, places, strict=True)
+    )
+
+
+def events(rows):
+    for row in rows:
+        rest = {name: row[name] for name in row if name not in ("client", "op", "value", "call", "return")}
+        for kind, time in (("invoke", "call"), ("ok", "return")):
+            value = None if (kind, row["op"]) == ("invoke", "read") else row["value"]
+            yield {"process": row["client"], "type": kind, "f": row["op"], "value": value, "time": row[time], **rest}
+
+
+def as_edn(rows):
+    def form(name, value):
+        return f":{name} " + (f":{value}" if name in ("type", "f") else "nil" if value is None else json.dumps(value))
+
+    return "\n".join("{" + ", ".join(map(form, each, each.values())) + "}" for each in events(rows))
+
+
+def as_csv(rows):
+    cells = (["" if value is None else str(value) for value in row.values()] for row in rows)
+    return "\n".join(map(",".join, (rows[0], *cells)))
+
+
+NOTATIONS = [as_records, as_paired, lambda rows: as_records(events(rows)), as_edn, as_csv]
+
+
+@pytest.fixture
+def check(tmp_path, capsys):
+    def checked(text, options=""):
+        (tmp_path / "h").write_text(text if isinstance(text, str) else as_records(text))
+        code = run(["check", str(tmp_path / "h"), *shlex.split(options)])
+        return code, "".join(capsys.readouterr())
+
+    return checked
+
+
+@pytest.mark.parametrize("notation", NOTATIONS)
+@pytest.mark.parametrize("name", ["zork", "ttl", "revision"])
+def test_a_field_that_only_writes_have_is_a_question(notation, name, check):
+    text = notation(records(f"client,op,key,value,{name} 0,write,x,1,* 1,write,x,2,* 2,read,x,2,-"))
+    code, said = check(text)
+    assert (code, f"It depends on what `{name}` is" in said, "as a cas" in said) == (2, True, True)
+    assert check(text, f"--fields none={name}")[0] == 0
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "client,op,key,value,zork 0,write,x,1,new 1,write,x,2,new",
+        "client,op,key,value,zork 0,write,x,1,plain 1,write,x,2,create 0,read,x,2,plain",
+        "client,op,key,value,zork 0,write,x,1,- 1,delete,x,-,7 0,read,x,-,-",
+        "client,op,key,value,old,new 0,write,x,1,-,- 1,write,x,2,9,- 0,cas,x,-,2,3",
+    ],
+)
+def test_other_conditions(text, check):
+    code, said = check(records(text))
+    assert (code, "a condition of writes" in said) == (2, True)
+
+
+def test_a_condition_late_in_a_long_file(check):
+    rows = " ".join(f"0,write,x,{n},- 1,read,x,{n},-" for n in range(1, 500))
+    assert check(as_paired(records(f"client,op,key,value,etag {rows} 0,write,x,900,a")))[0] == 2
+
+
+LOST_UPDATE = "client,op,key,value,{} 1,write,x,5,{} 2,read,x,5,{} 3,read,x,5,{} 2,write,x,6,{} 3,write,x,7,{}"
+
+
+@pytest.mark.parametrize("notation", NOTATIONS)
+@pytest.mark.parametrize(
+    "cells", ["txn s A B A B", "zork 7 8 9 8 9", "zork - 8 9 8 9", "txn 1 1 1 1 1", "unit 1 2 1 2 1"]
+)
+def test_a_field_that_groups_the_operations_of_a_client_is_a_question(notation, cells, check):
+    text = notation(records(LOST_UPDATE.format(*cells.split())))
+    code, said = check(text)
+    assert (code, "the id of a transaction" in said) == (2, True)
+    assert check(text, f"--fields none={cells.split()[0]}")[0] == 0
+
+
+@pytest.mark.parametrize("cells", ["zork 1 2 3 4 5", "zork 1 1 1 1 1", "host a b c b c", "zork 1 1 1 2 2"])
+def test_ids_constants_hosts_and_phases_group_nothing(cells, check):
+    assert check(records(LOST_UPDATE.format(*cells.split())))[0] == 0
+
+
+@pytest.mark.parametrize("notation", NOTATIONS)
+def test_a_known_name_does_not_hide_groups(notation, check):
+    text = "client,op,key,value,trace 1,read,x,-,a 1,write,x,1,a 2,read,x,1,b 1,read,x,1,c 1,write,x,2,c 2,write,x,3,b"
+    assert "the id of a transaction" in check(notation(records(text)))[1]
+
+
+def test_a_doubt_is_in_the_json_and_in_python(check, tmp_path):
+    found = json.loads(check(records(LOST_UPDATE.format(*["txn", "s", "A", "B", "A", "B"])), "--json")[1])["depends_on"]
+    assert [(each["grade"], each["options"], bool(each["advice"])) for each in found] == [
+        ("valid", "--fields none=txn", False),
+        ("unknown", "", True),
+    ]
+    assert "if it is the id of a transaction" in splitbrain.load(tmp_path / "h").warnings[0]
+    assert splitbrain.check(tmp_path / "h").validity == "unknown"
+
+
+def test_two_inserts_of_one_key_are_a_question(check):
+    twice = records("client,op,key,value 0,insert,x,1 1,insert,x,2 0,read,x,2")
+    assert (check(twice)[0], check(twice, "--f insert=write")[0]) == (2, 0)
+    assert check(records("client,op,key,value 0,insert,x,1 1,insert,y,2 0,read,x,1"))[0] == 0
+
+
+def reads(change, written, answers, **more):
+    rows = [{"op": change, "input": each} for each in written] + [{"op": "read", "output": each} for each in answers]
+    return [{"client": at, **row, **more, "start": 10 * at + 1, "end": 10 * at + 5} for at, row in enumerate(rows)]
+
+
+@pytest.mark.parametrize(
+    ("rows", "code"),
+    [
+        (reads("add", [4, 9], ["[4, 9]"] * 2, status="ok"), 0),
+        (reads("add", [4, 9], ["[4]"] * 2, status="ok"), 1),
+        (reads("add", [4, 9], ["{4, 9}"] * 2, status="ok"), 2),
+        (reads("add", [4, 9], ["4;9"] * 2), 2),
+        (reads("write", [4], ["n=4"] * 2, status="ok"), 2),
+        (reads("write", [4], ["zilch"] * 2, status="ok", key="x")[:0:-1], 2),
+        (reads("write", [4], [-1, -1, 4], key="x")[1:3] + reads("write", [1, 2, 3, 4], [], key="x")[3:], 2),
+        (reads("write", ["active"], ["pending"]), 2),
+        (reads("write", [4], ["timeout"], status="ok"), 2),
+        (reads("write", [4], ["timeout", 4]), 0),
+    ],
+)
+def test_the_answer_of_a_read_is_kept_or_asked_about(rows, code, check):
+    assert check(rows)[0] == code
+
+
+@pytest.mark.parametrize("document", [{"n": 3}, {"name": "a", "status": "new"}])
+@pytest.mark.parametrize(("written", "read"), [("value", "output"), ("value", "result"), ("input", "value")])
+def test_documents_as_answers(document, written, read, check):
+    other = dict.fromkeys(document, "other")
+    for order, code in (((other, document), 0), ((document, other), 1)):
+        rows = [{"op": "write", written: each} for each in order] + [{"op": "read", read: document}] * 2
+        assert (
+            check([{"client": 0, **row, "start": 9 * at, "end": 9 * at + 5} for at, row in enumerate(rows)])[0] == code
+        )
+
+
+def test_some_answers_in_another_field(check):
+    rows = records("client,op,value,zork 0,read,-,7 0,write,1,- 1,read,1,-")
+    assert "It depends on what `zork` is" in check(rows)[1]
+
+
+def test_an_answer_beside_not_found(check):
+    rows = [row | {"found": False} for row in records("client,op,value 0,read,7 0,write,1")]
+    assert "It depends on what `found` is" in check(rows)[1]
+
+
+@pytest.mark.parametrize("separator", [", ", ",\nE    "])
+@pytest.mark.parametrize("show", [repr, json.dumps])
+def test_words_before_a_list_are_no_outcome(separator, show, check):
+    rows = records("client,op,value 1,write,1 1,write,2 2,read,1")
+    assert check(f"E   AssertionError: [{separator.join(map(show, rows))}]")[0] == 1
+
+
+def test_a_word_before_the_first_record_alone_is_a_question(check):
+    rows = records("client,op,value 1,write,1 1,write,2 2,read,1")
+    assert check("AssertionError: " + "\n".join(map(repr, rows)))[0] == 2
+
+
+PLAIN = records("client,op,value,zork 0,write,1,5 1,read,1,6")
+
+
+@pytest.mark.parametrize(
+    "option",
+    ["--fields expected=zork", "--fields fence=zork", "--fields version=zork", "--answers Zork=fail", "--f wirte=add"],
+)
+def test_an_option_that_changes_nothing_is_an_error(option, check):
+    code, said = check(PLAIN, option)
+    assert (code, f"{option} changes nothing" in said, said.count("\n")) == (254, True, 1)
+
+
+def test_the_same_from_python():
+    with pytest.raises(splitbrain.UsageError, match="changes nothing"):
+        splitbrain.History.from_records(PLAIN, answers="Zork=fail")
+
+
+def test_options_for_several_files_must_change_one(tmp_path: Path, check):
+    assert check(PLAIN, "--answers timeout=info")[0] == 0
+    (tmp_path / "other").write_text(
+        as_records(records("client,op,value,status 0,write,1,ok 0,write,2,Zork 1,read,1,ok"))
+    )
+    assert check(PLAIN, f"{tmp_path}/other --answers Zork=fail")[0] == 0
+    assert check(PLAIN, f"{tmp_path}/other --answers Zrok=fail")[0] == 254
+
+
+def test_an_error_beside_a_type_gets_the_given_meaning(check):
+    rows = [*events(records("client,op,value 0,write,4 1,cas,-"))]
+    rows[2:] = [rows[2] | {"value": [4, 5]}, rows[3] | {"value": [4, 5], "type": "fail", "error": "Mismatch"}]
+    assert (check(rows)[0], check(rows, "--answers cas:Mismatch=false")[0]) == (0, 1)
+
+
+def test_an_option_for_an_answer_leaves_the_type_alone(check):
+    rows = [*events(records("client,op,value 0,write,1 0,write,2 1,read,1 1,read,ok"))]
+    assert check(rows, "--fields client=process --answers read:ok=info")[0] == 1
