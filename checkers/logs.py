@@ -5,7 +5,7 @@ greatest that was committed). Messages are sent once.
 The checks are those of Jepsen's Kafka workload and of part 5 of the Gossip Glomers, without transactions.
 """
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, TypeAlias
 
@@ -47,7 +47,7 @@ class _Log:
             wrong += out_of_order(operations)
             wrong += commits_that_go_back(operations)
         polls = sum(each.f == "poll" and each.outcome == "ok" for each in history.operations)
-        unknown = "" if polls else "no poll was ok, so nothing is known of the logs"
+        unknown = unread(by_key.values())
         for each in filter(polled, history.operations):
             if isinstance(each.output, tuple) and len(entries(each)) < len(each.output):
                 unknown = f"operation {each.index}: a poll must answer pairs of offset and message, for one key"
@@ -57,6 +57,14 @@ class _Log:
 
 log: Checker = _Log()
 """The checker of logs."""
+
+
+def unread(logs: Collection[Sequence[Operation]]) -> str:
+    """Why the operations of these logs prove nothing; "" if a poll returned a message."""
+    polls = [each for operations in logs for each in operations if polled(each)]
+    if any(map(entries, polls)):
+        return ""
+    return f"no poll {'returned a message' if polls else 'was ok'}, so nothing is known of the logs"
 
 
 def offsets_given_twice(operations: Sequence[Operation]) -> list[ValueAnomaly]:

@@ -16,7 +16,7 @@ from ..histories.history import History
 from ..histories.operation import Operation, Value
 from .checker import Budget, Checker
 from .findings import ValueAnomaly, verdict
-from .logs import FUNCTIONS, SIGNATURES, Entries, entries, offsets_given_twice, placed, polled
+from .logs import FUNCTIONS, SIGNATURES, Entries, entries, offsets_given_twice, placed, polled, unread
 from .models.values import show
 from .signatures import Shape, Signature, Signatures
 from .verdict import Verdict
@@ -54,7 +54,7 @@ class _LogInParts:
             wrong += backwards(operations)
             wrong += never_committed(operations)
         polls = sum(map(polled, history.operations))
-        unknown = "" if polls else "no poll was ok, so nothing is known of the logs"
+        unknown = unread(by_key.values())
         return verdict(self.name, wrong, f"{polls} polls agree with the messages that were sent", unknown=unknown)
 
 
@@ -106,7 +106,7 @@ def never_shown(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Messages that were acknowledged, and that no poll has, although several that could have had them had nothing."""
     polls = [each for each in operations if polled(each)]
     shown = {offset for poll in polls for offset, _ in entries(poll)}
-    empty = [(poll.input, poll) for poll in polls if isinstance(poll.input, int) and not entries(poll)]
+    empty = [(poll.input if isinstance(poll.input, int) else 0, poll) for poll in polls if not entries(poll)]
     wrong = []
     for send in operations:
         if send.f != "send" or send.outcome != "ok" or not isinstance(send.output, int) or send.output in shown:

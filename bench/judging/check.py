@@ -24,7 +24,7 @@ def check(
     `history` may be the path of a file, or a list of records as `History.from_records` takes it, `model` a name as
     `splitbrain check --model` takes it (`"register:0"`), and `budget` a number of seconds. A run directory is judged by
     the checkers of its workload, and what else was found in that run counts. Where the operations do not tell what they
-    are, or none was answered, the verdict is unknown. Only one that is valid counts as true.
+    are, or none can have taken effect, the verdict is unknown. Only one that is valid counts as true.
 
     Raises UsageError for anything else, HistoryError for an operation that the model does not know, and ContractError
     for a model whose steps are none; what a model raises comes through.
@@ -57,11 +57,13 @@ def _given(history: object) -> str | History:
 def _verdict(checked: CheckResult) -> Verdict:
     """The verdicts of all checkers, and what else is known, as one verdict.
 
-    A vacuous history is valid if each checker had answers to judge, and found them right.
+    A vacuous history is valid if each checker had answers to judge, and found them right. A model also allows a
+    history in which no outcome is known: programs that were written for the first release rely on this.
     """
     validity, reason = _VALIDITY.get(checked.grade, Validity.UNKNOWN), checked.sentence
     if checked.grade == "vacuous":
-        if all(checked.verdicts):
+        unanswered = any(outcome == "info" for _, outcome in checked.history.counts)
+        if all(checked.verdicts) or (unanswered and checked.judges.model is not None):
             validity = Validity.VALID
         else:
             reason = f"there was nothing to judge: {reason}"

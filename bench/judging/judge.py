@@ -257,9 +257,9 @@ def _judged(by: CheckerChoice, budget: Budget) -> Iterator[Verdicts]:
         if not by.guessed:
             raise
         # Nobody said that this is what the history is.
-        yield Verdicts(
-            (_undecided(f"it is no {by.model.name if by.model else 'known history'}, {error.reason}: {ADVICE}"),)
-        )
+        advice = "" if "--f " in error.reason else f": {ADVICE}"
+        what = by.model.name if by.model else "known history"
+        yield Verdicts((_undecided(f"it is no {what}, {error.reason}{advice}"),))
     except (AttributeError, TypeError, ValueError) as error:
         from ...checkers.models.contract import misstep
 

@@ -7,7 +7,7 @@ from ...checkers.checker import Budget
 from ...checkers.findings import about
 from ...checkers.models.model import Model
 from ...checkers.models.values import same
-from ...checkers.signatures import Signature, Signatures
+from ...checkers.signatures import SOMETHING, Signature, Signatures
 from ...checkers.verdict import Validity, Verdict
 from ...histories.history import History
 from ..definition.generators import Repeat, Request
@@ -23,7 +23,7 @@ class Echo:
     """The same rule as a model, for `splitbrain explore`."""
 
     def signatures(self, history: History) -> Signatures:
-        return {"ping": Signature()}
+        return {"ping": Signature(SOMETHING)}
 
     def check(self, history: History, budget: Budget) -> Verdict:
         answered = [operation for operation in history.operations if operation.outcome == "ok"]

@@ -152,6 +152,8 @@ def by_component(model: Model, history: History) -> Adapted:
     What has no key in common is another object, and judged by itself. Raises AnswerError for an answer with a step
     that was not requested.
     """
+    if len(history) and not any(map(steps, history)):
+        raise OperationError("no transaction has any step, so there is nothing to judge", history[0].index)
     parents: dict[object, object] = {}
     names: dict[object, Value] = {}
 

@@ -14,7 +14,7 @@ from ..signatures import Signature, Signatures
 from ..verdict import Validity, Verdict
 from .columns import OK, Transactions
 from .levels import LEVELS, STRICT, in_words, level_named
-from .steps import signatures_in, transactions_of
+from .steps import operations_at, signatures_in, transactions_of
 from .verdict import IsolationVerdict, judge
 
 
@@ -76,6 +76,8 @@ def verdict_of(found: IsolationVerdict, level: str) -> Verdict:
         reason = own.clause + (f"; {in_words(found.strongest)} holds" if found.strongest else "")
     if not count:
         validity, reason = Validity.UNKNOWN, "no transaction was ok"
+    elif not any(given.steps_of(t) for t, outcome in enumerate(given.outcome) if outcome == OK):
+        return Verdict(level, Validity.UNKNOWN, "no transaction that was ok had any step", judged=0)
     return Verdict(level, validity, reason, details=_details(found))
 
 
@@ -85,7 +87,7 @@ def _by_linearizability(history: History, given: Transactions, unknown: Verdict,
     from ..models.multi_register import multi_register
 
     operations = []
-    for t, operation in enumerate(history.at(given.rows)):
+    for t, operation in enumerate(operations_at(history, given.rows)):
         steps = tuple(step[:3] for step in given.steps_of(t))
         if isinstance(operation.input, tuple) and len(steps) < len(operation.input):
             return unknown

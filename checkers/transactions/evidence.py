@@ -13,7 +13,7 @@ from .anomalies import RW, Anomaly, flattened
 from .columns import Transactions
 from .levels import weaker
 from .sentences import Explanation, why
-from .steps import are_steps
+from .steps import are_steps, operations_at
 from .verdict import IsolationVerdict
 
 LONG: Final = 4
@@ -39,7 +39,7 @@ def _evidence(given: Transactions, anomaly: Anomaly, history: History) -> Eviden
     cycle = [Dependency(rows[each.before], rows[each.after], why(each)) for each in reasons]
     if explanation.left_out:
         cycle.insert(-1, Dependency(cycle[-2].after, cycle[-1].before, f"{explanation.left_out:,} more steps"))
-    operations = history.at(rows[t] for t in explanation.names)
+    operations = operations_at(history, (rows[t] for t in explanation.names))
     named = {canonical(anomaly.key), *(canonical(each.key) for each in flattened(reasons))}
     long = (each for each in operations if isinstance(each.input, tuple) and len(each.input) > LONG)
     return Evidence(

@@ -1,11 +1,11 @@
 """Converts the steps of `txn` operations in a history to columns."""
 
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from msgspec.structs import replace
 
-from ...errors import HistoryError
+from ...errors import OperationError
 from ...histories.columns import NEVER, OUTCOMES, Columns
 from ...histories.history import History
 from ...histories.operation import Operation, Value
@@ -45,7 +45,7 @@ def signatures_in(history: History) -> Signatures:
     names = {f for f, _ in history.counts}
     if names <= {"txn"}:
         return {"txn": Signature()}
-    others = {each.f for each in history if each.input and are_steps(each.input)} - {"txn"}
+    others = {each.f for each in history if are_steps(each.input)} - {"txn"}
     if not others and "txn" not in names:  # only the answers have the steps
         return dict.fromkeys(
             {"txn", *(each.f for each in history if each.output and are_steps(each.output))}, Signature()
@@ -85,7 +85,16 @@ def transactions_of(history: History) -> Transactions:
         assembly.add(t, read.canonical_steps(t))
         for key, value, version in read.versions(t) if assembly.outcome[t] == OK else ():
             assembly.give(key, value, version)
+    if not history.is_whole:  # the operations of a part keep their numbers
+        rows = [each.index for each in history.at(rows)]
     return replace(assembly.transactions(read.steps.__getitem__, rows), omitted=read.omitted, coarse=history.coarse)
+
+
+def operations_at(history: History, rows: Iterable[int]) -> tuple[Operation, ...]:
+    """The operations that these `rows` of the history's transactions name."""
+    if history.is_whole:
+        return history.at(rows)
+    return tuple(map({each.index: each for each in history}.__getitem__, rows))
 
 
 def orders_only(given: Transactions) -> Transactions:
@@ -192,9 +201,10 @@ class _Reader:
         known = columns.outcome[row] == OK and answer is not None
         steps = answer if known else given
         if not are_steps(steps):
-            raise HistoryError(
+            raise OperationError(
                 f'operation {row}: a transaction is a list of steps such as ["r", "x", null] and ["append", "x", 1], '
-                f"not {show(steps)[:80]}"
+                f"not {show(steps)[:80]}",
+                row,
             )
         found = self._normal(steps)
         if columns.outcome[row] != OK or (known and (not are_steps(given) or len(cast("Any", given)) <= len(found))):

@@ -14,7 +14,7 @@ from splitbrain.bench.cli import main
 from splitbrain.bench.definition.catalogue import WORKLOADS, workload
 from splitbrain.bench.judging.judge import Asked, judge
 from splitbrain.checkers.gate import gated
-from splitbrain.checkers.models.catalogue import NAMES, named
+from splitbrain.checkers.models.catalogue import MODELS, NAMES, named
 from splitbrain.checkers.sets import set_full
 from splitbrain.checkers.signatures import signatures_of
 from splitbrain.checkers.transactions import EVERY, isolation
@@ -77,11 +77,14 @@ def test_everything_on_a_recorded_history(path):
 
 @pytest.mark.parametrize("outcome", ["fail", "info"])
 @pytest.mark.parametrize("name", NAMES)
-def test_nothing_answered_is_never_valid(name, outcome):
+def test_nothing_answered_is_no_pass(name, outcome):
     first = of_model(name)[0]
     history = build([(0, first.f, first.input, None, outcome, 0, 1)])
+    save(history, "h.jsonl")
+    assert check("h.jsonl", "--model", ARGUMENTS.get(name, name)) == 2
     verdict = splitbrain.check(history, ARGUMENTS.get(name, name))
-    assert (verdict.validity, verdict.judged) == ("unknown", 0)
+    as_released = outcome == "info" and name in MODELS
+    assert (verdict.validity, verdict.judged) == ("valid" if as_released else "unknown", 0)
 
 
 def test_every_bundled_checker_declares_its_operations():
@@ -125,6 +128,33 @@ def test_a_level_does_not_pass_over_other_operations():
     read = (("r", 5, None),)
     save(in_turn([("init", ((5, 0),), None), ("txn", read, read)]), "h.edn")
     assert check("h.edn", "--level", "strict-serializable") == 254
+
+
+def test_evidence_of_transactions_keeps_the_numbers_of_operations_when_others_are_left_out(capsys):
+    append, sync = (("append", 1, 1),), ("sync", None, None)
+    save(in_turn([sync, ("txn", append, append), sync, ("txn", (("r", 1, None),), (("r", 1, ()),))]), "h.edn")
+    assert check("h.edn", "--f", "sync=none", "--json") == 1
+    (evidence,) = json.loads(capsys.readouterr().out)["evidence"]
+    assert (evidence["culprit"], {each["index"] for each in evidence["operations"]}) == (3, {1, 3})
+
+
+@pytest.mark.parametrize(
+    ("calls", "option"),
+    [
+        ([("txn", (), ())], "--level=serializable"),
+        ([("txn", (), ())], "--workload=rw"),
+        ([("txn", (), ())], "--model=multi-register"),
+        ([("ping", None, None)], "--workload=ping"),
+        ([("read", None, ()), ("add", 1, None)], "--workload=set"),
+        ([("dequeue", None, None)], "--workload=queue"),
+        ([("join", "g3", True)], "--workload=sharded"),
+        ([("send", 1, 0), ("poll", (("x", 0),), (("x", ()),))], "--workload=maelstrom_kafka"),
+        ([("send", 1, 0), ("poll", 0, ())], "--workload=kafka"),
+    ],
+)
+def test_answers_that_prove_nothing_are_no_pass(calls, option):
+    save(in_turn(calls), "h.jsonl")
+    assert check("h.jsonl", option) in (2, 254)
 
 
 def test_json_has_the_number_of_operations_judged(capsys):

@@ -28,7 +28,7 @@ SENT = (("send", 7, 0), ("send", 8, 1), ("send", 9, 2))
 
 def test_a_poll_may_end_early_only_where_parts_are_allowed() -> None:
     for output in ((), ((0, 7),), ((0, 7), (1, 8))):
-        assert validity(log_in_parts, *SENT, ("poll", 0, output)) is Validity.VALID
+        assert validity(log_in_parts, *SENT, ("poll", 0, output)) is (Validity.VALID if output else Validity.UNKNOWN)
         assert validity(log, *SENT, ("poll", 0, output)) is Validity.INVALID
 
 
@@ -42,7 +42,7 @@ def test_an_offset_is_given_once() -> None:
 
 
 def test_commits_may_go_back_only_where_parts_are_allowed() -> None:
-    calls = (("commit", 5, None), ("commit", 3, None), ("committed", None, 3), ("poll", 0, ()))
+    calls = (("commit", 5, None), ("commit", 3, None), ("committed", None, 3), ("send", 7, 0), ("poll", 0, ((0, 7),)))
     assert validity(log_in_parts, *calls) is Validity.VALID
     assert validity(log, *calls) is Validity.INVALID
 
