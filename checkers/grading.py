@@ -16,7 +16,7 @@ from ..histories.operation import Operation, Value
 from ..histories.selection import on_keys, sizes
 from ..support.garbage_collection import without_collector
 from .checker import Budget
-from .models.model import Model
+from .models.model import ANY, Model
 from .orders.sequential_orders import guess, is_sequential
 from .orders.version_graph import VersionGraph, version_graph
 from .orders.versions import Versions, versions
@@ -64,6 +64,10 @@ class Graded:
     guarantees: Mapping[str, str]
     broken: tuple[Broken, ...]
     staleness: tuple[Staleness, ...]
+    repeated: int = 0
+    """How many acknowledged writes have a value that is not unique."""
+    split: bool = False
+    """Whether a client of the file became several processes, each with a session of its own."""
 
 
 def grade(history: History, model: Model, budget: Budget, suspects: Collection[Value] | None = None) -> Graded:
@@ -98,7 +102,19 @@ def _graded(history: History, model: Model, budget: Budget, suspects: Collection
         {guarantee.title: status(guarantee, broken) for guarantee in SINGLE} if registers else {},
         tuple(broken),
         tuple(measure_register(register) for register, _ in registers.values()),
+        sum(_repeated(register) for register, _ in registers.values()),
+        _is_split(history),
     )
+
+
+def _repeated(register: Versions) -> int:
+    writes = (each for each in register.operations if register.access[each.index].writes is not ANY)
+    return sum(each.outcome == "ok" and register.left(each) is ANY for each in writes)
+
+
+def _is_split(history: History) -> bool:
+    clients = [client for _, client in history.labels.clients]
+    return int in map(type, clients) or len({*clients}) < len(clients)
 
 
 def _judged(
@@ -179,15 +195,23 @@ def headline(graded: Graded) -> str:
 
 
 def _in_words(graded: Graded) -> str:
-    if not graded.traced:
+    is_held = set(graded.guarantees.values()) == {"held"}
+    if is_held and not graded.traced:
         return "not known, because no read found a value whose writer is certain"
     words = {"held": "kept", "broken": "broken", "broken-in-real-time": "broken if versions are in real-time order"}
     told = [f"{title} {words.get(state) or _excluded(state)}" for title, state in graded.guarantees.items()]
-    if set(graded.guarantees.values()) == {"held"}:
-        told = ["all kept"]
-    if graded.untraced:
-        told.append(f"as far as {graded.traced} of {graded.traced + graded.untraced} reads tell")
-    return ", ".join(told)
+    limits = {
+        f"only {graded.traced} of {graded.traced + graded.untraced} reads have a certain writer": graded.untraced,
+        "some values were written more than once": graded.repeated,
+        "some keys were not looked at": graded.left_out,
+        "a client begins a new session after an unknown outcome, or while it waits for an answer": graded.split,
+    }
+    but = ", and ".join(limit for limit, applies in limits.items() if applies)
+    if not but:
+        return "all kept" if is_held else ", ".join(told)
+    broken = [text for text, state in zip(told, graded.guarantees.values(), strict=True) if state != "held"]
+    others = "no other" if broken else "none"
+    return ", ".join((*broken, *[f"{others} found broken, but {but}"] * (len(broken) < len(told))))
 
 
 def _excluded(state: str) -> str:

@@ -22,7 +22,7 @@ from ..histories.history import History
 from ..histories.operation import Operation, Value
 from .checker import Budget, Checker
 from .models.model import ANY, Model
-from .models.values import show
+from .models.values import on_key
 from .orders.interleaving import interleave
 from .orders.saturation import CELLS, Link, Saturation, saturate
 from .orders.sequential_orders import guess, is_sequential
@@ -98,15 +98,13 @@ def decide(
 
 def ruled_out(model: Model, register: Versions, graph: VersionGraph) -> Sequential | None:
     """What rules out any order of the operations on this key alone, in near linear time; None if nothing was found."""
-    key = show(register.key)
+    key = on_key(register.key)
     for read in register.unwritten:
-        what = (
-            f"{model.describe(read)} by process {read.process} on key {key} found a value that nobody can have written"
-        )
+        what = f"{model.describe(read)} by process {read.process}{key} found a value that nobody can have written"
         return Sequential(Validity.INVALID, what, operations=(read.index,), scope="one key")
     for one, two in _swapped_twice(register):
         both = " and ".join(f"{model.describe(each)} by process {each.process}" for each in (one, two))
-        what = f"{both} on key {key} both took effect, on a value that was written once"
+        what = f"{both}{key} both took effect, on a value that was written once"
         operations = _with_writers(register, (one, two))
         return Sequential(Validity.INVALID, what, operations=operations, scope="one key")
     if graph.cyclic and graph.cycles(ALWAYS | ALL):
@@ -168,7 +166,7 @@ def _told(model: Model, link: Link) -> str:
 def _named(model: Model, operation: Operation | None) -> str:
     if operation is None:
         return "the initial value"
-    return f"{model.describe(operation)} by process {operation.process} on key {show(model.partition(operation))}"
+    return f"{model.describe(operation)} by process {operation.process}{on_key(model.partition(operation))}"
 
 
 def _searched(
@@ -184,7 +182,7 @@ def _searched(
     for key, own in objects.items() if len(objects) > 1 else ():
         found = interleave(model, own, links, deadline, configurations // len(objects))
         if found.order is None and not found.reason:
-            what = f"the operations on key {show(key)} have no order, even by themselves"
+            what = f"the operations{on_key(key)} have no order, even by themselves"
             return Sequential(Validity.INVALID, what, operations=_indexes(own), scope="one key")
     found = interleave(model, operations, links, deadline, configurations)
     if found.order is None:

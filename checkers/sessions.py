@@ -19,12 +19,14 @@ a cycle. Two kinds of orders are asked:
 Where each guarantee can be kept, but not several at once, they are reported together: who reads the second write of a
 process, then its first, had its reads go backwards, or the writes were swapped; no history tells which.
 
-Everything is judged per key, and only by traceable values (orders/versions.py). A process that goes on under a fresh
-number after an unknown outcome begins a new session.
+Everything is judged per key, by traceable values (orders/versions.py). Values that were written several times count
+only where a process misses its own write whichever writer it read from. A process that goes on under a fresh number
+after an unknown outcome begins a new session.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from itertools import combinations, pairwise
+from math import inf
 from typing import Final, Literal
 
 from msgspec import Struct
@@ -32,8 +34,8 @@ from msgspec import Struct
 from ..histories.history import History
 from ..histories.operation import Operation, Value
 from .checker import Budget, Checker
-from .models.model import Model
-from .models.values import show
+from .models.model import ANY, Model
+from .models.values import on_key
 from .orders.graphs import shortest_path
 from .orders.version_graph import ALL, ALWAYS, INITIAL, REAL_TIME, SWAPPED, Guarantee, VersionGraph, version_graph
 from .orders.versions import Versions, versions
@@ -93,7 +95,7 @@ def find_broken(
     register: Versions, graph: VersionGraph, known: Iterable[tuple[Guarantee, Order]] = ()
 ) -> Iterator[Broken]:
     """The smallest sets that do not hold, apart from those that contain one of the same order that is known."""
-    everywhere = _nodes(graph.cyclic)
+    everywhere, missed = _nodes(graph.cyclic), _missed_own_writes(register)
     found: list[int] = []
     orders: tuple[tuple[Order, int], ...] = (("any", ALWAYS), ("real-time", ALWAYS | REAL_TIME))
     for order, always in orders:
@@ -111,6 +113,32 @@ def find_broken(
                 if cyclic:
                     found.append(guarantees)
                     yield Broken(register.key, Guarantee(guarantees), order, _cycle(graph, cyclic, always | guarantees))
+        if 0 not in found and Guarantee.READ_YOUR_WRITES not in found and order in missed:
+            found.append(Guarantee.READ_YOUR_WRITES.value)
+            yield Broken(register.key, Guarantee.READ_YOUR_WRITES, order, missed[order])
+
+
+def _missed_own_writes(register: Versions) -> dict[Order, tuple[Step, ...]]:
+    """For each order, the first read that misses the last write of its process although a value is not traceable.
+
+    The read found the initial value, or a value whose writers had all returned before this write was called.
+    """
+    last: dict[Hashable, Operation] = {}  # of the writers of each value, the one that returned last, or never
+    for operation in sorted(register.operations, key=lambda each: inf if each.return_ is None else each.return_):
+        last[register.access[operation.index].writes] = operation
+    own: dict[int, Operation] = {}
+    missed: dict[Order, tuple[Step, ...]] = {}
+    for read in (each for each in register.operations if each.outcome == "ok"):
+        access, write = register.access[read.index], own.get(read.process)
+        if write is not None and access.reads is not ANY and ANY in (register.left(write), register.found(read)):
+            step, writer = Step(Guarantee.READ_YOUR_WRITES.title, write, read), last.get(access.reads)
+            if writer is None and access.reads == register.initial:
+                missed.setdefault("any", (step, Step("initial", None, write)))
+            elif writer is not None and writer.precedes(write):
+                missed.setdefault("real-time", (step, Step("real-time", writer, write)))
+        if access.writes is not ANY:
+            own[read.process] = read
+    return missed
 
 
 def _nodes(cyclic: Iterable[Sequence[int]]) -> list[int]:
@@ -215,7 +243,7 @@ def sentence(model: Model, found: Broken) -> str:
     else:
         what = f"{titles[0]} does not hold" if titles else "versions have no order"
     order = "" if found.order == "any" else ", if versions are in real-time order"
-    return f"{what} on key {show(found.key)}{order}: " + "; ".join(_step_text(model, step) for step in found.cycle)
+    return f"{what}{on_key(found.key)}{order}: " + "; ".join(_step_text(model, step) for step in found.cycle)
 
 
 def _step_text(model: Model, step: Step) -> str:

@@ -29,7 +29,7 @@ from ..histories.history import History
 from ..histories.operation import Operation, Value
 from .checker import Budget, Checker
 from .models.model import ANY, Model
-from .models.values import show
+from .models.values import on_key
 from .orders.versions import Versions, versions
 from .orders.write_orders import Write, age, by_end, by_need, by_zone, no_older_than_one
 from .signatures import Signature, Signatures
@@ -232,7 +232,7 @@ def _how_stale(worst: Staleness | None, most: int | None) -> str:
         how = _writes_old(most)
     else:
         how = f"between {worst.least} and {_writes_old(most)}"
-    return f"the stalest reads were {how}, on key {show(worst.key)}"
+    return f"the stalest reads were {how}" + ("" if worst.key is None else f",{on_key(worst.key)}")
 
 
 def _worst(measured: Sequence[Staleness]) -> Staleness | None:

@@ -72,7 +72,8 @@ class Evidence:
         """What is wrong, and which operations show it, in a line."""
         shown = ", ".join(str(operation.index) for operation in self.operations[:SHOWN])
         more = ", …" if len(self.operations) > SHOWN else ""
-        return f"<Evidence: {self.anomaly} on key {self.key!r}, operations {shown}{more}>"
+        on = "" if self.key is None else f" on key {self.key!r}"
+        return f"<Evidence: {self.anomaly}{on}, operations {shown}{more}>"
 
     @property
     def constraints(self) -> tuple[Operation, ...]:

@@ -15,6 +15,7 @@ from ..support.loading import resolve
 from .argument_errors import as_history, mistaken
 from .columns import OUTCOMES, Columns
 from .event import Completion, Event, Invocation, NemesisEvent
+from .labels import NO_LABELS, Labels
 from .operation import Operation, Outcome, Value, is_of_lock
 from .value import ATOMS, to_key, to_value
 
@@ -32,7 +33,7 @@ class History:
     `operations` are in the order of their invocations, `nemesis` in the order of the journal. `warnings` are sentences
     about what a loader had to leave out or to rearrange. Where `coarse`, events are in the order of their times, and
     nobody knows the order of those of different processes at one time. `initial` is what each object held at first, if
-    the recorder says so.
+    the recorder says so. `labels` has the names of clients and the kind of times in the file, for reports.
     """
 
     operations: tuple[Operation, ...] = ()
@@ -40,6 +41,7 @@ class History:
     warnings: tuple[str, ...] = ()
     coarse: bool = False
     initial: Value = None
+    labels: Labels = NO_LABELS
     reading: "ClassVar[Reading | None]" = None
     """How the file of another recorder was read."""
     reread: "ClassVar[partial[History] | None]" = None
@@ -54,6 +56,7 @@ class History:
             warnings: str | Iterable[str] = (),
             coarse: bool = False,
             initial: Value = None,
+            labels: Labels = ...,
         ) -> None: ...
 
     def __post_init__(self) -> None:
@@ -225,14 +228,22 @@ class History:
     def with_operations(self, operations: Iterable[Operation]) -> "History":
         """The same history of other operations: some of its own, or its own in other words."""
         history = History.__new__(History)  # whose values were looked at already
-        kept = {name: getattr(self, name) for name in ("nemesis", "warnings", "coarse", "initial")}
+        kept = {name: getattr(self, name) for name in ("nemesis", "warnings", "coarse", "initial", "labels")}
         vars(history).update(kept, operations=tuple(operations))
         return history
 
     def with_columns(self, columns: Columns, *warnings: str) -> "History":
         """The same history of operations in other words, with further warnings."""
         warnings = (*self.warnings, *warnings)
-        return History.from_columns(columns, self.nemesis, warnings, coarse=self.coarse, initial=self.initial)
+        history = History.from_columns(columns, self.nemesis, warnings, coarse=self.coarse, initial=self.initial)
+        vars(history).update(labels=self.labels)
+        return history
+
+    def with_labels(self, labels: Labels) -> "History":
+        """The same history, with the names of clients and the kind of times that its file has."""
+        history = self.with_columns(self.columns)
+        vars(history).update(labels=labels)
+        return history
 
     def with_reading(self, reading: "Reading") -> "History":
         """The same history with the reading that gave it, and with a warning for each open question."""

@@ -6,7 +6,7 @@ from typing import Final
 
 from ..histories.operation import Operation, Value
 from .implied_values import installs, refused, shown
-from .words import TimeFormat
+from .times import TimeFormat
 
 MOST_OBSERVERS: Final = 30
 """How many operations of the evidence are compared in what they observed: all, unless it is unusually large."""

@@ -277,4 +277,4 @@ def _of_key(case: Case, before: str, after: str = "") -> str:
 
 
 def _at(case: Case, operation: Operation) -> str:
-    return "" if operation.completed is None else f" at {case.clock.at(operation.completed)}"
+    return case.clock.when(operation.completed)

@@ -5,7 +5,7 @@ general one is used.
 """
 
 from collections import Counter
-from collections.abc import Mapping, Sequence, Set
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -20,7 +20,8 @@ from .clients import client_names, renamed
 from .cycles import cycle_svg
 from .faults import Span, active, in_words, spans
 from .implied_values import READS, WRITERS
-from .words import TimeFormat, answer, name, plain, request, show
+from .times import TimeFormat, format_of
+from .words import answer, name, plain, request, show
 
 MOST_ROWS: Final = 40
 """How many operations of one piece of evidence are shown."""
@@ -56,8 +57,9 @@ class Explanation:
 
     `about` says what the name of the anomaly means, and its usual causes; "" where that is not known.
 
-    `rows` are the last operations of the evidence, `omitted` how many earlier ones are not among them. `faults` is ""
-    where nobody recorded the nemesis. `steps` are sentences that say why the first one holds, and `cycle` a picture of
+    `rows` are the operations of the evidence around the culprit; `omitted` earlier ones and `later` ones are not among
+    them. `faults` is "" where nobody recorded the nemesis.
+    `steps` are sentences that say why the first one holds, and `cycle` a picture of
     them, for transactions.
     """
 
@@ -70,6 +72,7 @@ class Explanation:
     about: str = ""
     steps: tuple[str, ...] = ()
     cycle: str = ""
+    later: int = 0
 
     def lines(self) -> tuple[str, ...]:
         """The explanation as aligned plain text, the sentence first."""
@@ -83,20 +86,24 @@ class Explanation:
             ("> " if row.culprit else "  ") + "  ".join(c.ljust(w) for c, w in zip(cell, widths, strict=True)).rstrip()
             for row, cell in zip(self.rows, cells, strict=True)
         )
-        before = [self.left_out] if self.omitted else []
+        before = [self.left_out] if self.omitted or self.later else []
         after = [self.faults] if self.faults else []
         return (self.headline, *self.steps, *before, *body, *after)
 
     @property
     def left_out(self) -> str:
-        """The line that says how many operations come before those shown."""
-        return f"{self.omitted:,} earlier operations of the evidence are not shown."
+        """The line that says how many operations are not shown."""
+        counts = {"earlier": self.omitted, "later": self.later}
+        some = " and ".join(f"{count:,} {word}" for word, count in counts.items() if count)
+        is_one = self.omitted + self.later == 1
+        return f"{some} {'operation of the evidence is' if is_one else 'operations of the evidence are'} not shown."
 
 
 def explain(verdict: Verdict, history: History, origin: int | None = None) -> tuple[str, ...]:
     """The verdict's evidence as lines of plain text.
 
-    Times are shown in seconds since `origin` (nanoseconds), or since the first event where that is None.
+    Times are shown as the file of another recorder has them. Other times are shown in seconds since `origin`
+    (nanoseconds), or since the first event where that is None.
     """
     return tuple(line for explanation in explanations(verdict, history, origin) for line in explanation.lines())
 
@@ -105,14 +112,23 @@ def explanations(verdict: Verdict, history: History, origin: int | None = None) 
     """One explanation for each piece of the verdict's evidence, in its order; times as in `explain`."""
     if not verdict.evidence:
         return ()
-    start = history.span[0] if origin is None else origin
+    clock = format_of(history, origin)
     faults = spans(history.nemesis) if history.nemesis else None
     found = []
     for evidence in verdict.evidence:
         scope = evidence.operations if evidence.sentences else _scope(evidence, history)
-        words = _told(evidence, faults, start) if evidence.sentences else _explanation(evidence, scope, faults, start)
-        found.append(_with_clients(words, client_names(history.operations if len(history) < SMALL else scope)))
+        words = _told(evidence, faults, clock) if evidence.sentences else _explanation(evidence, scope, faults, clock)
+        names = client_names(history.operations if len(history) < SMALL else scope, history.labels)
+        found.append(_with_clients(words, names))
     return tuple(found)
+
+
+def around(operations: Sequence[Operation], culprit: int | None, most: int) -> slice:
+    """The places of at most so many operations in a row: the last ones, unless these do not include the culprit."""
+    place = next((place for place, each in enumerate(operations) if each.index == culprit), len(operations))
+    begin = max(0, len(operations) - most)
+    begin = begin if place >= begin else max(0, place - most * 3 // 4)
+    return slice(begin, begin + most)
 
 
 def _with_clients(words: Explanation, names: Mapping[int, str]) -> Explanation:
@@ -132,17 +148,17 @@ def _scope(evidence: Evidence, history: History) -> Sequence[Operation]:
     return history.by_key().get(evidence.key) or history.operations
 
 
-def _told(evidence: Evidence, faults: Sequence[Span] | None, origin: int) -> Explanation:
+def _told(evidence: Evidence, faults: Sequence[Span] | None, clock: TimeFormat) -> Explanation:
     """The explanation of what the checker has put into words itself."""
     headline, *steps = evidence.sentences
     operations = evidence.operations
     times = {time for each in operations for time in (each.invoked, each.completed) if time is not None}
-    clock, parts = TimeFormat(origin, _digits(times)), {each.index: each for each in evidence.relaxed}
+    fine, parts = clock.apart(times), {each.index: each for each in evidence.relaxed}
 
     def row(number: int, operation: Operation) -> OperationRow:
-        found = _row(parts.get(operation.index, operation), replace(evidence, relaxed=()), clock, WIDE)
+        found = _row(parts.get(operation.index, operation), replace(evidence, relaxed=()), fine, WIDE)
         remarks = (found.remark, "steps on other keys are left out" if operation.index in parts else "")
-        time = "" if times == {origin} else found.time  # the file has no times
+        time = "" if times == {clock.origin} else found.time  # the operations were built without times
         return replace(found, name=f"T{number}", time=time, remark="; ".join(filter(None, remarks)))
 
     return Explanation(
@@ -151,7 +167,7 @@ def _told(evidence: Evidence, faults: Sequence[Span] | None, origin: int) -> Exp
         headline=headline,
         rows=tuple(row(number, each) for number, each in enumerate(operations, 1)),
         omitted=0,
-        faults=_faults_in_words(operations, faults, TimeFormat(origin)),
+        faults=_faults_in_words(operations, faults, clock),
         about=about(evidence.anomaly),
         steps=tuple(steps),
         cycle=cycle_svg(evidence),
@@ -159,7 +175,7 @@ def _told(evidence: Evidence, faults: Sequence[Span] | None, origin: int) -> Exp
 
 
 def _explanation(
-    evidence: Evidence, scope: Sequence[Operation], faults: Sequence[Span] | None, origin: int
+    evidence: Evidence, scope: Sequence[Operation], faults: Sequence[Span] | None, clock: TimeFormat
 ) -> Explanation:
     # The evidence may hold widened copies; people are shown the operations as they were recorded.
     recorded = {operation.index: operation for operation in scope}
@@ -167,10 +183,8 @@ def _explanation(
     culprit = next((operation for operation in operations if operation.index == evidence.culprit), None)
     # A sentence names completions only; the rows show invocations too, which may need more digits to tell apart.
     answered = {operation.completed for operation in operations if operation.completed is not None}
-    sentence, rows = (
-        TimeFormat(origin, _digits(answered)),
-        TimeFormat(origin, _digits(answered | {o.invoked for o in operations})),
-    )
+    sentence, rows = clock.apart(answered), clock.apart(answered | {each.invoked for each in operations})
+    shown = around(operations, evidence.culprit, MOST_ROWS)
     constraints = len(evidence.constraints)
     case = Case(
         evidence.anomaly, evidence.key, tuple(operations), culprit, constraints, scope, sentence, evidence.answers
@@ -179,9 +193,10 @@ def _explanation(
         anomaly=evidence.anomaly,
         key=name(evidence.key),
         headline=headline(case),
-        rows=tuple(_row(operation, evidence, rows) for operation in operations[-MOST_ROWS:]),
-        omitted=max(0, len(operations) - MOST_ROWS),
-        faults=_faults_in_words(operations, faults, TimeFormat(origin)),
+        rows=tuple(_row(operation, evidence, rows) for operation in operations[shown]),
+        omitted=shown.start,
+        later=max(0, len(operations) - shown.stop),
+        faults=_faults_in_words(operations, faults, clock),
         about=about(evidence.anomaly),
     )
 
@@ -204,16 +219,10 @@ def _row(operation: Operation, evidence: Evidence, clock: TimeFormat, width: int
         client=f"process {operation.process}",
         request=request(operation, width),
         answer=answer(operation, width),
-        time=_time(operation, clock),
+        time=clock.between(operation.invoked, operation.completed),
         remark="; ".join(remarks),
         culprit=operation.index == evidence.culprit,
     )
-
-
-def _time(operation: Operation, clock: TimeFormat) -> str:
-    if operation.completed is None:
-        return f"from {clock.at(operation.invoked)} on"
-    return clock.between(operation.invoked, operation.completed)
 
 
 def _faults_in_words(operations: Sequence[Operation], faults: Sequence[Span] | None, clock: TimeFormat) -> str:
@@ -223,13 +232,9 @@ def _faults_in_words(operations: Sequence[Operation], faults: Sequence[Span] | N
     last = max(max(operation.invoked, operation.completed or 0) for operation in operations)
     during = active(faults, first, last)
     if not during:
+        clock = clock.apart({first, last})
         return f"No fault was active between {clock.at(first)} and {clock.at(last)}."
     families = Counter(fault.family for fault in during)
     told = [in_words(fault, clock) for fault in during if families[fault.family] <= FEW]
     told += [f"{family} {times} times" for family, times in families.items() if times > FEW]
     return f"Active meanwhile: {'; '.join(told)}."
-
-
-def _digits(times: Set[int]) -> int:
-    """Milliseconds, unless different moments would then look the same."""
-    return next((digits for digits in (3, 6) if len({time // 10 ** (9 - digits) for time in times}) == len(times)), 9)

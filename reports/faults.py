@@ -7,7 +7,8 @@ from typing import Final
 
 from ..histories.event import NemesisEvent
 from ..nemesis.fault import NO_TARGET
-from .words import TimeFormat, plain
+from .times import TimeFormat
+from .words import plain
 
 _DONE: Final = {
     "kill": "killed",

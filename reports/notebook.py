@@ -12,10 +12,12 @@ from typing import Final
 from ..checkers.verdict import Verdict
 from ..histories.history import History
 from ..histories.operation import Operation
-from .explain import explain
+from .clients import names_in_file
+from .explain import around, explain
 from .faults import Span, spans
 from .record import RunRecord
-from .words import TimeFormat, label
+from .times import format_of
+from .words import label
 
 MOST: Final = 60
 """How many operations a picture shows."""
@@ -29,7 +31,7 @@ def history_html(history: History) -> str:
     """How much there is of what, and the first operations."""
     shown = history.operations[:MOST]
     more = f"<p>The first {MOST} are shown.</p>" if len(history) > MOST else ""
-    return f"<div><p>{escape(repr(history))}</p>{picture(shown, spans(history.nemesis), frozenset())}{more}</div>"
+    return f"<div><p>{escape(repr(history))}</p>{picture(shown, history, frozenset())}{more}</div>"
 
 
 def verdict_html(verdict: Verdict, history: History | None) -> str:
@@ -54,16 +56,17 @@ def _judged(
 
 
 def _evidence(verdicts: Sequence[Verdict], history: History, began: int | None) -> Iterator[str]:
-    faults = spans(history.nemesis)
     for verdict in verdicts:
         for evidence in verdict.evidence:
             words = "\n".join(explain(replace(verdict, evidence=(evidence,)), history, began))
             yield f'<pre style="white-space:pre-wrap">{escape(words)}</pre>'
-            operations = sorted(evidence.operations, key=lambda operation: operation.call)[-MOST:]
-            yield picture(operations, faults, frozenset({evidence.culprit}))
+            operations = sorted(evidence.operations, key=lambda operation: operation.call)
+            yield picture(
+                operations[around(operations, evidence.culprit, MOST)], history, frozenset({evidence.culprit})
+            )
 
 
-def picture(operations: Sequence[Operation], faults: Sequence[Span], culprits: frozenset[int]) -> str:
+def picture(operations: Sequence[Operation], history: History, culprits: frozenset[int]) -> str:
     """A timeline with a row for each process; faults are shaded, operations to look at first are outlined."""
     if not operations:
         return ""
@@ -71,7 +74,7 @@ def picture(operations: Sequence[Operation], faults: Sequence[Span], culprits: f
     last = max(max(operation.invoked, operation.completed or 0) for operation in operations)
     scale = (WIDTH - LEFT) / max(1, last - first)
     rows = {process: row for row, process in enumerate(dict.fromkeys(operation.process for operation in operations))}
-    clock = TimeFormat(first)
+    clock, faults, names = format_of(history, first), spans(history.nemesis), names_in_file(history.labels)
 
     def across(time: int) -> float:
         return round(LEFT + (min(max(time, first), last) - first) * scale, 1)
@@ -84,7 +87,8 @@ def picture(operations: Sequence[Operation], faults: Sequence[Span], culprits: f
         if fault.start <= last and _end(fault, last) >= first
     ]
     for process, row in rows.items():
-        drawn.append(f'<text x="0" y="{row * ROW + 17}" fill="currentColor">process {process}</text>')
+        name = escape(names.get(process, f"process {process}"))
+        drawn.append(f'<text x="0" y="{row * ROW + 17}" fill="currentColor">{name}</text>')
     next_in_row: dict[int, float] = {}
     begins = dict.fromkeys(rows, float(WIDTH))
     for operation in reversed(operations):

@@ -126,4 +126,4 @@ def _of(case: Case, before: str = " ", after: str = "") -> str:
 
 
 def _at(case: Case, operation: Operation) -> str:
-    return "" if operation.completed is None else f" at {case.clock.at(operation.completed)}"
+    return case.clock.when(operation.completed)

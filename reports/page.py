@@ -14,8 +14,8 @@ from ..nemesis.cluster import PRIMARY_ROLES
 from ..nemesis.fault import Effect
 from .anomalies import usual_causes
 from .charts import charts
-from .clients import client_names
-from .explain import Explanation, explanations
+from .clients import client_names, names_in_file, renamed
+from .explain import Explanation, around, explanations
 from .fault_phase import under_faults
 from .faults import spans
 from .judged_run import JudgedRun, reduction
@@ -26,8 +26,8 @@ from .server_record import LogLine, ServerRecord
 from .story.outline import outline
 from .templating import render_template
 from .timeline import Axis, timeline
+from .times import TimeFormat, format_of, has_durations
 from .violation import HANDOUT, Violation
-from .words import TimeFormat
 
 MOST_OPERATIONS, MOST_EVIDENCE, MOST_LOG_LINES = 500, 50, 400
 """Maximum number of rows in a table of operations, of pieces of evidence for each checker, and of log lines."""
@@ -78,7 +78,9 @@ def render(
     evidence = [each for verdict in verdicts for each in verdict.evidence]
     capped = [replace(verdict, evidence=verdict.evidence[:MOST_EVIDENCE]) for verdict in verdicts]
     explained = [each for verdict in capped for each in explanations(verdict, history, record.started_at)]
-    axis = Axis(record.started_at, max(record.ended_at, history.span[1] if len(history) else 0), record.started_at)
+    clock = format_of(history, record.started_at)
+    end = max(record.ended_at, history.span[1] if len(history) else record.ended_at)
+    axis = Axis(record.started_at, end, clock.origin, clock.labels)
     faults, more_faults = _fault_rows(record, history)
     leaders = (span for span in (servers.roles if servers else ()) if span.role in PRIMARY_ROLES)
     return render_template(
@@ -100,7 +102,8 @@ def render(
         more_faults=more_faults,
         under_faults=under_faults(record, history),
         warnings=(*record.warnings, *history.warnings),
-        clock=TimeFormat(record.started_at),
+        clock=clock,
+        has_durations=has_durations(history),
     )
 
 
@@ -118,6 +121,8 @@ def render_check(
     `beyond` says what it still is if it is not linearizable; `warnings` are shown besides those of the history. Times
     are shown since `began` (nanoseconds), or since the first event where that is None.
     """
+    names = names_in_file(history.labels)
+    verdicts = [replace(verdict, reason=renamed(verdict.reason, names)) for verdict in verdicts]
     bad = [verdict for verdict in verdicts if verdict.validity is Validity.INVALID]
     unsure = [verdict for verdict in verdicts if verdict.validity is Validity.UNKNOWN]
     grade: Grade = "invalid" if bad else "unknown" if unsure or not verdicts else "valid"
@@ -136,7 +141,7 @@ def render_check(
         liveness=Liveness(promised=False, met=False, sentence=""),
         event_log="",
         beyond=tuple(beyond),
-        warnings=tuple(warnings),
+        warnings=tuple(renamed(each, names) for each in warnings),
     )
     return render(record, history, verdicts)
 
@@ -146,17 +151,17 @@ def _top(run: JudgedRun) -> dict[str, object]:
     violation, story, origin = run.violation, run.record.story, run.record.started_at
     if violation is not None and (story is None or not story.sentences):
         story = outline(run.history, run.verdicts, run.servers) or story
-    shown = around = None
+    shown = nearby = None
     for verdict in run.verdicts:
         for evidence in verdict.evidence:
             if shown is None and violation is not None and evidence.culprit == violation.operation:
                 (shown,) = explanations(replace(verdict, evidence=(evidence,)), run.history, origin)
-                around = _around(run, evidence)
+                nearby = _around(run, evidence)
     picture = picture_of(story, violation, spans(run.history.nemesis))
-    values = {"violation": violation, "story": story, "picture": picture, "shown": shown, "around": around}
+    values = {"violation": violation, "story": story, "picture": picture, "shown": shown, "around": nearby}
     return {
         **values,
-        "story_clock": TimeFormat(origin),
+        "story_clock": format_of(run.history, origin),
         "remark": "" if violation is None else _remark(run, violation, shown),
     }
 
@@ -185,17 +190,20 @@ def _around(run: JudgedRun, evidence: Evidence) -> Stretch:
         for each in run.history.operations
         if each.key in keys and each.invoked <= last and (each.outcome == "info" or (each.completed or 0) >= first)
     ]
-    return _stretch(run, Axis(first, last, run.record.started_at), operations, evidence, cycle=bool(evidence.cycle))
+    clock = format_of(run.history, run.record.started_at)
+    return _stretch(
+        run, Axis(first, last, clock.origin, clock.labels), operations, evidence, cycle=bool(evidence.cycle)
+    )
 
 
 def _stretch(
     run: JudgedRun, axis: Axis, operations: Sequence[Operation], evidence: Evidence | None, *, cycle: bool = False
 ) -> Stretch:
-    """If the table has no room for all operations, it has those up to the end of the evidence."""
-    names = client_names(run.history.operations)
+    """If the table has no room for all operations, it has those up to the end of the evidence, with its culprit."""
+    names = client_names(run.history.operations, run.history.labels)
     proof = {each.index: f"T{n} " * cycle for n, each in enumerate(evidence.operations if evidence else (), 1)}
     end = max([MOST_OPERATIONS, *(place for place, each in enumerate(operations, 1) if each.index in proof)])
-    listed = operations[end - MOST_OPERATIONS : end]
+    listed = operations[around(operations[:end], evidence.culprit if evidence else None, MOST_OPERATIONS)]
     drawn = timeline(axis, operations, names, spans(run.history.nemesis), run.servers, evidence, cycle=cycle)
     servers = run.servers.asked if run.servers else {}
     return Stretch(drawn, listed, len(operations) - len(listed), proof, names, servers, axis.clock)
@@ -214,7 +222,7 @@ def _end(evidence: Evidence) -> int:
 
 def _fault_rows(record: RunRecord, history: History) -> tuple[list[FaultRow], int]:
     """The rows of the table, and how many faults it leaves out."""
-    clock = TimeFormat(record.started_at)
+    clock = format_of(history, record.started_at)
     if record.effects:
         rows = [_effect_row(effect, clock) for effect in record.effects[:MOST_FAULTS]]
         return rows, len(record.effects) - len(rows)

@@ -7,7 +7,8 @@ from msgspec import Struct
 
 from ..checkers.verdict import Validity, Verdict
 from ..histories.history import History
-from .words import TimeFormat, counted, duration, plain
+from .times import TimeFormat
+from .words import counted, duration, plain
 
 if TYPE_CHECKING:
     from rich.text import Text

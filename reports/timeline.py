@@ -13,11 +13,13 @@ from typing import Final
 from markupsafe import Markup
 
 from ..checkers.verdict import Evidence
+from ..histories.labels import NO_LABELS, Labels
 from ..histories.operation import Operation
 from ..nemesis.cluster import PRIMARY_ROLES
 from .faults import Span, active
 from .server_record import ServerRecord
-from .words import TimeFormat, answer, clipped, keyed_request
+from .times import TimeFormat
+from .words import answer, clipped, keyed_request
 
 WIDTH, LEFT, RIGHT, ROW = 1200, 150, 50, 24
 """Pixels: of the picture, of its margins, and of a row."""
@@ -28,17 +30,18 @@ MOST_ROWS: Final = 24
 
 @dataclass(frozen=True)
 class Axis:
-    """The time from `first` to `last` (nanoseconds), shown in seconds since `origin`."""
+    """The time from `first` to `last` (nanoseconds), shown in seconds since `origin` or as the `labels` say."""
 
     first: int
     last: int
     origin: int
+    labels: Labels = NO_LABELS
 
     @property
     def clock(self) -> TimeFormat:
         """A clock with enough digits for this length of time."""
         length = self.last - self.first
-        return TimeFormat(self.origin, 3 if length >= 10_000_000 else 6 if length >= 10_000 else 9)
+        return TimeFormat(self.origin, 3 if length >= 10_000_000 else 6 if length >= 10_000 else 9, self.labels)
 
     def x(self, time: int | None) -> int:
         """The place of a time; None stands for the end."""
@@ -86,7 +89,7 @@ def timeline(
     parts = [f'<text y="{row * ROW + 16}">{escape(clipped(title, 20))}</text>' for row, title in enumerate(titles)]
     parts += [f'<path class="{css}" d="{_path(row, found)}"/>' for (row, css), found in sorted(bars.items())]
     if evidence is not None:
-        indexes = {each.index for each in evidence.operations[-100:]}
+        indexes = {evidence.culprit, *(each.index for each in evidence.operations[-100:])}
         proof = [(each, rows[names[each.process]]) for each in operations if each.index in indexes]
         parts += (_proof(axis, each, row) for each, row in proof)
         parts += _cycle(axis, evidence, proof) if cycle else ()

@@ -18,7 +18,8 @@ from .words import answer, clipped, either, keyed_request, name, plain
 HANDOUT: Final = "handout"
 """The name of the invariant under which a run records a demand of a lab case that was not met."""
 
-_TIMES: Final = re.compile(r'("(?:[^"\\]|\\.)*")| \(at [\d.]+ s, at [\d.]+ s\)| at [\d.]+ s\b')
+_AT: Final = r"at (?:[\d.]+ s\b|(?:time|event) -?\d+(?:\.\d+)?|\d\d:[\d:]+\.\d+)"
+_TIMES: Final = re.compile(rf'("(?:[^"\\]|\\.)*")| \({_AT}, {_AT}\)| {_AT}')
 
 
 class Violation(msgspec.Struct, frozen=True, kw_only=True):
@@ -79,7 +80,7 @@ def _violations(record: RunRecord, history: History, verdicts: Sequence[Verdict]
             wrong = next(each for each in evidence.operations if each.index == evidence.culprit)
             first = re.split(r"; |(?<=\d\)), ", verdict.reason)[0]
             finding_text = re.sub(r" \(operations? [\d, ]+\)", "", first)
-            client = client_names(history.operations)[wrong.process]
+            client = client_names(history.operations, history.labels)[wrong.process]
             asked = f"{client} was answered {clipped(answer(wrong, 200), 40)} to “{clipped(keyed_request(wrong), 30)}”"
             yield _wrong_answer(verdict, evidence, "checker", f"{asked} ({finding_text})")
         if verdict.validity is Validity.INVALID:

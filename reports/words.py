@@ -1,34 +1,13 @@
-"""Values, times and operations in words, the same in the terminal, on the page and in evidence."""
+"""Values, durations and operations in words, the same in the terminal, on the page and in evidence."""
 
 from collections.abc import Sequence
 from typing import Final
-
-from msgspec import Struct
 
 from ..histories.operation import Operation, Value
 from .implied_values import READS, WRITERS
 
 SHOWN: Final = 4
 """How many elements of a list are shown of those that a transaction has read."""
-
-
-class TimeFormat(Struct, frozen=True):
-    """Shows times (nanoseconds of the world's clock) in seconds since `origin`, with so many `digits`."""
-
-    origin: int = 0
-    digits: int = 3
-
-    def at(self, time: int) -> str:
-        """The moment, as in `1.204 s`."""
-        return f"{(time - self.origin) / 1e9:.{self.digits}f} s"
-
-    def between(self, start: int | None, stop: int | None) -> str:
-        """The interval, as in `0.500–2.000 s`; an open end says so."""
-        if start is None:
-            return "never began"
-        if stop is None:
-            return f"from {self.at(start)} on"
-        return f"{self.at(start).removesuffix(' s')}–{self.at(stop)}"
 
 
 def duration(nanoseconds: float | None) -> str:

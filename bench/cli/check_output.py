@@ -2,13 +2,14 @@
 
 import os
 from collections.abc import Iterable, Mapping, Sequence
-from typing import cast
+from typing import Any, Final, TypeVar, cast
 
 import msgspec
 
 from ...checkers.verdict import Validity, Verdict
 from ...errors import RunDirectoryError
 from ...histories.reading import Reading, command_line
+from ...reports.clients import client_names, names_in_file, renamed
 from ...reports.summary import TONES, Line
 from ...reports.words import printable
 from ...support import output_file
@@ -16,12 +17,18 @@ from ..judging.checker_choice import assumed
 from ..judging.grades import beyond
 from ..judging.judge import CheckResult
 
+_Said = TypeVar("_Said")
+_VALUES: Final = ("key", "keys", "value")
+"""The fields in JSON that hold data of the history, and no sentences."""
+
 
 def headline(checked: CheckResult) -> Line:
     """The line of a history."""
     judged = [verdict for verdict in checked.verdicts if verdict.details.get("model", "") is not None]
     by = "; ".join((*dict.fromkeys(map(judge_of, judged)), *assumed(checked.judges.checkers))) if judged else ""
-    text = f"{checked.grade.upper():7}  {checked.path}  {checked.sentence}{f' ({by})' if by else ''}"
+    text = (
+        f"{checked.grade.upper():7}  {checked.path}  {_as_in_file(checked, checked.sentence)}{f' ({by})' if by else ''}"
+    )
     return Line(text, TONES.get(checked.grade, "unsure"))
 
 
@@ -37,13 +44,14 @@ def details(checked: CheckResult, first: CheckResult) -> Sequence[Line]:
             sentence, *rest = explanation.lines()
             found += [f"{explanation.anomaly}: {sentence}", *rest]
     if not found and checked.sentence != first.sentence:
-        found = [checked.sentence.removeprefix(first.sentence).removeprefix("; ")]
+        found = [_as_in_file(checked, checked.sentence.removeprefix(first.sentence).removeprefix("; "))]
     if checked.judged.interrupted:
         found.append("interrupted; the verdict holds")
     if checked.instead is not None:
         found.append(hint(checked.instead))
     told = [Line(f"  {text}") for text in (*found, *_beyond(checked))]
-    return [*told, *read_as(checked), *(Line(f"  warning: {text}", "unsure") for text in checked.warnings)]
+    warnings = _as_in_file(checked, checked.warnings)
+    return [*told, *read_as(checked), *(Line(f"  warning: {text}", "unsure") for text in warnings)]
 
 
 def choices(checked: CheckResult, command: Sequence[str]) -> Sequence[Line]:
@@ -85,10 +93,22 @@ def _beyond(checked: CheckResult) -> Sequence[str]:
     lines = beyond(checked.judged.graded)
     if not any("process " in line for line in lines):
         return lines
-    from ...reports.clients import client_names, renamed
-
-    names = client_names(checked.history.operations)
+    names = client_names(checked.history.operations, checked.history.labels)
     return [renamed(line, names) for line in lines]
+
+
+def _as_in_file(checked: CheckResult, said: _Said) -> _Said:
+    """A sentence, or data with sentences, with the file's own name for each client."""
+    names = names_in_file(checked.history.labels)
+
+    def named(part: Any) -> Any:
+        if isinstance(part, Mapping):
+            return {key: each if key in _VALUES else named(each) for key, each in part.items()}
+        if isinstance(part, list | tuple):
+            return [*map(named, part)]
+        return renamed(part, names) if type(part) is str else part
+
+    return cast("_Said", named(said)) if names else said
 
 
 def hint(model: str) -> str:
@@ -108,7 +128,7 @@ def to_json(checked: CheckResult) -> str:
             "history": printable(checked.path),
             "grade": checked.grade,
             "verdict": first.validity,
-            "reason": checked.sentence,
+            "reason": _as_in_file(checked, checked.sentence),
             "model": model_of(first),
             "engines": engines(first),
             "operations": len(checked.history),
@@ -116,16 +136,17 @@ def to_json(checked: CheckResult) -> str:
             "evidence": [each for verdict in verdicts for each in verdict.evidence],
             "explanation": [line for each in verdicts for line in explain(each, checked.history, checked.began)],
             "valid_instead": checked.instead,
-            "beyond": None if checked.judged.graded is None else as_data(checked.judged.graded),
+            "beyond": None if checked.judged.graded is None else _as_in_file(checked, as_data(checked.judged.graded)),
             "reading": checked.reading and _as_data(checked.reading),
             "depends_on": checked.alternatives,
-            "warnings": checked.warnings,
-            "details": first.details,
+            "warnings": _as_in_file(checked, checked.warnings),
+            "clients": {str(process): client for process, client in checked.history.labels.clients},
+            "details": _as_in_file(checked, first.details),
             "checkers": [
                 {
                     "name": verdict.checker,
                     "verdict": verdict.validity,
-                    "reason": verdict.reason,
+                    "reason": _as_in_file(checked, verdict.reason),
                     "judged": verdict.judged or 0,
                 }
                 for verdict in verdicts

@@ -26,7 +26,8 @@ from ...reports.story.story import Sentence, Story, shortened
 from ...reports.story.suspects import named_operations, proven
 from ...reports.story.trace import Trace
 from ...reports.story.walk import back_from
-from ...reports.words import TimeFormat, plain, show
+from ...reports.times import TimeFormat
+from ...reports.words import plain, show
 from ...support.units import MILLISECOND, SECOND
 from ..driving.preparation import Prepared
 from ..judging.live_check import Watch

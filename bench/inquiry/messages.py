@@ -16,7 +16,7 @@ from ...reports.story.steps import MOST
 from ...reports.story.story import Story
 from ...reports.story.suspects import named_operations, one_key_of, proven
 from ...reports.story.trace import Trace
-from ...reports.words import TimeFormat
+from ...reports.times import TimeFormat
 from ..driving.driver import Played
 
 NOTE: Final = "This account rests on messages alone. For the state of the nodes, read their logs."

@@ -10,6 +10,7 @@ from ...checkers.models.catalogue import model_of, named
 from ...checkers.verdict import Validity, Verdict
 from ...histories.argument_errors import as_history, mistaken
 from ...histories.history import History
+from ...reports.clients import names_in_file, renamed
 from .judge import Asked, CheckResult, judge
 from .stages import EVIDENCE
 
@@ -61,6 +62,7 @@ def _verdict(checked: CheckResult) -> Verdict:
     history in which no outcome is known: programs that were written for the first release rely on this.
     """
     validity, reason = _VALIDITY.get(checked.grade, Validity.UNKNOWN), checked.sentence
+    reason = renamed(reason, names_in_file(checked.history.labels))
     if checked.grade == "vacuous":
         unanswered = any(outcome == "info" for _, outcome in checked.history.counts)
         if all(checked.verdicts) or (unanswered and checked.judges.model is not None):

@@ -17,7 +17,7 @@ from ...support.garbage_collection import without_collector
 from ..checker import Budget, Checker, Stream
 from ..models.catalogue import model_of
 from ..models.model import UNNAMED, Model
-from ..models.values import show
+from ..models.values import on_key, show
 from ..signatures import Signature, Signatures
 from ..verdict import Evidence, Validity, Verdict
 from .engines import choose, kernel
@@ -218,7 +218,9 @@ def _decided(
     try:
         return decide(model, operations, budget, engine, stop)
     except InapplicableError as why:
-        raise UsageError(f"engine {engine} does not apply to key {show(key)}: {why}") from None
+        raise UsageError(
+            f"engine {engine} does not apply{'' if key is None else f' to key {show(key)}'}: {why}"
+        ) from None
 
 
 def decide(
@@ -382,7 +384,7 @@ class _Linearizable(Struct, frozen=True):
         decided = next(judged)
         validity, reason = _summary(decided, None)
         if unsettled and not (validity is Validity.INVALID and any(_is_certain(each, unsettled) for each in decided)):
-            validity, reason = Validity.UNKNOWN, f"on key {show(unsettled[0])} {UNSETTLED}"
+            validity, reason = Validity.UNKNOWN, f"{on_key(unsettled[0])} {UNSETTLED}".lstrip()
         verdict = Verdict(self.name, validity, reason, details=_details(self.model, decided))
         yield verdict
         for judgements in judged:
@@ -397,11 +399,6 @@ def _is_certain(judgement: KeyVerdict, unsettled: Sequence[Value]) -> bool:
     return judgement.validity is Validity.INVALID and judgement.key not in unsettled
 
 
-def _on(key: Value) -> str:
-    """` on key "x"`; nothing where operations have no keys."""
-    return "" if key is None else f" on key {show(key)}"
-
-
 def _summary(judgements: Sequence[KeyVerdict], evidence: Sequence[Evidence] | None) -> tuple[Validity, str]:
     """The validity and why, in a sentence; `evidence` is None as long as nobody has looked for it."""
     invalid = [each for each in judgements if each.validity is Validity.INVALID]
@@ -410,13 +407,13 @@ def _summary(judgements: Sequence[KeyVerdict], evidence: Sequence[Evidence] | No
     if invalid:
         sentence = f"{len(invalid)} {of} not linearizable"
         if evidence:
-            return Validity.INVALID, f"{sentence}; first: {_named(evidence[0])}{_on(evidence[0].key)}"
+            return Validity.INVALID, f"{sentence}; first: {_named(evidence[0])}{on_key(evidence[0].key)}"
         if evidence is not None:
-            sentence += next((f";{_on(each.key)} {each.reason}" for each in invalid if each.reason), "")
+            sentence += next((f";{on_key(each.key)} {each.reason}" for each in invalid if each.reason), "")
             sentence += "; no evidence was found in the time for it, 2 s or a thirtieth of the budget"
         return Validity.INVALID, sentence
     if unknown:
-        return Validity.UNKNOWN, f"{len(unknown)} {of} undecided:{_on(unknown[0].key)} {unknown[0].reason}"
+        return Validity.UNKNOWN, f"{len(unknown)} {of} undecided:{on_key(unknown[0].key)} {unknown[0].reason}"
     total = sum(each.operations for each in judgements)
     return Validity.VALID, f"{_count(total, 'operation')} on {_count(len(judgements), 'key')} linearizable"
 

@@ -167,11 +167,17 @@ def _passed(
     if not newer.intersection(map(_value_after, kept)):
         return unnamed(culprit, kept, operations)
     since = [each for each in operations if each.index != culprit.index and not each.precedes(culprit)]
-    again = {access(each).writes for each in since}
+    again = {access(each).writes: each for each in reversed(since) if each.outcome != "fail"}
+
+    def finds_new(reader: Operation) -> bool:
+        """Whether it found a newer value before anybody began to write that value again."""
+        value = access(reader).reads
+        return value in newer and (reader.precedes(culprit) or value not in again or reader.precedes(again[value]))
+
     name = stale_or_lost.name(
         culprit,
         [each for each in operations if access(each).reads is not ANY],
-        finds_new=lambda each: access(each).reads in (newer if each.precedes(culprit) else newer - again),
+        finds_new=finds_new,
         finds_old=lambda each: access(each).reads == found and found not in again,
         changes=lambda each: each.f == "cas",
     )

@@ -37,6 +37,11 @@ def all_canonical(values: Sequence[Hashable]) -> Sequence[Hashable]:
 _SIMPLE: Final = frozenset((int, str, type(None)))
 
 
+def on_key(key: object) -> str:
+    """The end of a phrase that names a key, as in ` on key "x"`; "" where operations have no keys."""
+    return "" if key is None else f" on key {show(key)}"
+
+
 def show(value: object) -> str:
     """A value as people read it: nil, true, 3, "x", (1, 2)."""
     if value is None:

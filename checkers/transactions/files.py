@@ -13,6 +13,7 @@ from ...histories.columns import OUTCOMES, Columns
 from ...histories.event import NemesisEvent
 from ...histories.formats.detect import first_object, is_edn
 from ...histories.history import History, InColumns
+from ...histories.labels import Labels
 from ...histories.operation import Operation, Outcome
 from ...histories.reading import NO_OPTIONS, Options, Reading
 from .columns import Transactions
@@ -103,6 +104,11 @@ class TransactionFile(InColumns):
         history = cls.__new__(cls)
         vars(history).update(path=path, data=data, transactions=given, warnings=(), coarse=False, initial=None)
         return history
+
+    @cached_property
+    def labels(self) -> Labels:  # type: ignore[override]
+        found = self.transactions.outline
+        return Labels("clock" if self.reading is None else "nanoseconds" if found and found.has_times else "positions")
 
     @cached_property
     def reading(self) -> Reading | None:  # type: ignore[override]

@@ -17,6 +17,7 @@ from ...histories import store
 from ...histories.formats.jepsen.forms import value_of
 from ...histories.formats.notations import edn
 from ...histories.history import History
+from ...histories.labels import Labels
 from ...histories.operation import Operation, Outcome
 from ...histories.value import to_value
 from .columns import READS
@@ -79,6 +80,7 @@ def history_of(transactions: Iterable[Listed]) -> History:
     """The transactions as a history in which all of them run at the same time."""
     operations = []
     processes: dict[int, int] = {}
+    continued: list[tuple[int, int]] = []
     listed = list(transactions)
     fresh = count(max((session for session, _, _ in listed), default=0) + 1)
     for index, (session, outcome, steps) in enumerate(listed):
@@ -98,7 +100,8 @@ def history_of(transactions: Iterable[Listed]) -> History:
         )
         if outcome == "info":  # it may take effect after later transactions of its session
             processes[session] = next(fresh)
-    return History(operations, warnings=(_NO_TIMES,), coarse=True)
+            continued += [(processes[session], session)] * (session >= 0)
+    return History(operations, warnings=(_NO_TIMES,), coarse=True, labels=Labels("none", clients=tuple(continued)))
 
 
 def _steps(path: str, text: str) -> Iterator[tuple[str, int, int, int, int]]:

@@ -6,13 +6,15 @@ from collections.abc import Sequence
 Columns = tuple[bytes, ...]
 # Of operations that went onto fresh processes: how many, the line and the process of the first.
 Split = tuple[int, int, int]
+# Of type `q`: each fresh process, and the recorder's process that it continues.
+Continued = bytes
 # Columns; for each value, as what it stands somewhere (see Place in foreign.hpp); those after one of unknown
 # outcome, and those while another one was open; how many connect-errors there are; and whether the order is coarse.
-Foreign = tuple[Columns, bytes, Split, Split, int, int]
+Foreign = tuple[Columns, bytes, Split, Split, int, int, Continued]
 # Columns; the two splits; for each operation, whether its output is said outright; the values for which the list has
 # null: number, begin and end of their text; the names of other fields; and whether there are times (1) and fields for
 # keys (2).
-Jepsen = tuple[Columns, Split, Split, bytes, bytes, str, int]
+Jepsen = tuple[Columns, Split, Split, bytes, bytes, str, int, Continued]
 
 # What column_functions.py needs: columns are arrays of their types.
 def distinct(column: array[int], /) -> Sequence[int]: ...

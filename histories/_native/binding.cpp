@@ -55,9 +55,9 @@ PyObject* split_of(const Processes::Split& split) {
 PyObject* result_of(Ours& reader, Text) { return columns_of(reader.rows, reader.texts.list(), reader.others); }
 
 PyObject* result_of(Foreign& reader, Text) {
-    return Py_BuildValue("NNNNLi", columns_of(reader.rows, reader.texts.list(), reader.others), bytes_of(reader.places),
+    return Py_BuildValue("NNNNLiN", columns_of(reader.rows, reader.texts.list(), reader.others), bytes_of(reader.places),
                          split_of(reader.processes.after_unknown), split_of(reader.processes.while_open),
-                         static_cast<long long>(reader.connect_errors), int{reader.coarse});
+                         static_cast<long long>(reader.connect_errors), int{reader.coarse}, bytes_of(reader.processes.continued()));
 }
 
 template <bool in_json>
@@ -65,10 +65,10 @@ PyObject* result_of(Jepsen<in_json>& reader, Text data) {
     const std::string list = reader.list(data);
     std::string unknown;
     for (const Text name : reader.unknown) (unknown += name) += ' ';
-    return Py_BuildValue("NNNNNsi", columns_of(reader.rows, list, reader.others),
+    return Py_BuildValue("NNNNNsiN", columns_of(reader.rows, list, reader.others),
                          split_of(reader.processes.after_unknown), split_of(reader.processes.while_open),
                          bytes_of(reader.outright), bytes_of(reader.untold), unknown.c_str(),
-                         reader.has_times | reader.has_keys << 1);
+                         reader.has_times | reader.has_keys << 1, bytes_of(reader.processes.continued()));
 }
 
 // Reads the buffer, from a place on; an empty tuple if it is not plain.

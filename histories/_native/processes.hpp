@@ -34,6 +34,7 @@ public:
             return number;
         }
         if (!split.count++) split.line = line, split.name = name;
+        owners_.push_back(name);
         return next_++;
     }
 
@@ -48,6 +49,14 @@ public:
     // What was taken for a number, once all processes have been seen.
     int64_t number_of(int64_t taken) const { return taken < first_fresh / 2 ? last_ + 1 + (taken - first_fresh) : taken; }
 
+    // Two numbers for each fresh process: its own, and that of the recorder's process which it continues.
+    std::vector<int64_t> continued() const {
+        std::vector<int64_t> pairs;
+        int64_t number = last_;
+        for (const int64_t name : owners_) pairs.insert(pairs.end(), {++number, name});
+        return pairs;
+    }
+
 private:
     static constexpr int64_t first_fresh = INT64_MIN;
 
@@ -61,6 +70,7 @@ private:
 
     std::vector<Thread> first_{256};
     std::unordered_map<int64_t, Thread> others_;
+    std::vector<int64_t> owners_;
     int64_t next_ = first_fresh, last_ = INT64_MIN;
 };
 

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from ...histories.operation import Operation, Value
 from ...nemesis.family import KILLS
 from ...nemesis.fault import Effect, Unit
-from ..words import TimeFormat
+from ..times import TimeFormat
 from .event_sentences import LATE, begins, kind, value
 from .steps import Step
 from .story import Sentence, told_at

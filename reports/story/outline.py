@@ -35,7 +35,7 @@ def outline(history: History, verdicts: Sequence[Verdict], servers: ServerRecord
     indexes = {each.index for each in evidence.operations}
     recorded = [each for each in history.operations if each.index in indexes]
     shown = sorted(recorded, key=lambda each: (each.index == evidence.culprit, each.outcome == "ok"))[-OPERATIONS:]
-    names = client_names(history.operations)
+    names = client_names(history.operations, history.labels)
     first, last = min(each.invoked for each in shown), max(each.completed or each.invoked for each in shown)
     during = active(spans(history.nemesis), first, last)
     faults = [

@@ -8,7 +8,7 @@ from handmade import MS
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.reports import faults
 from splitbrain.reports.faults import active, in_words, spans
-from splitbrain.reports.words import TimeFormat
+from splitbrain.reports.times import TimeFormat
 
 
 def event(what: str, time: int, unit: int | None = None, fault: str | None = None) -> NemesisEvent:

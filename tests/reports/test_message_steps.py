@@ -14,7 +14,7 @@ from splitbrain.reports.story.message_steps import overheard
 from splitbrain.reports.story.missed_messages import Fates
 from splitbrain.reports.story.suspects import one_key_of
 from splitbrain.reports.story.trace import Trace
-from splitbrain.reports.words import TimeFormat
+from splitbrain.reports.times import TimeFormat
 
 Message = dict[str, Any]
 

@@ -5,8 +5,8 @@ import json
 import pytest
 
 from splitbrain.histories.operation import Operation, Outcome, Value
+from splitbrain.reports.times import TimeFormat
 from splitbrain.reports.words import (
-    TimeFormat,
     answer,
     duration,
     label,

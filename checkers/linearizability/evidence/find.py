@@ -220,13 +220,18 @@ def _around(
         return
     few = _depended_on(model, present, conflict.operations, SMALL)
     if len(few) <= SMALL:
-        if culprit is not None and culprit.return_ is not None:  # or something else that is wrong later may be found
-            yield Part(tuple(prefix(model, few, culprit.return_ + 1)), culprit.return_ + 1)
-        yield Part(tuple(few))
+        yield from _up_to(model, few, culprit)
     if culprit is not None:
         yield from windows(model, present, culprit)
     if len(few) > SMALL:
-        yield Part(tuple(_depended_on(model, present, conflict.operations, LARGEST)))
+        yield from _up_to(model, _depended_on(model, present, conflict.operations, LARGEST), culprit)
+
+
+def _up_to(model: Model, operations: Sequence[Operation], culprit: Operation | None) -> Iterator[Part]:
+    """The operations until the culprit returned, and then all: later ones may show another violation."""
+    if culprit is not None and culprit.return_ is not None:
+        yield Part(tuple(prefix(model, operations, culprit.return_ + 1)), culprit.return_ + 1)
+    yield Part(tuple(operations))
 
 
 def _narrowed(model: Model, present: Sequence[Operation], indexes: Set[int], elements: tuple[Value, ...]) -> Part:

@@ -36,6 +36,8 @@ class Layout(Struct):
     completed: list[int | None] = []
     faults: list[tuple[int, int]] = []
     warnings: list[str] = []
+    has_times: bool = True
+    """If not, the positions of the events stand in for their times."""
 
 
 def layout_of(reading: Reading, table: Table) -> Layout:
@@ -124,11 +126,12 @@ def _of_events(reading: Reading, table: Table) -> Layout:
     times: Any = dict(zip(rows + faults, _times(reading, table, "time", rows + faults), strict=True))
     by_row = [*map(kinds.get, types)]
     rows, by = _sorted(table, rows, times, table.first(fields.get("index", ())), who, by_row)
-    if None in times.values():
+    if not (has_times := None not in times.values()):
         times = {row: place for place, row in enumerate(rows + faults if by else sorted(times))}
     found = _paired(table, rows, who, by_row, f)
     found.faults = sorted(((row, times[row]) for row in faults), key=lambda each: each[bool(by)])
     found.invoked, found.completed = picked(times, found.asked), picked(times, found.answered)
+    found.has_times = has_times
     found.order = [] if by == "time" else found.order
     found.warnings = left_out(others)
     found.warnings += [f"the lines are not in the order of the {by}, and were sorted by it"] if by else []

@@ -17,6 +17,7 @@ from ..rows.moments import in_time_order
 from ..rows.numbering import combinations, in_columns
 from ..rows.table import Table, picked
 from ..vocabulary import COMPARING, CONNECT_ERROR, FAILURE, OPERATIONS, READING, is_blank, normal
+from .labels import labels_of
 from .layout import functions_of, layout_of
 
 PARTS: Final = {**dict.fromkeys(sorted(COMPARING), ("expected", "new")), "transfer": ("source", "target", "amount")}
@@ -177,7 +178,8 @@ def _history(cells: Cells) -> History:
             time = next(each.invoked for each in history if (each.f, each.input) == (f, value))
             row = layout.asked[[*zip(cells.f, layout.invoked, strict=True)].index((f, time))]
             raise table.blame(row, f"the input of {f} is {value!r}: it must be the list [expected, new]")
-    return history
+    rows = picked(layout.asked, (number for number in order if number >= 0))
+    return history.with_labels(labels_of(reading, table, layout, columns.process, rows))
 
 
 def _outcomes(cells: Cells, outputs: list[Any]) -> list[str]:

@@ -48,6 +48,12 @@ def _number(value: Any) -> Any:
     return float(value) if "." in value else int(value)
 
 
+def zone_of(time: Any) -> int | None:
+    """The nanoseconds by which a date or a time of day is ahead of UTC; None for any other time."""
+    parts = _DATE.fullmatch(time.upper()) if isinstance(time, str) else None
+    return _of_date("00:00") - _of_date(f"00:00{parts[7] or ''}") if parts else None
+
+
 def never_came(time: Any) -> bool:
     """Whether the value stands for an end that never came: null, -1, the largest number, or `timeout`."""
     if isinstance(time, str) and not time[:1].isdigit():

@@ -15,6 +15,7 @@ from ....support.units import SECOND
 from ...column_functions import distinct, picked, rows_with
 from ...columns import NO_TIME, Columns
 from ...history import History
+from ...labels import Labels
 from ...operation import is_of_lock
 from ...reading import Reading
 from ...value import to_value
@@ -139,7 +140,7 @@ def _is_inert(data: bytes, field: str, columns: Columns, reading: Reading) -> bo
 
 
 def _of_lines(found: Any, data: bytes, format: str) -> tuple[History, Reading] | None:
-    raw, places, after_unknown, while_open, unconnected, coarse = found
+    raw, places, after_unknown, while_open, unconnected, coarse, continued = found
     columns, others = _tidy(plain.to_columns(raw), after_unknown), plain.others(data, raw)
     placed = [*compress(zip(places, columns.values, strict=False), places)]
     if not all(isinstance(value, str | None) or place == _NODE for place, value in placed) or "" in columns.functions:
@@ -147,18 +148,26 @@ def _of_lines(found: Any, data: bytes, format: str) -> tuple[History, Reading] |
     events = 2 * len(columns) - (0 if columns.outcomes == {0} else columns.completed.count(NO_TIME))
     columns, unit = _in_nanoseconds(columns, events) if columns.invoked[0] >= SECOND else (columns, 1)
     warnings = [*split_warnings(after_unknown, while_open), *connect_errors(unconnected)]
+    labels = Labels("numbers", unit, clients=_continued(continued))
     unused = [str(value) for place, value in placed if place & _FIELD]
     if others:  # the fields of the nemesis do not count
         unused = [each for each in unused if data.count(name := f'"{each}"'.encode()) != b"".join(others).count(name)]
     if format == "paired":
-        history = History.from_columns(columns, (), warnings, coarse=bool(coarse))
+        history = History.from_columns(columns, (), warnings, coarse=bool(coarse)).with_labels(labels)
         is_unanswered = columns.outcomes == {2} and unused  # another field may hold the returns
         return None if is_unanswered else (history, constant(format, len(columns), unused))
     from ..jepsen import nemesis, value_conventions
 
     lines = [_fault(each, each.get("t"), unit) for each in map(msgspec.json.decode, others)]
     said = History.from_columns(columns, nemesis.faults(lines, once=True), warnings)
-    return value_conventions.understood(said, (), True), constant(format, events + len(lines) + unconnected, unused)
+    history = value_conventions.understood(said, (), True).with_labels(labels)
+    return history, constant(format, events + len(lines) + unconnected, unused)
+
+
+def _continued(column: bytes) -> tuple[tuple[int, int], ...]:
+    """Each fresh process, with the process of the file that it continues."""
+    numbers = array("q", column)
+    return tuple(zip(numbers[::2], numbers[1::2], strict=True))
 
 
 def _fault(line: Record, time: Any, unit: int = 1) -> tuple[str, Any, int]:
@@ -180,7 +189,7 @@ def _of_jepsen(found: Any, data: bytes, format: str) -> tuple[History, Reading] 
     from ..jepsen import forms, nemesis, value_conventions
     from ..notations import edn
 
-    raw, after_unknown, while_open, stated, untold, others, flags = found
+    raw, after_unknown, while_open, stated, untold, others, flags, continued = found
     values, places = [*(columns := plain.to_columns(raw)).values], array("q", untold)
     texts = [data[begin:end].decode() for begin, end in zip(places[1::3], places[2::3], strict=True)]
     for number, form in zip(places[::3], edn.read("", 1, "\n".join(texts)), strict=True):  # what JSON cannot say
@@ -196,7 +205,10 @@ def _of_jepsen(found: Any, data: bytes, format: str) -> tuple[History, Reading] 
     records = 2 * len(columns) - columns.completed.count(NO_TIME) + len(lines)
     said = History.from_columns(columns, nemesis.faults(lines), split_warnings(after_unknown, while_open))
     unused = (name.lstrip(":") for name in others.split())
-    return value_conventions.understood(said, stated, bool(has_keys)), constant(format, records, unused)
+    labels = Labels("nanoseconds" if has_times else "positions", clients=_continued(continued))
+    return value_conventions.understood(said, stated, bool(has_keys)).with_labels(labels), constant(
+        format, records, unused
+    )
 
 
 def _tidy(columns: Columns, after_unknown: Sequence[int]) -> Columns:

@@ -1,0 +1,103 @@
+"""Moments in words: seconds since a run began, or the times that the file of a history has."""
+
+from collections.abc import Set
+from decimal import Decimal
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ..histories.history import History
+from ..histories.labels import NO_LABELS, Labels
+from ..support.units import SECOND
+
+SHORTEST: Final = 2_000
+"""If operations follow each other in fewer nanoseconds on average, their times are just numbers that give an order."""
+
+LONGEST: Final = SECOND * SECOND
+"""Larger times count from 1970, and not from the start of a test."""
+
+_DAY: Final = 86_400 * SECOND
+_WORDS: Final = {"numbers": "time", "positions": "event"}
+_LEGENDS: Final = {
+    "clock": "Times are seconds since the run began.",
+    "nanoseconds": "Times are those of the file, in seconds.",
+    "numbers": "Times are those of the file.",
+    "dates": "Times are those of the file, without their dates.",
+    "positions": "The file has no times, so its events are counted from 1.",
+    "none": "The file has no times.",
+}
+
+
+class TimeFormat(Struct, frozen=True):
+    """Shows times (nanoseconds) in seconds since `origin` with so many `digits`, or as the `labels` of a file say."""
+
+    origin: int = 0
+    digits: int = 3
+    labels: Labels = NO_LABELS
+
+    @property
+    def legend(self) -> str:
+        """A sentence that says how times are shown."""
+        return _LEGENDS[self.labels.times]
+
+    @property
+    def is_in_seconds(self) -> bool:
+        """Whether moments are shown in seconds since the origin."""
+        return self.labels.times in ("clock", "nanoseconds")
+
+    def apart(self, times: Set[int]) -> "TimeFormat":
+        """The same format in milliseconds, or with more digits if some of these moments would then look the same."""
+        enough = (digits for digits in (3, 6) if len({*map(replace(self, digits=digits).at, times)}) == len(times))
+        return replace(self, digits=next(enough, 9))
+
+    def at(self, time: int) -> str:
+        """The moment, as in `1.204 s`, `12:30:01.204`, `time 1204` or `event 17`; "" if the file has none."""
+        if self.labels.times in _WORDS:
+            return f"{_WORDS[self.labels.times]} {self._number(time)}"
+        return self._number(time) + " s" * self.is_in_seconds
+
+    def when(self, time: int | None) -> str:
+        """The moment as the end of a clause, as in ` at 1.204 s`; "" if it is not known."""
+        return "" if time is None or self.labels.times == "none" else f" at {self.at(time)}"
+
+    def between(self, start: int | None, stop: int | None) -> str:
+        """The interval, as in `0.500–2.000 s` or `events 3–4`; an open end says so."""
+        if start is None:
+            return "never began"
+        if self.labels.times == "none":
+            return ""
+        if stop is None:
+            return f"from {self.at(start)} on"
+        both = f"{self._number(start)}–{self._number(stop)}"
+        return (
+            f"{_WORDS[self.labels.times]}s {both}" if self.labels.times in _WORDS else both + " s" * self.is_in_seconds
+        )
+
+    def _number(self, time: int) -> str:
+        kind, unit = self.labels.times, self.labels.unit
+        if self.is_in_seconds:
+            return f"{(time - self.origin) / SECOND:.{self.digits}f}"
+        if kind == "dates":
+            seconds, fraction = divmod((time + self.labels.zone) % _DAY, SECOND)
+            digits = f"{fraction:09}".rstrip("0").ljust(3, "0")
+            return f"{seconds // 3600:02}:{seconds // 60 % 60:02}:{seconds % 60:02}.{digits}"
+        if kind == "numbers":
+            return format(Decimal(repr(time / unit)), "f") if time % unit else str(time // unit)
+        return str(time + 1) if kind == "positions" else ""
+
+
+def format_of(history: History, origin: int | None = None) -> TimeFormat:
+    """The format for the times of a history. Those of a run count from `origin`, or else from its first event."""
+    labels, (first, _) = history.labels, history.span
+    if labels.times == "nanoseconds" and (first >= LONGEST or not has_durations(history)):
+        labels = replace(labels, times="numbers")
+    if labels.times == "clock":
+        return TimeFormat(first if origin is None else origin)
+    return TimeFormat(-1 if labels.times == "positions" else 0, labels=labels)
+
+
+def has_durations(history: History) -> bool:
+    """Whether the times of a history are measured, so that latencies and rates mean something."""
+    first, last = history.span
+    return history.labels.times == "clock" or last - first >= SHORTEST * len(history)
