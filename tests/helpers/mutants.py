@@ -1,204 +1,245 @@
-"""Seeded mutants of small history files of every kind, and the outcome of `splitbrain check` for each.
+"""Rules of the native kernel broken on purpose, one at a time: histories of the differential tests must notice each.
 
-`python tests/helpers/mutants.py FIRST END` prints a line for each mutant. Run it with and without
-SPLITBRAIN_KERNEL=python: the lines must be equal. With one number it prints that mutant.
+python tests/helpers/mutants.py [NAME]
+
+Each mutant is a copy of the kernel with a few words changed, compiled and held against an oracle that tries every
+order. Prints what became of each, or of those whose name contains NAME; exits with 1 if one went unnoticed. Needs a C++
+compiler; five minutes. (tests/checkers/linearizability/test_kernel_rules.py does the same to the twin in Python.)
 """
 
-import gzip
-import io
-import json
-import re
-import struct
+import os
+import shutil
+import subprocess
 import sys
-from contextlib import chdir, redirect_stderr, redirect_stdout
+import sysconfig
+from collections.abc import Iterator
+from dataclasses import dataclass
+from itertools import chain
 from pathlib import Path
-from random import Random
 from tempfile import TemporaryDirectory
+from typing import Final
 
-import fuzz
+import click
+from agreement import by_porcupine, check_kernel, is_linearization
+from random_columns import histories, is_linearizable, medium, rare
 
-from splitbrain.bench.cli.main import run
+from splitbrain.checkers._native import _kernel
+from splitbrain.checkers.linearizability.engines import kernel
 
-LISTS = [
-    (0, "invoke", [["append", "x", 1], ["r", 7, None]]),
-    (1, "invoke", [["append", 7, 1]]),
-    (1, "ok", [["append", 7, 1]]),
-    (0, "ok", [["append", "x", 1], ["r", 7, [1]]]),
-    (1, "invoke", [["append", "x", 2]]),
-    (1, "info", [["append", "x", 2]]),
-    (0, "invoke", [["r", "x", None]]),
-    (0, "ok", [["r", "x", [1, 2]]]),
-]
-REGISTERS = [
-    (0, "invoke", [["w", "x", 1], ["w", "y", 1]]),
-    (0, "ok", [["w", "x", 1], ["w", "y", 1]]),
-    (1, "invoke", [["w", "y", 2]]),
-    (2, "invoke", [["r", "x", None], ["r", "y", None]]),
-    (1, "fail", [["w", "y", 2]]),
-    (2, "ok", [["r", "x", 1], ["r", "y", None]]),
-]
-ROWS = [
-    ("ann", "write", "x", 1, 10, 20),
-    ("bob", "write", "x", 2, 30, 45),
-    ("ann", "read", "x", 2, 40, 50),
-    ("bob", "read", "y", None, 60, 70),
-]
-COLUMNS = ("client", "op", "key", "value", "start", "end")
+TINY, LONGER = 6_000, 500
+"""How many histories of each kind."""
+ROOT: Final = Path(__file__).parents[2]
 
-
-def lines(records):
-    return "".join(json.dumps(each, separators=(",", ":")) + "\n" for each in records)
-
-
-def elle(events):
-    records = [
-        {"type": kind, "process": process, "f": "txn", "value": steps, "time": 5000 * place, "index": place}
-        | ({"error": "timeout"} if kind in ("fail", "info") else {})
-        for place, (process, kind, steps) in enumerate(events)
-    ]
-    return [*records, {"type": "info", "process": "nemesis", "f": "kill", "value": "n1", "time": 90000, "index": 20}]
-
-
-def edn(records):
-    text = re.sub(r'"([a-z]+)":?', r" :\1 ", lines(records))
-    return text.replace("null", "nil").replace("{ ", "{").replace("[ ", "[")
-
-
-def ours(events):
-    records, open_ = [{"format": "splitbrain", "version": 1}], {}
-    for place, (process, kind, steps) in enumerate(events):
-        if kind == "invoke":
-            open_[process] = sum(each.get("type") == "invoke" for each in records)
-        own = {"invoke": {"f": "txn", "input": steps, "node": "c1"}, "ok": {"output": steps}}.get(kind, {"error": "no"})
-        records.append({"type": kind, "operation": open_[process], "process": process, "time": 5000 * place, **own})
-    return lines([*records, {"type": "nemesis", "what": "heal", "time": 90000}])
-
-
-def without(field, records):
-    return [{name: value for name, value in each.items() if name != field} for each in records[:-1]]
-
-
-def bincode():
-    steps = ((True, 1, 1, True), (False, 1, 1, True))
-    transactions = b"".join(struct.pack("<Q?QQ??", 1, *each, True) for each in steps)
-    return bytes(64) + struct.pack("<QQ", 1, len(steps)) + transactions
-
-
-RECORDS = [dict(zip(COLUMNS, row, strict=True)) for row in ROWS]
-TEXTS = {
-    "lists.jsonl": ours(LISTS),
-    "registers.jsonl": ours(REGISTERS),
-    "lists.edn": edn(elle(LISTS)),
-    "registers.edn": edn(elle(REGISTERS)),
-    "lists.json": json.dumps(elle(LISTS)),
-    "elle.jsonl": lines(elle(REGISTERS)),
-    "no-times.edn": edn(without("time", elle(LISTS))),
-    "no-processes.jsonl": lines(without("process", elle(REGISTERS[:2] + REGISTERS[3::2] + REGISTERS[:1]))),
-    "completions.edn": edn(elle(LISTS[2:4] + LISTS[7:])[:-1]),
-    "steps.jsonl": lines(
-        {"session": n, "start": 10 * n, "end": 10 * n + 5, "ops": [{"t": f, "k": "a", "v": 1}]}
-        for n, f in enumerate("wr")
-    ),
-    "plume.txt": "w(1,1,0,0)\nw(2,1,0,0)\nr(1,1,1,1)\nr(2,0,1,1)\n",
-    "awdit.txt": "w 1 1\n-\nr 1 1\n=\nr 1 0\n",
-    "dbcop.txt": "[x:=1 y:=1] [x==1]\n---\n[y==1 x==?]\n",
-    "dbcop.json": json.dumps(
-        [[{"events": [{f: {"variable": 0, "version": 1}}], "committed": True}] for f in ("Write", "Read")]
-    ),
-    "ours.jsonl": fuzz.OURS,
-    "jepsen.edn": fuzz.EDN,
-    "jepsen.log": fuzz.LOG,
-    "sets.json": fuzz.JSON,
-    "events.jsonl": lines(
-        {"process": n % 2, "type": kind, "f": f, "key": key, "value": shown, "t": time}
-        for n, (_, f, key, value, start, _) in enumerate(ROWS)
-        for kind, shown, time in (("invoke", value if f == "write" else None, start), ("ok", value, start + 5))
-    ),
-    "paired.jsonl": lines(
-        {"client": n % 2, "op": f, "key": key, "in" if f == "write" else "out": value, "call": start, "return": end}
-        for n, (_, f, key, value, start, end) in enumerate(ROWS)
-    ),
-    "records.jsonl": lines(RECORDS),
-    "table.csv": "".join(",".join("" if v is None else str(v) for v in row) + "\n" for row in (COLUMNS, *ROWS)),
-    "records.yaml": "".join(
-        "- " + "  ".join(f"{name}: {json.dumps(value)}\n" for name, value in each.items()) for each in RECORDS
-    ),
-    "logfmt.log": "".join(" ".join(f"{k}={json.dumps(v)}" for k, v in each.items()) + "\n" for each in RECORDS),
-}
-SAMPLES = {name: text.encode() for name, text in TEXTS.items()} | {
-    "history.bincode": bincode(),
-    "packed.jsonl.gz": gzip.compress(ours(LISTS).encode(), mtime=0),
-}
-
-WORD = re.compile(rb'"[^"\n]*"|:?[\w.-]+')
-FIELD = re.compile(rb'"\w+": ?(?:"\w*"|\w+),|:\w+ [^,\[\]{}\n]+,')
-ODD_VALUES = [
-    *b"0 1 2 -1 -0 01 1.0 1e3 1e400 true null nil NaN ##Inf 1N [] [1] [[1]] {} #{} () @@ :x x".split(),
-    *(
-        b'"%s"' % text
-        for text in (b"", b"1", b"ok", b"nemesis", b"a b", b"\\u0078", b"\\q", b"\xc3\xa9", b"\xff", b"\t")
-    ),
-    *(b"%d" % number for number in (2**31, 2**63 - 1, 2**63, -(2**63), 2**64, 10**18 - 1, 1_700_000_000_000)),
-    b"9" * 5000,
-    b"[" * 300 + b"]" * 300,
-]
-
-
-def _part(random, data, pattern):
-    return random.choice([found.span() for found in pattern.finditer(data)] or [(0, 0)])
-
-
-def _odd_value(random, data):
-    data[slice(*_part(random, data, WORD))] = random.choice(ODD_VALUES)
-
-
-def _other_word(random, data):
-    data[slice(*_part(random, data, WORD))] = data[slice(*_part(random, data, WORD))]
-
-
-def _odd_everywhere(random, data):
-    old, new = bytes(data[slice(*_part(random, data, WORD))]), random.choice(ODD_VALUES)
-    data[:] = WORD.sub(lambda found: new if found[0] == old else found[0], bytes(data))
-
-
-def _other_field(random, data):
-    begin, end = _part(random, data, FIELD)
-    data[begin : random.choice((begin, end))] = random.choice((b"", data[slice(*_part(random, data, FIELD))]))
+MUTANTS: Final = """
+greedy: writes too (models.hpp)
+- return columns.kind[operation] == read
++ return columns.kind[operation] == write || columns.kind[operation] == read
+greedy: whether possible or not (window.hpp)
+- if (model.step(state, operation) == state) linearize
++ linearize
+symmetry: all writes alike (models.hpp)
+- columns.a[operation], columns.b[operation])
++ 0, 0)
+symmetry: the last to return (window.hpp)
+- returns[y] < layout.returns[x]
++ returns[y] > layout.returns[x]
+dead: although read later (window.hpp)
+- if (outlook.last_read_call[value] >= position) continue;
++
+dead: although taken by a pending one (window.hpp)
+- if (outlook.pending_taker[value] || outlook
++ if (outlook
+dead: although taken (window.hpp)
+- || outlook.last_taker_return[value] >= position) continue
++ ) continue
+dead: despite answers of False (window.hpp)
+- && !model.outlook.any_differs
++
+live: pending ones bring nothing back (window.hpp)
+- outlook.pending_producer[state] ||
++
+live: later ones bring nothing back (window.hpp)
+- || outlook.last_producer_call[state] >= position
++
+live: open ones bring nothing back (window.hpp)
+- return observer && !producer
++ return observer
+dominance: all alike (configurations.hpp)
+- if (x[i] > y[i]) return false
++
+dominance: the other way round (configurations.hpp)
+- if (x[i] > y[i])
++ if (x[i] < y[i])
+wanted: not by answers of False (window.hpp)
+- outlook.any_differs || outlook.pending_taker[value]) return
++ outlook.pending_taker[value]) return
+wanted: not by pending ones (window.hpp)
+- outlook.any_differs || outlook.pending_taker[value]) return
++ outlook.any_differs) return
+wanted: not by open ones (window.hpp)
+- (kind == read || kind == cas) && model
++ false && model
+pending ones never used (window.hpp)
+- if (next < 0 || next == state) return false;
++ return false;
+memory without the mask (configurations.hpp)
+- std::copy(mask, mask + words_, key_.begin() + 1)
++ std::fill(key_.begin() + 1, key_.begin() + 1 + words_, 0)
+memory without the state (configurations.hpp)
+- << 32 | static_cast<uint32_t>(state)
++ << 32
+segment: from the initial value only (segment.hpp)
+- if (begin == 0) {
++ if (true) {
+segment: open ones are left out (segment.hpp)
+- begin && changes(event)) add
++ begin && false) add
+segment: open ones must return (segment.hpp)
+- add(event, 0, never)
++ add(event, 0, layout.returns[event] < to_ ? place_of(layout.returns[event]) : never)
+segment: what returns later is left out (segment.hpp)
+- if (returns || changes(event))
++ if (returns)
+tighten: all pending ones left out (tighten.hpp)
+- if (keep_[i] || times_.call[i] > std::max(last_found[value], last_differs)) continue;
++ continue;
+tighten: pending ones observe nothing (tighten.hpp)
+- last_found[columns_.a[i]] = never;
++
+tighten: answers of False observe nothing (tighten.hpp)
+- std::max(last_found[value], last_differs)
++ last_found[value]
+tighten: one of several writers (tighten.hpp)
+- writer[columns_.b[i]] == nobody ? i : several
++ i
+tighten: nobody wrote the initial value (tighten.hpp)
+- writer[columns_.initial] = several;
++
+zones: all pending ones happened (zones.hpp)
+- !times_.pending(i) || included_[i]
++ true
+zones: no pending one happened (zones.hpp)
+- !times_.pending(i) || included_[i]
++ !times_.pending(i)
+zones: the initial value written again (zones.hpp)
+- || value == columns_.initial) return false
++ ) return false
+zones: a value written twice (zones.hpp)
+- if (writer_[value] != nobody || value
++ if (value
+zones: values nobody wrote (zones.hpp)
+- if (found && writer_[value] == nobody
++ if (false && writer_[value] == nobody
+zones: reads in any order (zones.hpp)
+- if (times_.ret[reader] < before) return false;
++
+zones: compare-and-sets in any order (zones.hpp)
+- if (times_.ret[taker] < block.last) return false;
++
+zones: circles (zones.hpp)
+- return takers_ == 0;
++ return true;
+zones: one inside another (zones.hpp)
+- } else if (block.first < covered) {
++ } else if (false) {
+zones: backward ones inside (zones.hpp)
+- } else if (block.first < covered) {
++ } else if (block.is_forward()) {
+zones: answers of False anywhere (zones.hpp)
+- place = held_until[not_this] + 1;
++ ;
+zones: answers of False at any time (zones.hpp)
+- if (times_.ret[operation] < latest_call) return false;
++
+verify: an operation twice (verify.hpp)
+- || seen[operation]) return false
++ ) return false
+verify: at any time (verify.hpp)
+- if (columns.times.ret[operation] < latest_call) return false;
++
+verify: whatever the value (verify.hpp)
+- if (value < 0) return false;
++
+verify: without completed ones (verify.hpp)
+- if (!seen[i] && !columns.times.pending(i)) return false;
++
+"""
+"""Name and file; the words to be replaced, wherever they are; and those that take their place."""
 
 
-def _one_byte(random, data):
-    place = random.randrange(len(data))
-    data[place : place + random.randrange(2)] = random.choice((b"", *(bytes([c]) for c in b' ,:"[]{}()#;\n\r\x0c')))
+@dataclass(frozen=True)
+class Mutant:
+    """`words` in the file are replaced by `others`."""
+
+    name: str
+    file: str
+    words: str
+    others: str
 
 
-DAMAGES = (*(_odd_value, _other_word, _odd_everywhere, _other_field, _one_byte) * 3, *fuzz.DAMAGES[:4], fuzz.DAMAGES[5])
+def main(name: str) -> int:
+    """Try the mutants, and give the exit code."""
+    compiler = shutil.which(os.environ.get("CXX", "c++"))
+    if compiler is None:
+        click.echo("there is no C++ compiler")
+        return 1
+    unnoticed = 0
+    with TemporaryDirectory() as folder:
+        copy = Path(folder) / "copy"
+        shutil.copytree(ROOT, copy, symlinks=True, ignore=shutil.ignore_patterns(".git", ".*cache"))
+        unnoticed += is_noticed(None, copy, compiler)
+        click.echo(f"{'the kernel as it is':45} {'found wrong' if unnoticed else 'right'}")
+        for mutant in mutants():
+            if name in mutant.name:
+                noticed = is_noticed(mutant, copy, compiler)
+                unnoticed += not noticed
+                click.echo(f"{mutant.name:45} {'noticed' if noticed else 'not noticed'}")
+    return int(unnoticed > 0)
 
 
-def mutant(number):
-    """The name of a sample, and its bytes after one or a few changes."""
-    random, name = Random(number), [*SAMPLES][number % len(SAMPLES)]
-    data = bytearray(SAMPLES[name])
-    for _ in range(random.choice((1, 1, 1, 2, 3))):
-        if data:
-            random.choice(DAMAGES)(random, data)
-    return name, bytes(data)
+def mutants() -> Iterator[Mutant]:
+    """Those of the list."""
+    lines = MUTANTS.strip().splitlines()
+    for title, words, others in zip(lines[::3], lines[1::3], lines[2::3], strict=True):
+        name, file = title.removesuffix(")").rsplit(" (", 1)
+        yield Mutant(name, file, words[1:].strip(), others[1:].strip())
 
 
-def outcome(name, data):
-    """The exit code and the error of a check in the current folder, and the words of its verdict."""
-    Path(name).write_bytes(data)
-    out, err = io.StringIO(), io.StringIO()
-    with redirect_stdout(out), redirect_stderr(err):
-        code = run(["check", "--json", name])
-    found = json.loads(out.getvalue() or "{}")
-    return [code, err.getvalue(), *map(found.get, ("grade", "operations", "explanation"))]
+def is_noticed(mutant: Mutant | None, copy: Path, compiler: str) -> bool:
+    """Whether a kernel with that change gives a wrong answer, or none."""
+    native = copy / "checkers" / "_native"
+    shutil.copytree(ROOT / "checkers" / "_native", native, dirs_exist_ok=True)
+    if mutant is not None:
+        text = (native / mutant.file).read_text()
+        if mutant.words not in text:
+            raise SystemExit(f"{mutant.file} has no {mutant.words!r}: bring the mutant {mutant.name!r} up to date")
+        (native / mutant.file).write_text(text.replace(mutant.words, mutant.others))
+    options = ["-std=c++17", "-O1", "-w", "-fPIC", "-shared", f"-I{sysconfig.get_paths()['include']}"]
+    kernel_file = native / "_kernel.abi3.so"
+    subprocess.run([compiler, *options, str(native / "binding.cpp"), "-o", str(kernel_file)], check=True)
+    environment = {**os.environ, "PYTHONPATH": str(copy)}
+    command = [sys.executable, str(copy / "tests" / "helpers" / "mutants.py"), "--decide", str(kernel_file)]
+    try:
+        return subprocess.run(command, env=environment, capture_output=True, timeout=60).returncode != 0
+    except subprocess.TimeoutExpired:
+        return True
+
+
+def decide(kernel_file: str) -> int:
+    """Hold the kernel against the oracle: 1 if it is wrong somewhere."""
+    assert kernel.NATIVE
+    assert Path(str(_kernel.__file__)).samefile(kernel_file)
+    for columns in histories("mutants", LONGER, medium):
+        check_kernel(columns, by_porcupine(columns))
+    for columns in chain(rare(), histories("mutants", TINY)):
+        check_kernel(columns, is_linearizable(columns))
+        count = len(columns.kind)
+        for order in (list(range(count)), list(range(count))[::-1], [*range(count), 0], list(range(count - 1))):
+            assert kernel.is_linearization(columns, order) is is_linearization(columns, order)
+    return 0
 
 
 if __name__ == "__main__":
-    first, *end = map(int, sys.argv[1:])
-    if not end:
-        sys.stdout.buffer.write(mutant(first)[1])
-    with TemporaryDirectory() as folder, chdir(folder):
-        for number in range(first, *end or [first]):
-            name, data = mutant(number)
-            sys.stdout.write(json.dumps([number, name, *outcome(name, data)]) + "\n")
+    if sys.argv[1:2] == ["--decide"]:
+        sys.exit(decide(sys.argv[2]))
+    sys.exit(main(sys.argv[1] if len(sys.argv) > 1 else ""))

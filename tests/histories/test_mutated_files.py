@@ -6,19 +6,19 @@ import subprocess
 import sys
 from collections import Counter
 
-import mutants
+import mutated_files
 import pytest
 
 
-@pytest.mark.parametrize("name", mutants.SAMPLES)
+@pytest.mark.parametrize("name", mutated_files.SAMPLES)
 def test_each_sample_is_judged(name, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    code, error, *_ = mutants.outcome(name, mutants.SAMPLES[name])
+    code, error, *_ = mutated_files.outcome(name, mutated_files.SAMPLES[name])
     assert (code in (0, 1), error) == (True, "")
 
 
 def outcomes(kernel, count):
-    command = [sys.executable, mutants.__file__, "0", str(count)]
+    command = [sys.executable, mutated_files.__file__, "0", str(count)]
     done = subprocess.run(command, env={**os.environ, "SPLITBRAIN_KERNEL": kernel}, capture_output=True, check=True)
     return [*map(json.loads, done.stdout.splitlines())]
 
@@ -26,7 +26,7 @@ def outcomes(kernel, count):
 @pytest.mark.slow
 @pytest.mark.timeout(300)
 def test_native_code_and_python_agree_on_mutants():
-    count = 60 * len(mutants.SAMPLES)
+    count = 60 * len(mutated_files.SAMPLES)
     native, python = outcomes("", count), outcomes("python", count)
     codes = Counter(code for _, _, code, *_ in native)
     assert codes.total() == count
