@@ -24,6 +24,7 @@ only where a process misses its own write whichever writer it read from. A proce
 after an unknown outcome begins a new session.
 """
 
+from bisect import bisect_left
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from itertools import combinations, pairwise
 from math import inf
@@ -121,20 +122,25 @@ def find_broken(
 def _missed_own_writes(register: Versions) -> dict[Order, tuple[Step, ...]]:
     """For each order, the first read that misses the last write of its process although a value is not traceable.
 
-    The read found the initial value, or a value whose writers had all returned before this write was called.
+    The read found the initial value, or a value whose writers until then had all returned before this write was called.
     """
-    last: dict[Hashable, Operation] = {}  # of the writers of each value, the one that returned last, or never
-    for operation in sorted(register.operations, key=lambda each: inf if each.return_ is None else each.return_):
-        last[register.access[operation.index].writes] = operation
+    calls: dict[Hashable, list[int]] = {}
+    slowest: dict[Hashable, list[Operation]] = {}  # for each of these calls, the writer so far that returned last
+    for operation in register.operations:
+        value = register.access[operation.index].writes
+        calls.setdefault(value, []).append(operation.call)
+        writers = slowest.setdefault(value, [])
+        writers.append(max((*writers[-1:], operation), key=lambda each: inf if each.return_ is None else each.return_))
     own: dict[int, Operation] = {}
     missed: dict[Order, tuple[Step, ...]] = {}
     for read in (each for each in register.operations if each.outcome == "ok"):
         access, write = register.access[read.index], own.get(read.process)
         if write is not None and access.reads is not ANY and ANY in (register.left(write), register.found(read)):
-            step, writer = Step(Guarantee.READ_YOUR_WRITES.title, write, read), last.get(access.reads)
-            if writer is None and access.reads == register.initial:
-                missed.setdefault("any", (step, Step("initial", None, write)))
-            elif writer is not None and writer.precedes(write):
+            step = Step(Guarantee.READ_YOUR_WRITES.title, write, read)
+            begun = bisect_left(calls.get(access.reads, ()), read.return_ or 0)
+            if not begun and access.reads == register.initial:
+                missed.setdefault("real-time" if access.reads in calls else "any", (step, Step("initial", None, write)))
+            elif begun and (writer := slowest[access.reads][begun - 1]).precedes(write):
                 missed.setdefault("real-time", (step, Step("real-time", writer, write)))
         if access.writes is not ANY:
             own[read.process] = read

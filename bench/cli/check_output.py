@@ -26,9 +26,8 @@ def headline(checked: CheckResult) -> Line:
     """The line of a history."""
     judged = [verdict for verdict in checked.verdicts if verdict.details.get("model", "") is not None]
     by = "; ".join((*dict.fromkeys(map(judge_of, judged)), *assumed(checked.judges.checkers))) if judged else ""
-    text = (
-        f"{checked.grade.upper():7}  {checked.path}  {_as_in_file(checked, checked.sentence)}{f' ({by})' if by else ''}"
-    )
+    sentence = _as_in_file(checked, checked.sentence)
+    text = f"{checked.grade.upper():7}  {checked.path}  {sentence}{f' ({by})' if by else ''}"
     return Line(text, TONES.get(checked.grade, "unsure"))
 
 

@@ -218,9 +218,8 @@ def _decided(
     try:
         return decide(model, operations, budget, engine, stop)
     except InapplicableError as why:
-        raise UsageError(
-            f"engine {engine} does not apply{'' if key is None else f' to key {show(key)}'}: {why}"
-        ) from None
+        to = "" if key is None else f" to key {show(key)}"
+        raise UsageError(f"engine {engine} does not apply{to}: {why}") from None
 
 
 def decide(

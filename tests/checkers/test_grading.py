@@ -91,7 +91,8 @@ def test_values_written_twice_tell_nothing_of_guarantees() -> None:
     history = of(
         (0, "write", "x", 1, None), (0, "write", "x", 2, None), (0, "write", "x", 1, None), (1, "read", "x", None, 2)
     )
-    assert lines(grade(history, register(), Budget()))[1] == "session guarantees: all kept"
+    said = lines(grade(history, register(), Budget()))[1]
+    assert said == "session guarantees: none found broken, but some values were written more than once"
     history = of(
         (0, "write", "x", 1, None), (0, "write", "x", 1, None), (0, "write", "x", 2, None), (1, "read", "x", None, 1)
     )

@@ -109,7 +109,7 @@ def test_transactions_without_times_get_none(said):
     [
         ([(0, "write", 6), (0, "read", None), (1, "write", 6)], "read-your-writes broken"),
         ([(1, "write", 5), (2, "write", 5), (0, "write", 6), (0, "read", 5)], "read-your-writes broken if"),
-        ([(0, "write", 5), (0, "write", 6), (0, "read", 5), (1, "write", 5)], "not known"),
+        ([(0, "write", 5), (0, "write", 6), (0, "read", 5), (1, "write", 5)], "read-your-writes broken if"),
         ([(0, "write", 5), (1, "read", 5), (0, "write", 6), (0, "read", 7)], "none found broken, but only 1 of 2"),
     ],
 )
