@@ -1,7 +1,9 @@
 """Opens an SSH connection to a host, and reports each failure in one line."""
 
 import logging
+import os
 import socket
+import subprocess
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -12,6 +14,7 @@ import paramiko
 from ....errors import UsageError
 from ....systems.database import dial
 from ...definition.hosts import SSH, Host, Remote
+from .known_hosts import KnownHost, UntrustedError
 from .ssh_config import Route, route_to
 
 MOST_JUMPS: Final = 8
@@ -23,27 +26,32 @@ logging.getLogger("paramiko").propagate = False
 
 
 class Connection(paramiko.SSHClient):
-    """A connection to a host. It closes the connection to its jump host with itself."""
+    """A connection to a host. It closes the connection to its jump host, or ends its ProxyCommand, with itself."""
 
     jump: "Connection | None" = None
+    proxy: "subprocess.Popen[bytes] | None" = None
 
     def close(self) -> None:
         with suppress(OSError, EOFError):  # the connection to the jump host has ended already
             super().close()
         if self.jump is not None:
             self.jump.close()
+        if self.proxy is not None:
+            self.proxy.kill()
+            self.proxy.wait()
 
 
 def connect(host: Host, remote: Remote, jumps: Sequence[Host] = (), depth: int = 0) -> Connection:
     """A connection to a host, through `jumps` or as `~/.ssh/config` says. Raises UsageError."""
     route, client = route_to(host), Connection()
-    _trust(client, remote, route)
+    known = _known(remote, route) if remote.check else None
+    client.set_missing_host_key_policy(known or _Anybody())
     try:
         if jumps := jumps or route.jumps:
             if depth > MOST_JUMPS or jumps[-1] == host:
                 raise UsageError("ProxyJump in ~/.ssh/config leads in a circle")
             client.jump = connect(jumps[-1], remote, jumps[:-1], depth + 1)
-        end = _open(route, client.jump)
+        end = _open(route, client)
     except (OSError, EOFError, UsageError, paramiko.SSHException) as error:
         client.close()
         reason = getattr(error, "strerror", None) or getattr(error, "text", None) or error
@@ -51,10 +59,11 @@ def connect(host: Host, remote: Remote, jumps: Sequence[Host] = (), depth: int =
     identities: Any = [*filter(None, [remote.identity]), *route.identities]
     try:
         client.connect(
-            route.key_alias or route.name,
-            SSH if route.key_alias else route.port,
+            route.name,
+            route.port,
             route.user,
             sock=end,
+            transport_factory=None if known is None else known.transport,
             key_filename=identities,
             allow_agent=remote.identity is None or depth > 0,
             look_for_keys=not identities,
@@ -73,25 +82,31 @@ def connect(host: Host, remote: Remote, jumps: Sequence[Host] = (), depth: int =
     return client
 
 
-def _open(route: Route, jump: Connection | None) -> socket.socket | paramiko.Channel | paramiko.ProxyCommand:
-    if jump is not None and (transport := jump.get_transport()):
+def _open(route: Route, client: Connection) -> socket.socket | paramiko.Channel:
+    if client.jump is not None and (transport := client.jump.get_transport()):
         return transport.open_channel("direct-tcpip", (route.name, route.port), ("127.0.0.1", 0), timeout=CONNECT)
-    if route.command:
-        return paramiko.ProxyCommand(route.command)
-    return dial(route.name, route.port, CONNECT)
+    if not route.command:
+        return dial(route.name, route.port, CONNECT)
+    ours, its = socket.socketpair()
+    with its:  # as ssh does, by the user's shell
+        command = [os.environ.get("SHELL") or "/bin/sh", "-c", f"exec {route.command}"]
+        client.proxy = subprocess.Popen(command, stdin=its.fileno(), stdout=its.fileno(), stderr=subprocess.DEVNULL)
+    return ours
 
 
-def _trust(client: paramiko.SSHClient, remote: Remote, route: Route) -> None:
-    if not remote.check:
-        client.set_missing_host_key_policy(_Anybody())
-        return
-    client.set_missing_host_key_policy(paramiko.RejectPolicy())
-    for name in route.known_hosts if remote.known_hosts is None else [remote.known_hosts]:
+def _known(remote: Remote, route: Route) -> KnownHost:
+    """The keys that the files of known hosts have for a host."""
+    files = route.known_hosts if remote.known_hosts is None else [remote.known_hosts]
+    lines = []
+    for file in files:
         try:
-            client.load_system_host_keys(str(Path(name).expanduser()))
+            lines += Path(file).expanduser().read_text(encoding="utf-8", errors="replace").splitlines()
         except OSError as error:
             if remote.known_hosts is not None:
-                raise UsageError(f"--known-hosts {name}: cannot be read: {error.strerror or error}") from None
+                raise UsageError(f"--known-hosts {file}: cannot be read: {error.strerror or error}") from None
+    principal = route.key_alias or route.name
+    name = principal if route.key_alias or route.port == SSH else f"[{route.name}]:{route.port}"
+    return KnownHost(name, principal, lines, files[0])
 
 
 class _Anybody(paramiko.MissingHostKeyPolicy):
@@ -102,20 +117,17 @@ class _Anybody(paramiko.MissingHostKeyPolicy):
 
 
 def _reason(error: Exception, remote: Remote, route: Route, logging_in: bool) -> str:
-    known = remote.known_hosts or route.known_hosts[0]
     match error:
-        case paramiko.BadHostKeyException():
-            return f"its key is not the one in {known}: if it may have changed, correct that file"
+        case UntrustedError():
+            return str(error)
         case paramiko.PasswordRequiredException():
             return "the private key has a passphrase: give it to ssh-agent"
-        case paramiko.SSHException() if "not found in known_hosts" in str(error):
-            return f"its key is not in {known}: add it there (ssh-keyscan), or use --no-host-key-check"
         case FileNotFoundError():
             return f"--identity {remote.identity}: there is no such file"
-        case TimeoutError() | EOFError():
+        case TimeoutError() | EOFError() if not route.command:
             return f"it does not answer as SSH within {CONNECT:g} s"
         case _ if logging_in or isinstance(error, paramiko.AuthenticationException):
-            return f"it refuses all keys for {route.user or 'your user name'}: use ssh-add, --identity, or another user"
+            return f"it refuses all keys for {route.user}: use ssh-add, --identity, or another user"
         case _ if route.command:
             return f"cannot be reached by its ProxyCommand: try `{route.command}`"
         case _:

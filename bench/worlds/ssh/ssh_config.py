@@ -1,19 +1,33 @@
-"""Reads `~/.ssh/config`: the real name, user, port and keys of a host, and the way to it."""
+"""Finds the real name, user, port and keys of a host, and the way to it.
 
-from collections.abc import Iterator
+`ssh -G` prints them as ssh understands its configuration. Without ssh, only plain `Host` sections are read.
+"""
+
+import getpass
+import os
+import pwd
+import re
+import shlex
+import shutil
+import subprocess
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
-from glob import glob
-from os.path import expanduser
 from pathlib import Path
 from typing import Final
 
-import paramiko
-
 from ....errors import UsageError
-from ...definition.hosts import Host, parse_host
+from ...definition.hosts import SSH, Host, parse_host
 
 CONFIG: Final = "~/.ssh/config"
-DEEPEST: Final = 16
+PATIENCE: Final = 30.0
+"""Seconds that `ssh -G` may take. It runs the commands of `Match exec`."""
+NEED_SSH: Final = ("include", "match", "canonicalizehostname")
+"""The keywords that only ssh can follow."""
+PROXIES: Final = {"proxycommand", "proxyjump"}
+"""The first of them that applies to a host counts, even if it is `none`."""
+
+Settings = dict[str, list[str]]
+"""The values of each keyword in lower case."""
 
 
 @dataclass(frozen=True)
@@ -22,9 +36,10 @@ class Route:
 
     name: str
     port: int
-    user: str | None
+    user: str
     identities: list[str]
     known_hosts: list[str]
+    """The files with the keys of hosts, the user's own first."""
     key_alias: str | None
     jumps: list[Host]
     command: str | None
@@ -32,40 +47,106 @@ class Route:
 
 def route_to(host: Host) -> Route:
     """The host's entry in the configuration. A user or a port in `host` comes first. Raises UsageError."""
-    given = [f"Port {host.port}" if host.has_port else "", f"User {host.user}" if host.user else ""]
-    try:
-        entry = paramiko.SSHConfig.from_text("\n".join((*given, *_lines(Path(expanduser(CONFIG)), 0)))).lookup(
-            host.name
-        )
-        port = int(entry.get("port", host.port))
-    except (OSError, ValueError, paramiko.SSHException) as error:
-        raise UsageError(f"{CONFIG} cannot be used: {error}") from None
-    jumps = entry.get("proxyjump", "none")
+    settings = _from_ssh(host) if shutil.which("ssh") else _from_file(host)
+    first = {keyword: values[0] for keyword, values in settings.items() if values[0] != "none"}
+    name = first.get("hostname", "%h").replace("%h", host.name).lower()
+    port, user = first.get("port", str(SSH)), first.get("user") or getpass.getuser()
+    if not port.isdecimal():
+        raise UsageError(f"{CONFIG} cannot be used: the port of {host.name} is {port!r}, not a number")
+    tokens = {"h": name, "p": port, "r": user, "n": host.name, "k": first.get("hostkeyalias", host.name)}
+    known = first.get("userknownhostsfile", "~/.ssh/known_hosts"), first.get("globalknownhostsfile", "")
+    jumps = _expanded(first.get("proxyjump", ""), tokens).split(",")
+    identities = _paths((each for each in settings.get("identityfile", ()) if each != "none"), tokens)
     return Route(
-        name=entry["hostname"],
-        port=port,
-        user=entry.get("user"),
-        identities=[path for path in map(expanduser, entry.get("identityfile", ())) if Path(path).is_file()],
-        known_hosts=entry.get("userknownhostsfile", "~/.ssh/known_hosts").split(),
-        key_alias=entry.get("hostkeyalias"),
-        jumps=[] if jumps == "none" else [parse_host(each.strip().removeprefix("ssh://")) for each in jumps.split(",")],
-        command=entry.get("proxycommand"),
+        name=name,
+        port=int(port),
+        user=user,
+        identities=[path for path in identities if os.path.isfile(path)],
+        known_hosts=_paths(re.split(r" (?=[/~%$])", " ".join(known).strip()), tokens),
+        key_alias=first.get("hostkeyalias"),
+        jumps=[parse_host(each.strip().removeprefix("ssh://")) for each in jumps if each],
+        command=_expanded(first.get("proxycommand", ""), tokens) or None,
     )
 
 
-def _lines(path: Path, depth: int) -> Iterator[str]:
-    """The lines of a file, with the files that it includes, which paramiko does not read."""
-    if depth > DEEPEST:
-        raise ValueError(f"{path} includes itself")
-    section = "Host *"
-    for line in path.read_text(encoding="utf-8").splitlines() if path.is_file() else ():
-        keyword, *patterns = line.split() or [""]
-        if keyword.lower() in ("host", "match"):
-            section = line
-        if keyword.lower() != "include":
-            yield line
+def matches(name: str, patterns: Iterable[str]) -> bool:
+    """Whether a name fits one of ssh's patterns with `*` and `?`, and none of the patterns that begin with `!`."""
+    fitting = [
+        pattern
+        for pattern in patterns
+        if re.fullmatch(re.escape(pattern.removeprefix("!")).replace(r"\*", ".*").replace(r"\?", "."), name)
+    ]
+    return bool(fitting) and not any(pattern.startswith("!") for pattern in fitting)
+
+
+def _from_ssh(host: Host) -> Settings:
+    """The settings that ssh would use. It connects to nothing."""
+    command = ["ssh", "-G", "-T", "-o", "IdentityFile=none"]  # so that it lists no default keys
+    command += [*(("-p", str(host.port)) if host.has_port else ()), *(("-l", host.user) if host.user else ())]
+    home, registered = os.path.expanduser("~"), _registered_home()
+    if home != registered:  # ssh does not look at HOME
+        config = os.path.expanduser(CONFIG)
+        command += ["-F", config if os.path.exists(config) else os.devnull]
+    try:
+        done = subprocess.run(
+            [*command, "--", host.name], stdin=subprocess.DEVNULL, capture_output=True, timeout=PATIENCE
+        )
+    except (OSError, subprocess.TimeoutExpired) as error:
+        raise UsageError(f"{CONFIG} cannot be used: {error}") from None
+    if done.returncode:
+        reason = os.fsdecode(done.stderr).strip().splitlines() or [f"ssh -G ends with code {done.returncode}"]
+        raise UsageError(f"{CONFIG} cannot be used for {host}: {reason[0]}")
+    settings: Settings = {}
+    for line in os.fsdecode(done.stdout).splitlines():
+        keyword, _, value = line.partition(" ")
+        if keyword == "userknownhostsfile" and home != registered:
+            value = re.sub(rf"(^| )(?!{re.escape(home)}/){re.escape(registered.rstrip('/'))}/", r"\1~/", value)
+        settings.setdefault(keyword, []).append(value)
+    return settings
+
+
+def _registered_home() -> str:
+    try:
+        return pwd.getpwuid(os.getuid()).pw_dir
+    except KeyError:
+        return ""
+
+
+def _from_file(host: Host) -> Settings:
+    """The settings in the sections of the file that apply to the host."""
+    given = {"port": host.port if host.has_port else None, "user": host.user}
+    settings = {keyword: [str(value)] for keyword, value in given.items() if value}
+    applies = True
+    for keyword, words in _lines():
+        if keyword == "host":
+            applies = matches(host.name, words)
+        elif applies and not (keyword in PROXIES and PROXIES & settings.keys()):
+            settings.setdefault(keyword, []).append(" ".join(words))
+    return settings
+
+
+def _lines() -> Iterator[tuple[str, list[str]]]:
+    """The keyword and the words of each line in the file."""
+    path = Path(CONFIG).expanduser()
+    try:
+        text = os.fsdecode(path.read_bytes()) if path.exists() else ""
+    except OSError as error:
+        raise UsageError(f"{CONFIG} cannot be read: {error.strerror}") from None
+    for number, line in enumerate(text.split("\n"), 1):
+        if not line.strip() or line.lstrip().startswith("#"):
             continue
-        for pattern in patterns:
-            for included in sorted(glob(str(Path(expanduser(CONFIG)).parent / expanduser(pattern.strip('"'))))):
-                yield from _lines(Path(included), depth + 1)
-                yield section
+        parts = re.fullmatch(r"""(\w+)(?:\s*=\s*|\s+)(((?:[^"'\\]|"[^"\\]*"|'[^'\\]*')+?)(?:\s+#.*)?)""", line.strip())
+        keyword = parts[1].lower() if parts else ""
+        if parts is None or keyword in NEED_SSH:
+            raise UsageError(f"{CONFIG}:{number}: only ssh can read this line: install it (Debian: openssh-client)")
+        yield keyword, [parts[2]] if keyword == "proxycommand" else shlex.split(parts[3])
+
+
+def _paths(names: Iterable[str], tokens: Mapping[str, str]) -> list[str]:
+    local = {"d": os.path.expanduser("~"), "u": getpass.getuser(), "i": str(os.getuid())}
+    return [os.path.expanduser(os.path.expandvars(_expanded(name, {**tokens, **local}))) for name in names]
+
+
+def _expanded(text: str, tokens: Mapping[str, str]) -> str:
+    """The text with the values of tokens such as `%h`."""
+    return re.sub("%(.)", lambda found: {**tokens, "%": "%"}.get(found[1], found[0]), text)
