@@ -9,6 +9,7 @@ import tarfile
 import tempfile
 import threading
 import time
+import uuid
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from importlib import import_module
@@ -41,7 +42,7 @@ RUN: Final = "run"
 class Cluster:
     """The workers of a Dask scheduler at an address such as `tcp://host:8786`. To be used in a `with` statement.
 
-    Raises UsageError if nobody answers there, or if a worker has other code than is here for these tests.
+    Raises UsageError if nobody answers there, or if the cluster lacks the code that is here for these tests.
     """
 
     def __init__(self, address: str, limits: Limits, tests: Sequence[Job]) -> None:
@@ -62,7 +63,12 @@ class Cluster:
         self._running: dict[Any, Job] = {}  # by Dask's futures
         self._over: SimpleQueue[Any] = SimpleQueue()
         self._room, self._looked = 0, 0.0
-        self._require_same(tests)
+        self._campaign = uuid.uuid4().hex
+        try:
+            self._require_same(tests)
+        except BaseException:
+            self.__exit__(None, None, None)
+            raise
 
     def __enter__(self) -> "Cluster":
         return self
@@ -91,7 +97,7 @@ class Cluster:
         """Give it out."""
         limits = (self._limits.seconds, self._limits.bytes)
         with self._connected():
-            future = self._client.submit(_there, msgspec.json.encode(job), limits, pure=False)
+            future = self._client.submit(_there, msgspec.json.encode(job), self._campaign, limits, pure=False)
         self._running[future] = job
         future.add_done_callback(self._over.put)
 
@@ -126,10 +132,31 @@ class Cluster:
 
     def _require_same(self, tests: Sequence[Job]) -> None:
         ours = code_of(tests)
-        for worker, theirs in self._client.run(_code, msgspec.json.encode(tests)).items():
+        with self._connected():
+            try:
+                self._client.run_on_scheduler(_installed)  # it unpacks each task
+            except OSError:
+                raise
+            except Exception as error:
+                raise _not_installed(f"the scheduler {self._address}", error) from None
+            for worker, failure in self._client.run(_installed, on_error="return").items():
+                if failure is not None:
+                    raise _not_installed(f"the worker {worker}", failure)
+            answers = self._client.run(_code, msgspec.json.encode(tests), on_error="return")
+        for worker, theirs in answers.items():
+            if isinstance(theirs, BaseException):
+                raise UsageError(f"the worker {worker} cannot run these tests: {theirs}")
             there = msgspec.json.decode(theirs, type=dict[str, Provenance])
             for change in changes(ours, there):
                 raise UsageError(f"{worker}: {change.replace('was tested with other code', 'is other code there')}")
+
+
+def _not_installed(who: str, error: BaseException) -> UsageError:
+    return UsageError(f"{who} cannot load Splitbrain ({error}): install this version of splitbrain[cluster] there")
+
+
+def _installed() -> None:
+    """On the scheduler or a worker: does nothing, but cannot be unpacked without Splitbrain."""
 
 
 def _code(tests: bytes) -> bytes:
@@ -140,11 +167,16 @@ def _code(tests: bytes) -> bytes:
 _own = threading.local()
 
 
-def _there(line: bytes, limits: tuple[float, int]) -> tuple[bytes, bytes]:
-    """On a worker: run a test in a process of its thread's own. Its row, and the files of the run if it is kept."""
+def _there(line: bytes, campaign: str, limits: tuple[float, int]) -> tuple[bytes, bytes]:
+    """On a worker: run a test. Returns its row, and the files of the run if it is kept.
+
+    Each thread has a process for its tests, and a new one for each campaign, whose limits and code may be others.
+    """
     job = msgspec.json.decode(line, type=Job)
-    if not hasattr(_own, "pool"):
-        _own.pool = Pool(1, Limits(*limits))
+    if getattr(_own, "campaign", None) != campaign:
+        if hasattr(_own, "pool"):
+            _own.pool.__exit__(None, None, None)
+        _own.campaign, _own.pool = campaign, Pool(1, Limits(*limits))
     with _machine(job), tempfile.TemporaryDirectory() as directory:
         if job.directory is not None:
             job = replace(job, directory=f"{directory}/{RUN}")

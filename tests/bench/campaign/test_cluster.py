@@ -22,14 +22,17 @@ distributed = pytest.importorskip("distributed")
 
 
 @pytest.fixture
-def address(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
-    """The scheduler of a cluster with one worker, all of it on this machine alone."""
+def address(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, request: pytest.FixtureRequest) -> Iterator[str]:
+    """The scheduler of a cluster with one worker, all on this machine. A parameter names the one without Splitbrain."""
     monkeypatch.chdir(tmp_path)
+    Path("without").mkdir()
+    Path("without/splitbrain.py").write_text("raise ModuleNotFoundError('No module named splitbrain')")
     here = ["--host", "127.0.0.1", "--dashboard-address", "127.0.0.1:0", "--scheduler-file", "scheduler.json"]
     with ExitStack() as stack, open("log", "w") as log:
         for role in (["scheduler", "--port", "0"], ["worker", "--nthreads", "1"]):
             command = [sys.executable, "-m", "dask", *role, *here]
-            process = stack.enter_context(subprocess.Popen(command, stdout=log, stderr=log))
+            path = {"PYTHONPATH": str(tmp_path / "without")} if getattr(request, "param", "") == role[0] else {}
+            process = stack.enter_context(subprocess.Popen(command, stdout=log, stderr=log, env=os.environ | path))
             stack.callback(process.terminate)
         while not Path("scheduler.json").exists():
             assert process.poll() is None, Path("log").read_text()
@@ -45,6 +48,27 @@ def test_tests_run_there_and_what_is_kept_comes_back(address: str) -> None:
     assert sorted((row["number"], row["grade"]) for row in rows) == [(number, "invalid") for number in range(3)]
     (report,) = Path("runs/ping_pong").glob("*/report.html")
     assert (report.parent / "history.jsonl").exists()
+
+
+@pytest.mark.slow
+def test_each_campaign_has_its_own_limits(address: str) -> None:
+    campaign = ["campaign", "ping_pong", "--faults", "none", "--seeds", "1", "--cluster", address]
+    assert main.run([*campaign, "--operations", "1000000", "--time", "100000s", "--test-time", "1ms"]) != 0
+    assert main.run([*campaign, "--operations", "10000", "--time", "1000s"]) == 0
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("address", ["scheduler", "worker"], indirect=True)
+def test_a_cluster_without_splitbrain_is_refused_at_the_start(
+    address: str, request: pytest.FixtureRequest, capsys: pytest.CaptureFixture[str]
+) -> None:
+    with distributed.Client(address, set_as_default=False) as client:
+        client.wait_for_workers(1)
+    assert main.run(["campaign", "ping_pong", "--seeds", "1", "--cluster", address]) == 254
+    [line] = capsys.readouterr().err.splitlines()
+    assert line.startswith(f"splitbrain: the {request.node.callspec.params['address']} tcp://127.0.0.1:")
+    assert "cannot load Splitbrain" in line
+    assert not Path("runs/ping_pong").exists()
 
 
 @pytest.mark.slow
