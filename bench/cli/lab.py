@@ -1,8 +1,9 @@
 """`splitbrain lab`"""
 
+import os
 import shlex
 from collections.abc import Iterator
-from concurrent.futures import ProcessPoolExecutor
+from concurrent.futures import BrokenExecutor, ProcessPoolExecutor
 from dataclasses import replace
 from functools import partial
 from multiprocessing import get_context
@@ -11,7 +12,7 @@ from typing import Any, Final
 
 import click
 
-from ...errors import UsageError
+from ...errors import UsageError, WorldError
 from ...reports.summary import Line
 from ...support import output_file
 from ..campaign.pool import cores
@@ -22,6 +23,7 @@ from ..labs import grading, handouts
 from ..labs.grading import Exam, Mark
 from ..labs.lab import LABS, cases_of
 from ..labs.sources import read_sources
+from ..worlds.machine.workspace import die_with
 from .common_options import runs_dir
 from .explore import explore_and_show, search_options
 from .option_types import number
@@ -102,20 +104,28 @@ def grade(submissions: Path, secret: Path, out: Path, workers: int | None) -> No
     if not confinement.AVAILABLE:
         raise UsageError("grading needs the sandbox: use Linux on x86-64 or ARM64")
     exam = grading.read_secret(secret)
-    folders = [each for each in sorted(submissions.glob("[!._]*")) if each.is_dir() and each.resolve() != out.resolve()]
+    entries = [each for each in sorted(submissions.iterdir()) if os.path.realpath(each) != os.path.realpath(out)]
+    folders = [each for each in entries if not grading.left_out(each)]
     if not folders or (submissions / "solution.py").exists():
         raise UsageError(f"{submissions} must hold one folder for each submission")
     if any(secret.resolve().parent == each.resolve() for each in folders):
         raise UsageError(f"{secret} lies in a submission, which could import it: move it")
     out.mkdir(parents=True, exist_ok=True)
+    reasons = ((grading.name_of(each), grading.left_out(each)) for each in entries)
+    show([Line(f"warning: {name} is not graded: {reason}", "unsure") for name, reason in reasons if reason])
     grades = []
-    pool = ProcessPoolExecutor(min(workers or cores(), len(folders)), get_context("spawn"))
+    pool = ProcessPoolExecutor(min(workers or cores(), len(folders)), get_context("spawn"), die_with, (os.getpid(),))
     try:
         for result in pool.map(partial(grading.grade, secret, out), folders):
             grades.append(result)
             output_file.write(out / "grades.json", [grading.as_json(exam, grades)])
             output_file.write(out / "grades.csv", [grading.as_csv(exam, grades)])
             show([Line(f"{result.points:4} of {result.possible}  {result.submission}")])
+    except BrokenExecutor:
+        raise WorldError(
+            f"a process that grades was killed after {len(grades)} of {len(folders)} submissions: "
+            "grade again, with fewer --workers if memory is short"
+        ) from None
     finally:
         pool.shutdown(cancel_futures=True)
     show([Line(f"Grades: {out / 'grades.json'} and {out / 'grades.csv'}", "dim")])

@@ -2,6 +2,7 @@
 
 import csv
 import io
+import os
 import shlex
 import sys
 from collections.abc import Sequence
@@ -14,6 +15,7 @@ import msgspec
 
 from ...errors import ContractError, RunDirectoryError, UsageError, WorldError
 from ...reports.violation import violation_of
+from ...reports.words import encodable, printable
 from ...support.tracebacks import line_of
 from ..definition.test import Test
 from ..directories.directory import REPORT, place
@@ -81,11 +83,19 @@ def mark(exam: Exam, number: int, folder: Path, runs: Path) -> Mark:
     case = exam.cases[number - 1]
     for seed in exam.seeds:
         words = ["splitbrain", "lab", "check", str(folder), "--case", str(number), "--seed", str(seed)]
-        command = shlex.join(words + (["--secret", str(exam.secret)] if exam.secret else []))
-        reason, page = _attempt(case.test(f"{case.part.name}@{folder}", seed), command, runs)
+        command = " ".join(map(_quoted, words + (["--secret", str(exam.secret)] if exam.secret else [])))
+        reason, page = _attempt(case.test(encodable(f"{case.part.name}@{folder}"), seed), command, runs)
         if reason:
-            return Mark(number, case.name, 0, case.points, reason, seed, command, page)
+            return Mark(number, case.name, 0, case.points, encodable(reason), seed, command, encodable(page))
     return Mark(number, case.name, case.points, case.points)
+
+
+def _quoted(word: str) -> str:
+    """A word for the shell. Control characters, and bytes that are no UTF-8, are written as numbers."""
+    if word.isprintable():
+        return shlex.quote(word)
+    letters = (chr(byte) if 32 <= byte < 127 and byte not in b"\\'" else f"\\x{byte:02x}" for byte in os.fsencode(word))
+    return f"$'{''.join(letters)}'"
 
 
 def _attempt(test: Test, command: str, runs: Path) -> tuple[str, str]:
@@ -115,11 +125,25 @@ def failure(result: RunResult) -> str:
     return f"the answers could not be judged: {record.sentence}" if record.grade == "unknown" else ""
 
 
+def name_of(entry: Path) -> str:
+    """The name of a submission. Bytes that are no UTF-8, as old zip files leave them, are written as numbers."""
+    return os.fsencode(entry.name).decode(errors="backslashreplace")
+
+
+def left_out(entry: Path) -> str:
+    """Why an entry among the submissions is not graded; "" if it is."""
+    if not os.path.isdir(entry):
+        return "it is not a folder"
+    if entry.name.startswith((".", "__")) and not os.path.exists(entry / "solution.py"):  # as .git and __MACOSX
+        return "it is a hidden folder without solution.py"
+    return ""
+
+
 def grade(secret: Path, runs: Path, folder: Path) -> Grade:
     """Run all cases on a submission."""
     exam = read_secret(secret)
     marks = tuple(mark(exam, number, folder, runs) for number in range(1, len(exam.cases) + 1))
-    return Grade(folder.name, sum(each.points for each in marks), sum(each.possible for each in marks), marks)
+    return Grade(name_of(folder), sum(each.points for each in marks), sum(each.possible for each in marks), marks)
 
 
 def as_json(exam: Exam, grades: Sequence[Grade]) -> bytes:
@@ -133,8 +157,7 @@ def as_csv(exam: Exam, grades: Sequence[Grade]) -> bytes:
     writer = csv.writer(text)
     writer.writerow(["submission", "points", "possible", *(each.name for each in exam.cases)])
     for each in grades:
-        name = (
-            "'" * each.submission.startswith(tuple("=+-@\t\r")) + each.submission
-        )  # A spreadsheet would run a formula.
+        name = printable(each.submission)
+        name = "'" * name.lstrip().startswith(tuple("=+-@")) + name  # A spreadsheet would run a formula.
         writer.writerow([name, each.points, each.possible, *(case.points for case in each.cases)])
     return text.getvalue().encode()

@@ -1,6 +1,7 @@
 """A student's folder as a system: `PART@FOLDER` runs in the sandbox, and `unconfined:PART@FOLDER` in this process."""
 
 import os
+import re
 import sys
 from collections.abc import Callable, Mapping
 from functools import partial
@@ -21,6 +22,7 @@ def system_of(name: str) -> System:
     if found is None:
         raise UsageError(f"{name}: there is no lab {wanted!r}: choose from {', '.join(LABS)}")
     lab, part = found
+    folder = re.sub(r"\\u(dc[89a-f][0-9a-f])", lambda found: chr(int(found[1], 16)), folder)  # bytes that are no UTF-8
     sources = read_sources(Path(folder), lab)
     return System(
         name=name,

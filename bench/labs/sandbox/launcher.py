@@ -36,7 +36,10 @@ def main() -> None:
     wire.send(control, None)
     children: dict[bytes, int] = {}
     while True:
-        name, descriptors, _, _ = socket.recv_fds(control, 100, 1)
+        try:
+            name, descriptors, _, _ = socket.recv_fds(control, 100, 1)
+        except ConnectionResetError:  # the bench was killed
+            name, descriptors = b"", []
         for ended in [name] if name else list(children):
             if ended in children:
                 os.kill(children[ended], signal.SIGKILL)

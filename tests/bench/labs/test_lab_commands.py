@@ -2,15 +2,18 @@
 
 import csv
 import json
+import os
 import re
 import shlex
 import shutil
 import socket
+import subprocess
 import sys
 from pathlib import Path
 from textwrap import indent
 
 import pytest
+from compose_project import until
 from lab_references import write_solution
 
 from splitbrain import run
@@ -18,6 +21,8 @@ from splitbrain.bench.cli import main
 from splitbrain.bench.labs import handouts
 from splitbrain.bench.labs.grading import Exam, Mark, failure, mark
 from splitbrain.bench.labs.lab import LABS, cases_of
+from splitbrain.bench.worlds.machine import workspace
+from splitbrain.bench.worlds.machine.workspace import cpu_of, start_of
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the sandbox needs Linux")
 
@@ -148,6 +153,43 @@ def negative(run):
     assert main.run(shlex.split(failed["command"])[1:]) == 1
     shutil.copy("secret.py", "all/ada")
     assert main.run(["lab", "grade", "all", "--secret", "all/ada/secret.py"]) == 254
+
+
+@pytest.mark.slow
+def test_each_entry_gets_a_row_or_a_warning(capsys: pytest.CaptureFixture[str]) -> None:
+    latin = os.fsdecode(b"m\xfcller")
+    pinging("pass", f"all/{latin}")
+    for name in ("_late", ".hidden", "\x1b[31mred", os.fsdecode(b"j\xf6rg")):
+        Path("all", name).mkdir()
+        Path("all", name, "solution.py").write_text("x =")
+    for name in ("__MACOSX", os.fsdecode(b"\xe9mpty")):
+        Path("all", name).mkdir()
+    Path("all/zoe.zip").touch()
+    Path("secret.py").write_text('LAB, SEEDS = "ping_pong", [5839201746]')
+    assert main.run(["lab", "grade", "all", "--secret", "secret.py", "--workers", "1"]) == 0
+    points = {row[0]: row[1] for row in csv.reader(Path("grades/grades.csv").read_text().splitlines()[1:])}
+    failing = (r"\x1b[31mred", ".hidden", "_late", r"j\xf6rg", r"\xe9mpty")
+    assert points == {r"m\xfcller": "20", **dict.fromkeys(failing, "0")}
+    assert re.findall(r"warning: (\S+) is not graded", capsys.readouterr().out) == ["__MACOSX", "zoe.zip"]
+    command = json.loads(Path("grades/grades.json").read_text())["submissions"][3]["cases"][0]["command"]
+    again = subprocess.run(["bash", "-c", f"{sys.executable} -m {command}"], capture_output=True, text=True)
+    assert (again.returncode, "SyntaxError" in again.stdout) == (1, True)
+
+
+@pytest.mark.slow
+def test_no_process_outlives_a_grading_that_is_killed() -> None:
+    pinging("while True: pass", "all/ada")
+    Path("secret.py").write_text('LAB, SEEDS = "ping_pong", [5839201746]')
+    command = [sys.executable, "-m", "splitbrain", "lab", "grade", "all", "--secret", "secret.py"]
+    with subprocess.Popen(command, stderr=subprocess.DEVNULL) as grading:
+
+        def family() -> list[int]:
+            return list(workspace.marked("nothing", {grading.pid}))
+
+        until(lambda: len(members := family()) >= 6 and any(cpu_of(pid) > 0.2 for pid in members[4:]))
+        started = {pid: start_of(pid) for pid in family()}
+        grading.kill()
+    until(lambda: all(start is None or start_of(pid) != start for pid, start in started.items()))
 
 
 def test_search_shows_the_shortest_trace(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
