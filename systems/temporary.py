@@ -1,22 +1,71 @@
 """The place of this user's temporary directories.
 
-Each name begins with the number of the process that made it, so that `splitbrain clean` can find unused directories.
+A process holds a lock on each directory that it uses, so that `splitbrain clean` can find unused directories. Numbers
+of processes cannot tell that: a container with the same temporary directory does not see them.
 """
 
 import os
+import shutil
+import sys
 import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
+from typing import Final
 
-from ..errors import RunDirectoryError
+from ..errors import RunDirectoryError, WorldError
+
+if sys.platform != "win32":
+    import fcntl
+
+MARKER: Final = ".splitbrain"
+"""A file that shows whether somebody has emptied a directory."""
 
 
-def temporary_directory() -> Path:
-    """A new directory of this process. Raises RunDirectoryError if it cannot be made."""
-    place = root()
-    try:
-        return Path(tempfile.mkdtemp(prefix=f"{os.getpid()}-", dir=place))
-    except OSError as error:
-        raise RunDirectoryError(f"{error.filename}: cannot be made: {error.strerror}") from None
+class TemporaryDirectory:
+    """A new directory of this process, whose number begins the name. Raises RunDirectoryError if it cannot be made."""
+
+    def __init__(self) -> None:
+        try:
+            with _locked(root(), fcntl.LOCK_SH) as place:  # `abandoned` must not see it before it has its lock
+                self.path = Path(tempfile.mkdtemp(prefix=f"{os.getpid()}-", dir=place)).resolve()
+                self._lock: int | None = _lock(self.path, fcntl.LOCK_EX)
+            (self.path / MARKER).touch()
+        except OSError as error:
+            raise RunDirectoryError(f"{error.filename or root()}: cannot be made: {error.strerror}") from None
+
+    def close(self) -> None:
+        """Remove it. Raises WorldError if it was not usable to the end: then its servers have failed without fault."""
+        damage = "" if self._lock is None else self._damage()
+        self.remove()
+        if damage:
+            raise WorldError(
+                f"the run was not judged, because its temporary directory {self.path} {damage}: "
+                "run it again, with TMPDIR set to another directory if need be"
+            )
+
+    def remove(self) -> None:
+        """Remove it, in whatever state it is."""
+        shutil.rmtree(self.path, ignore_errors=True)
+        if self._lock is not None:
+            os.close(self._lock)
+            self._lock = None
+
+    def _damage(self) -> str:
+        try:
+            with (self.path / MARKER).open("r+b", buffering=0) as marker:
+                marker.write(b"\n")  # needs a new block
+        except FileNotFoundError:
+            return "was removed or emptied meanwhile"
+        except OSError as error:
+            return f"cannot be written ({error.strerror})"
+        return ""
+
+
+def abandoned() -> list[Path]:
+    """The directories on which no process holds a lock."""
+    with _locked(root(), fcntl.LOCK_EX) as place:
+        return [path for path in sorted(place.iterdir()) if path.name.partition("-")[0].isdecimal() and _is_free(path)]
 
 
 def root() -> Path:
@@ -30,3 +79,31 @@ def root() -> Path:
     except OSError as error:
         raise RunDirectoryError(f"{path}: cannot be made: {error.strerror}") from None
     return path
+
+
+def _is_free(directory: Path) -> bool:
+    try:
+        os.close(_lock(directory, fcntl.LOCK_SH | fcntl.LOCK_NB))
+    except OSError:  # it is locked, or was removed just now
+        return False
+    return True
+
+
+@contextmanager
+def _locked(directory: Path, how: int) -> Iterator[Path]:
+    lock = _lock(directory, how)
+    try:
+        yield directory
+    finally:
+        os.close(lock)
+
+
+def _lock(directory: Path, how: int) -> int:
+    """A file descriptor that holds a lock on the directory until it is closed."""
+    descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        fcntl.flock(descriptor, how)
+    except BaseException:
+        os.close(descriptor)
+        raise
+    return descriptor

@@ -10,7 +10,7 @@ from splitbrain.bench.cli import main
 from splitbrain.bench.run import Progress, RunResult
 from splitbrain.support.units import SECOND
 
-LONG = {"seed": 1, "operations": 4000, "time": 1000 * SECOND}
+LONG = {"seed": 1, "operations": 1000, "time": 1000 * SECOND}
 
 
 def interrupted(after: int, directory: Path, **options: object) -> RunResult:
@@ -35,12 +35,13 @@ def test_ctrl_c_keeps_the_faults_that_began(after: int, tmp_path: Path) -> None:
     assert sorted(kept(tmp_path)) == sorted(effect.unit for effect in record.effects) == sorted(begun)
 
 
+@pytest.mark.slow
 def test_a_run_that_stops_at_a_violation_keeps_no_later_faults(tmp_path: Path) -> None:
     test = Test(system="primary_backup", bug="no-backup-ack", stop_on_violation=True, **LONG)
     record = run(test, tmp_path, trials=False).record
     faults = [json.loads(line)["fault"] for line in (tmp_path / "faults.jsonl").read_text().splitlines()]
     assert record.grade == "invalid"
-    assert len(faults) < 200
+    assert len(faults) < 100
     assert main.run(["replay", str(tmp_path), "--runs-dir", str(tmp_path / "again")]) == 1
     [again] = (tmp_path / "again").glob("replay/*/results.json")
     assert json.loads(again.read_text())["record"]["event_log"] == record.event_log

@@ -10,19 +10,27 @@ import struct
 from pathlib import Path
 from typing import Any, Final
 
+from ....errors import WorldError
 from ....systems.storage import Disk
 
 _LENGTH: Final = struct.Struct(">I")
 
 
 class FileDisk(Disk):
-    """A disk that is written to a file, whose directory exists, as it was left there."""
+    """A disk that is written to a file, whose directory exists, as it was left there.
+
+    Raises WorldError where the file cannot be written: the node is not at fault.
+    """
 
     def __init__(self, path: Path) -> None:
         super().__init__()
         self._pending = bytearray()
+        self._path = path
         _replay(path, self)
-        self.file = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o600)
+        try:
+            self.file = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o600)
+        except OSError as error:
+            raise self._unwritable(error) from None
 
     def put(self, key: str, value: object) -> None:
         super().put(key, value)
@@ -41,13 +49,18 @@ class FileDisk(Disk):
 
     def write(self) -> None:
         """Write to the file what was put and deleted. A process that is killed before has not got so far."""
-        if self._pending:
-            os.write(self.file, self._pending)
-            self._pending.clear()
+        try:
+            while self._pending:
+                del self._pending[: os.write(self.file, self._pending)]
+        except OSError as error:
+            raise self._unwritable(error) from None
 
     def close(self) -> None:
         """Close the file."""
         os.close(self.file)
+
+    def _unwritable(self, error: OSError) -> WorldError:
+        return WorldError(f"{self._path}: cannot be written: {error.strerror}: set TMPDIR to another directory")
 
     def _note(self, record: Any) -> None:
         data = pickle.dumps(record, pickle.HIGHEST_PROTOCOL)

@@ -117,9 +117,10 @@ class State(Frame, frozen=True):
 
 
 class Failed(Frame, frozen=True):
-    """The node broke its contract, and the process ends."""
+    """The node broke its contract, and the process ends. If it is `innocent`, the machine has failed instead."""
 
     reason: str
+    innocent: bool = False
 
 
 ToNode = Meet | Cut | Disturb | Mend | Watch | Drift | Jump

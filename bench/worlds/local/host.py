@@ -14,9 +14,9 @@ import zlib
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import NoReturn
+from typing import Any, NoReturn
 
-from ....errors import ContractError, SplitbrainError
+from ....errors import ContractError, SplitbrainError, WorldError
 from ....nemesis.disk_after_kill import after_kill
 from ....nemesis.fault import Moment
 from ....reports.words import printable
@@ -73,6 +73,7 @@ class NodeProcess:
             failed=self._failed,
             handled=self._report_role,
         )
+        loop.set_exception_handler(self._raised)
         listening = self._node.listen(boot.address, new_socket, boot.secret)
         channel.send(Port(loop.run_until_complete(listening)))
 
@@ -133,6 +134,12 @@ class NodeProcess:
         except ClosedError:
             os._exit(0)
 
+    def _raised(self, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+        if isinstance(error := context.get("exception"), WorldError):
+            self._channel.send(Failed(str(error), innocent=True))
+            os._exit(1)
+        loop.default_exception_handler(context)
+
     def _failed(self, error: ContractError) -> NoReturn:
         self._channel.send(Failed(sentence_of(error)))
         sys.stdout.flush()
@@ -152,7 +159,7 @@ def main() -> None:
     except ClosedError:
         return
     except SplitbrainError as error:
-        channel.send(Failed(str(error)))
+        channel.send(Failed(str(error), innocent=isinstance(error, WorldError)))
         return
     loop.add_reader(channel.fileno(), server.commands)
     loop.run_forever()

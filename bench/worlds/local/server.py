@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 
-from ....errors import ContractError
+from ....errors import ContractError, WorldError
 from ....nemesis.family import Family
 from ..crash import ending, tail_of
 from ..machine.launch import PATIENCE
@@ -116,7 +116,7 @@ class Server:
                 raise LostError(self._process.lost) from None
             raise EndedError(f"{self.name} ended by itself, {ending(code)}: {tail_of(self._log)}") from None
         if isinstance(frame, Failed):
-            raise ContractError(frame.reason)
+            raise (WorldError if frame.innocent else ContractError)(frame.reason)
         return frame
 
     def remember(self, state: State) -> None:

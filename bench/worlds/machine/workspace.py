@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from ....errors import RunDirectoryError
-from ....systems.temporary import root, temporary_directory
+from ....systems.temporary import MARKER, TemporaryDirectory, abandoned
 
 RECORD: Final = "owned"
 """The file in a workspace that names the processes: one on each line, the bench itself first."""
@@ -42,7 +42,8 @@ class Workspace:
     def __init__(self, keep: Path | None = None) -> None:
         self.problem = ""
         self._keep = keep
-        self.path = temporary_directory()
+        self._directory = TemporaryDirectory()
+        self.path = self._directory.path
         try:
             self._record = (self.path / RECORD).open("a", encoding="ascii")
         except OSError as error:
@@ -57,15 +58,16 @@ class Workspace:
             self._record.flush()
 
     def close(self) -> None:
-        """Remove the directory. The processes must have ended."""
-        self._record.close()
+        """Remove the directory. The processes must have ended. Raises WorldError if it was not usable to the end."""
+        with contextlib.suppress(OSError):  # the disk is full
+            self._record.close()
         keep, self._keep = self._keep, None
         if keep is not None:
             try:
                 shutil.copytree(self.path, keep, symlinks=True, ignore=_no_data)
             except OSError as error:  # of several files, where there is more than one
                 self.problem = f"not all data could be kept in {keep}: {error}"
-        shutil.rmtree(self.path, ignore_errors=True)
+        self._directory.close()
 
 
 class Removed(NamedTuple):
@@ -78,10 +80,10 @@ class Removed(NamedTuple):
 def clean() -> Removed:
     """End the processes and remove the workspaces of benches that are gone. Those of a bench that lives stay."""
     workspaces = processes = 0
-    for directory in sorted(root().iterdir()):
+    for directory in abandoned():
         recorded = _recorded(directory)
         if _alive(recorded[0]) if recorded else start_of(_maker(directory)) is not None:
-            continue
+            continue  # earlier versions take no lock
         alive = set(marked(f"{directory}/", {child.pid for child in recorded[1:] if _alive(child)}))
         for pid in alive:
             with contextlib.suppress(ProcessLookupError):
@@ -144,7 +146,7 @@ def marked(beginning: str, started: Collection[int] = ()) -> Iterator[int]:
 def _no_data(folder: str, names: list[str]) -> list[str]:
     """What holds nothing to be kept: sockets, pipes, and the record."""
     paths = (Path(folder, name) for name in names)
-    return [path.name for path in paths if path.name == RECORD or not (path.is_file() or path.is_dir())]
+    return [path.name for path in paths if path.name in (RECORD, MARKER) or not (path.is_file() or path.is_dir())]
 
 
 def _fields(pid: int) -> list[str]:

@@ -82,9 +82,11 @@ class ServicePlatform:
             node.machine.die()
             node.scheduler.end()
         self._dead.clear()
-        self._cluster.directories.remove()
-        if services:
-            _collect(services)
+        try:
+            self._cluster.directories.remove()
+        finally:
+            if services:
+                _collect(services)
         return Remarks(
             tuple(
                 f"{name} blocked its event loop and never went on, at {line}" for name, line in dict.fromkeys(blocked)

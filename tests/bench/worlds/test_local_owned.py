@@ -79,9 +79,34 @@ def test_a_record_that_was_not_written_to_its_end_counts_as_far_as_it_goes(root:
 
 def test_what_a_simulation_had_on_disk_is_removed_once_it_is_gone(root: Path) -> None:
     code = (
-        "import os; from splitbrain.systems.temporary import temporary_directory as new; new(); os.kill(os.getpid(), 9)"
+        "import os; from splitbrain.systems.temporary import TemporaryDirectory as new; new(); os.kill(os.getpid(), 9)"
     )
     subprocess.run([sys.executable, "-c", code], env={**os.environ, "TMPDIR": str(root.parent)})
-    mine = temporary.temporary_directory()
+    mine = temporary.TemporaryDirectory()
     assert clean() == Removed(1, 0)
-    assert [*root.iterdir()] == [mine]
+    assert [*root.iterdir()] == [mine.path]
+    mine.close()
+
+
+def test_a_bench_that_cannot_be_seen_is_known_by_its_lock(root: Path) -> None:
+    """So it looks from another pid namespace: no process has the number in the name or in the record."""
+    workspace = Workspace()
+    (workspace.path / RECORD).write_text(f"{2**22 + 1} 1\n")
+    unseen = workspace.path.rename(root / f"{2**22 + 1}-unseen")
+    (root / "notes.txt").write_text("of somebody else")
+    assert clean() == Removed(0, 0)
+    unseen.rename(workspace.path)
+    workspace.close()
+
+
+@pytest.mark.slow
+def test_clean_in_another_pid_namespace_leaves_live_runs_alone(root: Path) -> None:
+    elsewhere = ["unshare", "--user", "--map-current-user", "--pid", "--fork", "--mount-proc"]
+    if subprocess.run([*elsewhere, "true"], capture_output=True).returncode:
+        pytest.skip("no pid namespace can be made")
+    workspace, simulation = Workspace(), temporary.TemporaryDirectory()
+    places = {"TMPDIR": str(root.parent), "XDG_STATE_HOME": str(root.parent)}
+    command = [*elsewhere, sys.executable, "-m", "splitbrain", "clean"]
+    assert subprocess.check_output(command, env={**os.environ, **places}, text=True) == "nothing was left behind\n"
+    workspace.close()
+    simulation.close()

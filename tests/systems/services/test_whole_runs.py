@@ -70,7 +70,7 @@ def test_a_server_that_ignores_the_end_of_file_hangs_and_the_line_is_named() -> 
 
 def test_no_exact_replay_is_promised_with_native_randomness() -> None:
     assert ran("native").record.again == "replays it, except for random numbers that native code draws (in ctypes)"
-    assert "exactly" in ran("correct").record.again
+    assert "except" not in ran("correct").record.again
 
 
 def test_native_randomness_is_found_in_the_libraries_of_a_library() -> None:

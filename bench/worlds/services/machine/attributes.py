@@ -2,12 +2,16 @@
 
 import ctypes
 import gc
+from types import WrapperDescriptorType
 from typing import Any, Final
 
 IMMUTABLE: Final = 1 << 8
 """The flag of classes whose attributes cannot be set, as those written in C."""
 HASH: Final = object.__basicsize__ + 13 * ctypes.sizeof(ctypes.c_void_p)
 """The offset of `tp_hash` in a class (https://docs.python.org/3/c-api/typeobj.html)."""
+
+_hashes: Final[dict[type, int | None]] = {}
+"""The `tp_hash` that each class had at first."""
 
 
 class _Hashed:
@@ -26,9 +30,10 @@ def set_attribute(holder: Any, name: str, value: Any) -> None:
         else:
             space[name] = value
         if name == "__hash__":
-            ctypes.memmove(
-                id(holder) + HASH, id(object if value is None else _Hashed) + HASH, ctypes.sizeof(ctypes.c_void_p)
-            )
+            slot = ctypes.c_void_p.from_address(id(holder) + HASH)
+            original = _hashes.setdefault(holder, slot.value)
+            is_restored = value is None or isinstance(value, WrapperDescriptorType)
+            slot.value = original if is_restored else ctypes.c_void_p.from_address(id(_Hashed) + HASH).value
         ctypes.pythonapi.PyType_Modified(ctypes.py_object(holder))
     elif value is None:
         delattr(holder, name)

@@ -2,10 +2,10 @@
 
 import shutil
 from collections.abc import Callable
-from pathlib import Path
 
+from .....errors import RunDirectoryError
 from .....systems.node import Storage
-from .....systems.temporary import temporary_directory
+from .....systems.temporary import TemporaryDirectory
 from .files import Files
 
 
@@ -18,22 +18,28 @@ class Directories:
 
     def __init__(self) -> None:
         self.in_use = False
-        self._top: Path | None = None
+        self._top: TemporaryDirectory | None = None
         self._files: dict[str, Files] = {}
         """Those of the last boot of each node."""
         self._boots = 0
+        self._failure: RunDirectoryError | None = None
+        """Why they could not be made. It is raised again in the end, so that it does not pass for a node's error."""
 
     def boot(self, node: str, storage: Storage, date: Callable[[], int]) -> Files:
         """The files with which a node starts, whose time `date` gives."""
         if self._top is None:
-            self._top = temporary_directory().resolve()
-        before, root = self._files.get(node), self._top / node
+            try:
+                self._top = TemporaryDirectory()
+            except RunDirectoryError as error:
+                self._failure = error
+                raise
+        before, root = self._files.get(node), self._top.path / node
         if before is None:
             files = self._files[node] = Files(root, storage, date, {}, self._is_in_use)
             return files
         # What still writes to the old files writes to no others.
         self._boots += 1
-        old = self._top / f"before {self._boots}"
+        old = self._top.path / f"before {self._boots}"
         if root.exists():
             root.rename(old)
         files = self._files[node] = Files(root, storage, date, before.dates, self._is_in_use)
@@ -53,8 +59,10 @@ class Directories:
             shutil.rmtree(files.root, ignore_errors=True)
 
     def remove(self) -> None:
-        """Remove them all."""
-        if self._top is not None:
-            shutil.rmtree(self._top, ignore_errors=True)
-        self._top, self.in_use = None, False
+        """Remove them all. Raises WorldError if they were not usable to the end."""
+        top, self._top, self.in_use = self._top, None, False
         self._files.clear()
+        if top is not None:
+            top.close()
+        if self._failure is not None:
+            raise self._failure

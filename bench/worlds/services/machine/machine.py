@@ -3,7 +3,6 @@
 import logging
 import os
 import random
-import shutil
 import threading
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager, suppress
@@ -14,7 +13,7 @@ from string import ascii_lowercase, digits
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from .....systems.node import Context
-from .....systems.temporary import temporary_directory
+from .....systems.temporary import TemporaryDirectory
 from .addresses import Addresses
 from .interpreter import Interpreter
 
@@ -97,10 +96,14 @@ class Machine:
         """Its disk, if it has one."""
         self.numbers: set[int] = set()
         """The numbers of files that the program has opened, and closes itself."""
-        self.temporary: str | None = None
+        self.temporary: TemporaryDirectory | None = None
         """Where `tempfile` makes files, once it was asked to."""
-        self.hashed = 0
-        """How many of its objects were hashed (hashes.py)."""
+        self.hashed: dict[str, int] = {}
+        """How many objects of each class it has hashed (hashes.py)."""
+        self.held: dict[int, tuple[object, int]] = {}
+        """By address, the hashed objects that allow no weak reference, each with its number."""
+        self.loading = False
+        """Whether it is in the middle of importing a library."""
         self.network: Any = None
         """Its network (network/network.py)."""
         self.scheduler: Any = None
@@ -154,7 +157,8 @@ class Machine:
                 os.close(number)
         self.numbers.clear()
         if self.temporary is not None:
-            shutil.rmtree(self.temporary, ignore_errors=True)
+            with outside():
+                self.temporary.remove()
         if self.files is not None:
             self.files.close()
 
@@ -185,10 +189,11 @@ class Machine:
 
     def temporary_directory(self) -> str:
         """Where `tempfile` makes files: a directory of this boot."""
-        if self.temporary is None:
-            with outside():
-                self.temporary = str(temporary_directory().resolve())
-        return self.temporary
+        with outside():
+            if self.temporary is None:
+                self.temporary = TemporaryDirectory()
+                (self.temporary.path / "tmp").mkdir()
+        return str(self.temporary.path / "tmp")
 
     @property
     def temporary_names(self) -> Iterator[str]:

@@ -16,7 +16,7 @@ def may_change(machine: Machine, path: Any, folder: int | None = None) -> str:
     whole = whole_path(path, folder)
     if machine.files is not None and machine.files.owns(whole):
         return whole
-    if machine.temporary is not None and whole.startswith(machine.temporary):
+    if machine.temporary is not None and whole.startswith(str(machine.temporary.path)):
         return ""
     if whole == os.devnull or _is_compiled(whole):
         return ""

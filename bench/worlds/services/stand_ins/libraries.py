@@ -8,7 +8,7 @@ from random import Random
 from types import ModuleType
 from typing import Any, Final
 
-from ..machine.hashes import number_objects
+from ..machine.hashes import OF_PROGRAM, number_library, number_objects
 from ..machine.machine import Machine
 from ..machine.modules import code_of, is_shared
 from ..machine.refusal import refused
@@ -37,12 +37,16 @@ def _import(
 ) -> Any:
     if not level:
         machine.imports.add(name)
-    return IMPORT(name, globals, locals, fromlist, level)
+    module = IMPORT(name, globals, locals, fromlist, level)
+    if not level and not machine.loading:
+        number_library(name)
+    return module
 
 
 def execute(machine: Machine, loader: Any, module: ModuleType) -> None:
     """Run the code of a module that a node imports."""
     if not is_shared(module):
+        vars(module)[OF_PROGRAM] = True
         EXECUTE(loader, module)
         number_objects(module)
         return
@@ -50,13 +54,15 @@ def execute(machine: Machine, loader: Any, module: ModuleType) -> None:
         import_module("_sqlite3")
         SQLITE.install()
     # Only the first run of a process imports a library, and that run must not differ from later ones.
-    before = machine.random, machine.generator, machine.hashed, machine.imports
+    before = machine.random, machine.generator, machine.hashed, machine.imports, machine.loading
     machine.random = machine.generator = Random(module.__name__)
-    machine.imports = set()
+    machine.hashed, machine.imports, machine.loading = {}, set(), True
     try:
         EXECUTE(loader, module)
     finally:
-        machine.random, machine.generator, machine.hashed, machine.imports = before
+        machine.random, machine.generator, machine.hashed, machine.imports, machine.loading = before
+    if not machine.loading:
+        number_library(module.__name__, grown=True)
 
 
 FUNCTIONS: Final[dict[ModuleType, dict[str, Any]]] = {builtins: {"__import__": _import}}

@@ -15,6 +15,7 @@ from types import ClassMethodDescriptorType, FunctionType, ModuleType
 from typing import Any, Final
 
 from .. import loop
+from ..machine import hashes
 from ..machine.attributes import set_attribute
 from ..machine.machine import Machine, here
 from ..machine.modules import OURS, is_shared
@@ -29,6 +30,7 @@ TABLES: Final[tuple[Any, ...]] = (
     descriptors,
     disk,
     facts,
+    hashes,
     libraries,
     loggers,
     loop,

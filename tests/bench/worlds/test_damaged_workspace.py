@@ -1,0 +1,85 @@
+"""A run whose temporary files are removed or cannot be written does not blame the system."""
+
+import asyncio
+import os
+import resource
+import shutil
+import tempfile
+from pathlib import Path
+
+import pytest
+
+from splitbrain import Fault, Test, run, service
+from splitbrain.bench.run import Progress
+from splitbrain.bench.worlds.machine.workspace import RECORD
+from splitbrain.errors import RunDirectoryError, WorldError
+from splitbrain.support.units import SECOND
+from splitbrain.systems import temporary
+
+
+async def diarist(name, port, peers, directory):
+    await asyncio.start_server(lambda reader, writer: writer.close(), port=port)
+    while True:
+        Path(directory, "diary").write_text("still here")
+        await asyncio.sleep(0.1)
+
+
+class Idle:
+    async def open(self, site): ...
+
+    async def invoke(self, op):
+        await asyncio.sleep(0.1)
+
+
+DIARIST = service("diarist", diarist, Idle)
+
+
+@pytest.fixture(autouse=True)
+def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    return temporary.root()
+
+
+def once(action):
+    """A `progress` that acts when the run is under way."""
+    left = [action]
+
+    def progress(seen: Progress) -> None:
+        if seen.operations >= 3 and left:
+            left.pop()()
+
+    return progress
+
+
+def test_the_directories_of_a_service_are_removed(root: Path) -> None:
+    test = Test(system=f"{__name__}:DIARIST", seed=1, faults="none", operations=30)
+    with pytest.raises(WorldError, match=r"not judged, because its temporary directory .* was removed"):
+        run(test, progress=once(lambda: shutil.rmtree(root)))
+
+
+def test_the_directories_of_a_service_cannot_be_made(root: Path) -> None:
+    root.rmdir()
+    root.touch()
+    with pytest.raises(RunDirectoryError, match="cannot be made"):
+        run(Test(system=f"{__name__}:DIARIST", seed=1, faults="none", operations=5))
+
+
+@pytest.mark.slow
+def test_the_workspace_of_processes_is_removed(root: Path) -> None:
+    kill = Fault(unit=0, family="kill", at=SECOND // 2, lasts=SECOND // 4, on="s1")
+    test = Test(system="exactly_once", world="local", seed=1, schedule=[kill], time=2 * SECOND, rate=50)
+    with pytest.raises(WorldError, match="was removed or emptied"):
+        run(test, root.parent / "run", progress=once(lambda: shutil.rmtree(root)))
+
+
+@pytest.mark.slow
+def test_the_disk_of_a_process_cannot_grow(root: Path) -> None:
+    def limit() -> None:
+        [record] = root.glob(f"*/{RECORD}")
+        for pid in {int(line.split()[0]) for line in record.read_text().splitlines()} - {os.getpid()}:
+            resource.prlimit(pid, resource.RLIMIT_FSIZE, (1, 1))
+
+    test = Test(system="exactly_once", world="local", seed=1, faults="none", time=2 * SECOND, rate=50)
+    record = run(test, progress=once(limit)).record
+    assert record.grade == "interrupted"
+    assert ".disk: cannot be written: File too large" in record.sentence
