@@ -126,7 +126,7 @@ def save(history: History, path: str | os.PathLike[str], format: str | None = No
     from pathlib import Path
 
     target = Path(path)
-    pack = _PACKERS.get(target.suffix)
+    pack = _PACKERS.get(target.suffix.lower())
     format = format or _format_of(target.with_suffix("") if pack else target)
     if format not in WRITERS:
         raise UsageError(f"cannot write format {format!r}: those that can be written are {', '.join(WRITERS)}")
@@ -144,10 +144,10 @@ def _packed(content: bytes, module: str, options: Mapping[str, int]) -> bytes:
 
 def _format_of(path: "Path") -> str:
     """The format that a file is written in which has that name. Raises UsageError if it promises another one."""
-    if path.suffix in _TABLES:
+    if path.suffix.lower() in _TABLES:
         others = "history.to_pandas() gives a data frame, which writes others"
         raise UsageError(f"{path}: save() writes JSON Lines, and EDN for Jepsen: {others}")
-    return "jepsen" if path.suffix == ".edn" else "splitbrain"
+    return "jepsen" if path.suffix.lower() == ".edn" else "splitbrain"
 
 
 _TABLES: Final = frozenset((".arrow", ".csv", ".feather", ".parquet", ".pickle", ".pkl", ".tsv", ".xls", ".xlsx"))

@@ -48,7 +48,7 @@ def is_plan(faults: str) -> bool:
     """Whether this names a file with faults, rather than families of them."""
     first = faults.partition(",")[0].partition(".")[0]
     families = {name.partition(".")[0] for name in (*FAMILIES, *PATTERNS, SWARM, NONE)}
-    return faults.endswith(".json") or (first not in families and Path(faults).is_file())
+    return faults.lower().endswith(".json") or (first not in families and Path(faults).is_file())
 
 
 def load_schedule(path: Path, nodes: Collection[str] | None = None) -> tuple[Fault, ...]:

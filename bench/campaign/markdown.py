@@ -1,10 +1,16 @@
 """A campaign as Markdown, for the summary of a job or a comment."""
 
+import re
 from collections.abc import Sequence
+from typing import Final
 
 from ...reports.words import plain, printable
 from .tally import Tally
 from .words import counted, marks, table
+
+LINKED: Final = r"(?:[\w.+-]*@[\w./-]+|#\d+|(?:\w+://|www\.)[^\s`|]+|:[\w+-]+:)+"
+"""Mentions, numbers of issues, addresses and emojis. GitHub finds them in spite of a backslash, but not in code."""
+MARKUP: Final = r"[\\`*_|<>\[\]#~&$]"
 
 
 def markdown(name: str, tally: Tally) -> str:
@@ -26,4 +32,4 @@ def _row(cells: Sequence[str]) -> str:
 
 def _cell(text: str) -> str:
     """The text so that nothing in it is taken for Markdown."""
-    return "".join(f"\\{letter}" if letter in "\\`*_|<>[]#" else letter for letter in plain(text))
+    return re.sub(f"({LINKED})|{MARKUP}", lambda found: f"`{found[1]}`" if found[1] else f"\\{found[0]}", plain(text))

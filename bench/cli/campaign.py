@@ -287,7 +287,7 @@ class _Campaign:
 
 def _wanted(what: tuple[str, ...], requested: Requested, seed: int | None) -> Contents:
     """What the user asks for, by a file or in words."""
-    files = [each for each in what if each.endswith(".toml")]
+    files = [each for each in what if each.lower().endswith(".toml")]
     if not files:
         return Contents(tuple(requested.job(requested.test(system, seed or 0)) for system in what))
     if len(what) > 1:
@@ -302,7 +302,7 @@ def _wanted(what: tuple[str, ...], requested: Requested, seed: int | None) -> Co
 
 
 def _usual_name(what: tuple[str, ...]) -> str:
-    if what[0].endswith(".toml"):
+    if what[0].lower().endswith(".toml"):
         return Path(what[0]).stem
     name = "+".join(dict.fromkeys(map(catalogue.canonical, what)))
     return name if len(name) <= LONGEST_NAME else f"{what[0]}+{len(what) - 1}"

@@ -84,7 +84,7 @@ class _Handler(BaseHTTPRequestHandler):
             self._page(HTTPStatus.OK, "files.html", title=name, paths=inside)
             return
         with path.open("rb") as file:
-            self._head(HTTPStatus.OK, TYPES.get(path.suffix, "application/octet-stream"))
+            self._head(HTTPStatus.OK, TYPES.get(path.suffix.lower(), "application/octet-stream"))
             copyfileobj(file, self.wfile)
 
     def _problem(self, status: HTTPStatus, text: str) -> None:

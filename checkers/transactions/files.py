@@ -28,7 +28,7 @@ def load(path: str | os.PathLike[str], format: str | None = None, options: Optio
     if format is not None or not (stream or os.path.isfile(path)):
         return store.load_with(path, format, options)
     name = os.fspath(path)
-    if not options and name.endswith(".bincode"):
+    if not options and name.lower().endswith(".bincode"):
         from .dbcop_files import read_binary
 
         return read_binary(name)

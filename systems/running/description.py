@@ -81,10 +81,10 @@ def cluster_of(name: str) -> RunningCluster:
             return _cluster(name, Path.cwd(), _url(name))
         except UsageError as error:  # the URL is not quoted, because a password may be in the wrong place
             raise UsageError(f"the URL cannot be used: {error}") from None
-    file, _, choice = (name, "", "") if name.endswith((".toml", ".yaml", ".yml")) else name.rpartition("#")
+    file, _, choice = (name, "", "") if name.lower().endswith((".toml", ".yaml", ".yml")) else name.rpartition("#")
     text, path = read_text(Path(file)), Path(os.path.abspath(file))
     try:
-        if path.suffix == ".toml":
+        if path.suffix.lower() == ".toml":
             return _cluster(str(path), path.parent, _toml(text))
         from .compose import read_compose  # YAML is slow to load
 

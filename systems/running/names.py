@@ -7,7 +7,7 @@ from urllib.parse import unquote
 from ...errors import UsageError
 from ..cluster import is_secret
 
-_FILE: Final = re.compile(r"[^:]*\.(toml|ya?ml)(#[\w-]+)?")
+_FILE: Final = re.compile(r"[^:]*\.(toml|ya?ml)(#[\w-]+)?", re.IGNORECASE)
 _URL: Final = re.compile(r"(?P<scheme>[^/]*)://(?:(?P<login>(?:(?!\?\w+=).)*)@)?(?P<rest>.*)", re.DOTALL)
 _TAKEN: Final[dict[str, dict[str, str]]] = {}
 

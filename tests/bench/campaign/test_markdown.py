@@ -1,0 +1,25 @@
+"""In the Markdown of a campaign, text of users stays text."""
+
+import pytest
+from markdown_it import MarkdownIt
+
+from splitbrain.bench.campaign.markdown import markdown
+from splitbrain.bench.campaign.tally import Tally
+
+
+@pytest.mark.parametrize(
+    ("text", "code"),
+    [
+        ("~~gone~~ *a* _b_ <i> [c](d) &amp; $x$ a|b \\", []),
+        ("ask @octo-cat or @org/team, see #12", ["@octo-cat", "@org/team", "#12"]),
+        (
+            "`@a@b` :smile: http://127.0.0.1/a_b me@example.org",
+            ["@a@b", ":smile:", "http://127.0.0.1/a_b", "me@example.org"],
+        ),
+    ],
+)
+def test_markup_and_mentions_are_inactive(text: str, code: list[str]) -> None:
+    heading = MarkdownIt().enable("strikethrough").parse(markdown(text, Tally(keep=1)))[1].children
+    assert {token.type for token in heading} <= {"text", "code_inline"}
+    assert "".join(token.content for token in heading).startswith(f"{text}: ")
+    assert [token.content for token in heading if token.type == "code_inline"] == code

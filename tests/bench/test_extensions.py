@@ -1,0 +1,34 @@
+"""The extension of a file means the same in any case."""
+
+import gzip
+from pathlib import Path
+
+import pytest
+
+import splitbrain
+from splitbrain.bench.cli import main
+from splitbrain.bench.definition import catalogue
+
+
+@pytest.fixture(autouse=True)
+def _elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+
+
+@pytest.mark.slow
+def test_a_campaign_file() -> None:
+    Path("CAMP.TOML").write_text('seeds = 1\n[[tests]]\nsystem = "ping_pong"\n')
+    assert main.run(["campaign", "CAMP.TOML"]) == 0
+    assert Path("runs/CAMP/results.jsonl").exists()
+
+
+def test_a_cluster_file() -> None:
+    Path("MINE.Toml").write_text('client = "etcd"\n[nodes]\nn1 = "127.0.0.1:1"\n')
+    assert catalogue.system("MINE.Toml").cluster.client == "etcd"
+
+
+def test_a_history_that_is_saved() -> None:
+    history = splitbrain.run(splitbrain.Test(system="ping_pong", seed=1, operations=3)).history
+    splitbrain.save(history, "lower.edn")
+    splitbrain.save(history, "UPPER.EDN.GZ")
+    assert gzip.decompress(Path("UPPER.EDN.GZ").read_bytes()) == Path("lower.edn").read_bytes()
