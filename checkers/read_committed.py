@@ -15,6 +15,7 @@ from msgspec.structs import replace
 
 from ..histories.history import History
 from ..histories.operation import Operation, Value
+from ..histories.transactions.columns import Transactions
 from .checker import Budget, Checker
 from .echoes import invented
 from .findings import ValueAnomaly, verdict
@@ -22,7 +23,6 @@ from .models.values import canonical, show
 from .signatures import Shape, Signature, Signatures
 from .transactions.analysis import IsolationAnalysis
 from .transactions.checker import isolation
-from .transactions.columns import Transactions
 from .transactions.dependencies import Edges
 from .transactions.kernel import short_cycle
 from .transactions.steps import transactions_of

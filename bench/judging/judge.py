@@ -14,11 +14,11 @@ from ...checkers.lints import lints
 from ...checkers.models import Model, NoModelError
 from ...checkers.models.catalogue import ADVICE
 from ...checkers.models.operation_names import renamed, with_usual_names
-from ...checkers.transactions.files import load
 from ...checkers.verdict import Validity, Verdict
 from ...errors import AnswerError, ContractError, HistoryError, OperationError
 from ...histories.history import History
 from ...histories.reading import Options, Reading, parse, require_effect, word
+from ...histories.transactions.files import load
 from ..directories.names import HISTORY
 from .checker_choice import CheckerChoice, judges, judges_of_run, judges_of_workload, run_of
 from .grades import grade_broken, grade_history

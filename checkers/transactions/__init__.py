@@ -20,7 +20,7 @@ From Python:
 
     isolation("snapshot-isolation")               # a checker, for a workload: .check(history, budget) -> Verdict
 
-`reader`, or `steps` and `assembly`, put a history into `columns`. `dependencies` finds the edges, and `judgement`
+`steps` puts a history into the columns of `histories.transactions`. `dependencies` finds the edges, and `judgement`
 decides each of the `levels` with a graph. For `registers`, `polygraph` searches for an order of writes, and `inference`
 finds a cycle if there is none. `anomalies` names a violation, `verification` confirms it from the recorded steps, and
 `sentences` explains it.
@@ -30,9 +30,9 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from ...histories.transactions.columns import Transactions
     from .anomalies import Anomaly, Reason
     from .checker import Isolation, isolation
-    from .columns import Transactions
     from .levels import EVERY, LEVELS, level_named
     from .steps import are_transactions, transactions_of
     from .verdict import IsolationVerdict, LevelVerdict, judge

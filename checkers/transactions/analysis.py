@@ -12,12 +12,12 @@ from typing import TYPE_CHECKING, Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from .columns import UNORDERED, Transactions
+from ...histories.transactions.columns import UNORDERED, Transactions
+from ...histories.transactions.problems import OF_LEVEL, Problem
 from .dependencies import Dependencies, Edges
 from .graphs import Graph
 from .kernel import chronological, dependencies, missed, overtaking, schedule, short_cycle
 from .levels import EVERY, LEVELS, STRICT, VISIBILITY, keeps_sessions, keeps_time, stronger, weaker
-from .problems import OF_LEVEL, Problem
 from .visibility import TooLongError
 
 if TYPE_CHECKING:

@@ -13,10 +13,10 @@ from typing import Final
 from msgspec import Struct
 
 from ...histories.operation import Value
+from ...histories.transactions.columns import FAIL, LIST, OK, READ, READS, UNORDERED, UNWRITTEN, WRITE, Transactions
+from ...histories.transactions.problems import COMMON_NAMES, NAMES, Problem
 from ..models.values import canonical, same
 from .analysis import Violation
-from .columns import FAIL, LIST, OK, READ, READS, UNORDERED, UNWRITTEN, WRITE, Transactions
-from .problems import COMMON_NAMES, NAMES, Problem
 from .versions import rank
 
 WW: Final = "ww"

@@ -6,13 +6,13 @@ from dataclasses import dataclass, replace
 from msgspec import structs
 
 from ...histories.history import History
+from ...histories.transactions.columns import OK, Transactions
 from ...support.garbage_collection import without_collector
 from ..checker import Budget, Checker
 from ..echoes import invented
 from ..linearizability.remaining_budget import Deadline
 from ..signatures import Signature, Signatures
 from ..verdict import Validity, Verdict
-from .columns import OK, Transactions
 from .levels import LEVELS, STRICT, in_words, level_named
 from .steps import operations_at, signatures_in, transactions_of
 from .verdict import IsolationVerdict, judge

@@ -11,8 +11,8 @@ from itertools import pairwise
 from msgspec import Struct
 
 from ...histories.columns import NEVER
-from .columns import AMBIGUOUS, INFO, LIST, OK, READ, UNORDERED, UNWRITTEN, WRITE, Transactions
-from .problems import Problem
+from ...histories.transactions.columns import AMBIGUOUS, INFO, LIST, OK, READ, UNORDERED, UNWRITTEN, WRITE, Transactions
+from ...histories.transactions.problems import Problem
 
 
 class Edges(Struct, frozen=True):

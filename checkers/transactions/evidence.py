@@ -7,10 +7,10 @@ from msgspec.structs import replace
 
 from ...histories.history import History
 from ...histories.operation import Operation
+from ...histories.transactions.columns import Transactions
 from ..models.values import canonical
 from ..verdict import Dependency, Evidence
 from .anomalies import RW, Anomaly, flattened
-from .columns import Transactions
 from .levels import weaker
 from .sentences import Explanation, why
 from .steps import are_steps, operations_at

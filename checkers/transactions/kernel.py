@@ -4,14 +4,13 @@ The environment variable SPLITBRAIN_KERNEL=python turns native code off.
 """
 
 from array import array
-from collections.abc import Sequence
 from itertools import pairwise
 from typing import Any
 
+from ...histories.transactions.columns import Transactions
 from ...support import native
 from . import dependencies as finding
 from . import graphs, visibility
-from .columns import Transactions
 from .dependencies import Dependencies, Edges
 from .graphs import Graph
 from .visibility import TooLongError
@@ -23,11 +22,6 @@ except ImportError:
 else:
     NATIVE = native.WANTED
 """Whether native code is used."""
-
-
-def read(notation: str, data: bytes, begin: int) -> Sequence[bytes]:
-    """The columns of the transactions in a text (see reader.py); nothing if it is not plain. For native code alone."""
-    return getattr(_transactions, f"read_{notation}")(data, begin) or ()
 
 
 def dependencies(given: Transactions) -> Dependencies:

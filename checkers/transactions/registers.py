@@ -9,7 +9,7 @@ from typing import Final, TypeAlias
 from msgspec import Struct
 
 from ...histories.columns import NEVER
-from .columns import READ, UNORDERED, Transactions
+from ...histories.transactions.columns import READ, UNORDERED, Transactions
 from .dependencies import Dependencies, Edges
 from .versions import rank
 from .visibility import TooLongError

@@ -4,10 +4,10 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from ...histories.operation import Value
+from ...histories.transactions.columns import APPEND, OK, READS, Transactions
+from ...histories.transactions.problems import Problem
 from ..models.values import same, show
 from .anomalies import PROCESS, REALTIME, RW, WR, Anomaly, Reason, flattened
-from .columns import APPEND, OK, READS, Transactions
-from .problems import Problem
 
 SHOWN: Final = 6
 """How many steps of a cycle are told."""

@@ -9,24 +9,16 @@ from ...errors import OperationError
 from ...histories.columns import NEVER, OUTCOMES, Columns
 from ...histories.history import History
 from ...histories.operation import Operation, Value
+from ...histories.transactions.columns import APPEND, FAIL, LIST, OK, READS, Step, Transactions
+from ...histories.transactions.step_lists import STEPS, are_steps
 from ..models.values import canonical, show
 from ..signatures import Shape, Signature, Signatures
-from .columns import APPEND, FAIL, LIST, OK, READS, WRITES, Step, Transactions
 
 if TYPE_CHECKING:
-    from .assembly import Assembly
+    from ...histories.transactions.assembly import Assembly
 
-STEPS: Final = {f"{colon}{f}": f for f in (*READS, *WRITES, APPEND) for colon in ("", ":")}
-"""The names of steps. Keywords of EDN may keep their colon in JSON."""
 NULL: Final = "<null>"
 """Stands for null where keys start with another value, because None always means the initial value."""
-
-
-def are_steps(given: Value) -> bool:
-    """Whether a value is a list of steps, each with a key, and perhaps a value and its version."""
-    return isinstance(given, tuple) and all(
-        isinstance(each, tuple) and 2 <= len(each) <= 4 and each[0] in STEPS for each in given
-    )
 
 
 def are_transactions(history: History) -> bool:
@@ -63,7 +55,7 @@ def transactions_of(history: History) -> Transactions:
 
     Raises HistoryError for a transaction that is not a list of steps.
     """
-    from .assembly import Assembly  # every check loads this module
+    from ...histories.transactions.assembly import Assembly  # every check loads this module
 
     known = vars(history).get("transactions")
     if isinstance(known, Transactions):  # of a file, in which they were read at once

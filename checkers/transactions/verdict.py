@@ -6,11 +6,11 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
+from ...histories.transactions.columns import Transactions
+from ...histories.transactions.problems import Problem
 from ..verdict import Validity
 from .analysis import IsolationAnalysis, Violation
-from .columns import Transactions
 from .levels import EVERY, LEVELS, UNCOMMITTED, in_words, keeps_sessions, level_named, strongest, weakest
-from .problems import Problem
 from .steps import orders_only
 
 if TYPE_CHECKING:

@@ -6,11 +6,11 @@ from functools import cached_property
 from itertools import chain, combinations, permutations
 
 from ...histories.operation import Value
+from ...histories.transactions.columns import FAIL, OK, READS, UNORDERED, Step, Transactions
+from ...histories.transactions.problems import Problem
 from ..models.values import canonical
 from .anomalies import PROCESS, REALTIME, RW, WR, WW, Anomaly, Reason, flattened, has_adjacent_misses, shapes
-from .columns import FAIL, OK, READS, UNORDERED, Step, Transactions
 from .levels import VISIBILITY, keeps_sessions, keeps_time
-from .problems import Problem
 from .refutation import Choice, Edges, is_refuted
 from .versions import rank
 

@@ -7,7 +7,7 @@ seen, and an order close to real time leaves few of them to check.
 
 from collections.abc import Sequence
 
-from .columns import LIST, OK, READ, UNORDERED, WRITE, Transactions
+from ...histories.transactions.columns import LIST, OK, READ, UNORDERED, WRITE, Transactions
 from .dependencies import Dependencies
 
 STEPS = 200_000_000

@@ -8,7 +8,7 @@ import pytest
 
 from splitbrain.checkers.transactions import anomalies
 from splitbrain.checkers.transactions.levels import MEANINGS as LEVELS
-from splitbrain.checkers.transactions.problems import NAMES
+from splitbrain.histories.transactions.problems import NAMES
 from splitbrain.reports.anomalies import MEANINGS, OF_TRANSACTIONS, about
 
 ROOT = Path(__file__).parents[2]

@@ -7,13 +7,6 @@ Columns = tuple[Sequence[int], ...]
 # Transactions, nodes, whether it is split, calls and returns, then pairs of columns: `overwrites`, and all of `before`.
 Graph = tuple[int, int, bool, array[int], array[int], tuple[array[int], ...]]
 
-# As bytes: the columns of columns.Transactions from `process` to `odd`; then, as places in the text, where the steps of
-# each transaction begin and end, the name of each key, the elements of each list, the values of registers, and why
-# transactions failed. None if the text is not plain.
-def read_ours(data: bytes, begin: int, /) -> tuple[bytes, ...] | None: ...
-def read_edn(data: bytes, begin: int, /) -> tuple[bytes, ...] | None: ...
-def read_json(data: bytes, begin: int, /) -> tuple[bytes, ...] | None: ...
-
 # Nodes; then as bytes: happened, writes, reads, overwrites (two each), problems, the groups of unread, and their ends.
 def dependencies(columns: Columns, /) -> tuple[Any, ...]: ...
 

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <array>
 
-#include "columns.hpp"
+#include "../../../histories/transactions/_native/columns.hpp"
 
 namespace splitbrain {
 

@@ -10,13 +10,21 @@ from collections.abc import Sequence
 from itertools import accumulate
 from typing import Final, cast
 
-from ...histories.formats.detect import is_edn
-from ...histories.formats.rows.plain import NOT_PLAIN
-from ...histories.operation import Value
-from . import kernel
+from ...support import native
+from ..formats.detect import is_edn
+from ..formats.rows.plain import NOT_PLAIN
+from ..operation import Value
 from .columns import Step, Transactions
 from .outline import outline_in_text
 from .problems import Problem
+
+try:
+    from ._native import _plain
+except ImportError:
+    NATIVE = False
+else:
+    NATIVE = native.WANTED
+"""Whether native code is used."""
 
 _OURS: Final = re.compile(rb'\s*\{"format":"splitbrain","version":1\}\s*\n')
 """The header of our own format, if there is nothing else in it."""
@@ -24,7 +32,7 @@ _OURS: Final = re.compile(rb'\s*\{"format":"splitbrain","version":1\}\s*\n')
 
 def read(data: bytes) -> Transactions | None:
     """The transactions in the text of a file. None if it is not plain, has other operations, or native code is off."""
-    if not kernel.NATIVE:
+    if not NATIVE:
         return None
     try:
         given = _read(data)
@@ -43,7 +51,7 @@ def _read(data: bytes) -> Transactions | None:
 
 def _in_text(notation: str, data: bytes, begin: int) -> Transactions | None:
     """What native code reads, with names and values that are read where they stand in the text."""
-    found = kernel.read(notation, data, begin)
+    found = getattr(_plain, f"read_{notation}")(data, begin)
     if not found:
         return None
     *columns, steps, names, elements, values, (*outlined, has_times) = found

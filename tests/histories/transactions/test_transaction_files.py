@@ -9,12 +9,13 @@ from random import Random
 import pytest
 from every_order import history_of, tiny
 
-from splitbrain.checkers.transactions import judge, kernel, transactions_of
-from splitbrain.checkers.transactions.files import TransactionFile, load
+from splitbrain.checkers.transactions import judge, transactions_of
 from splitbrain.errors import HistoryError
 from splitbrain.histories import store
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.history import History
+from splitbrain.histories.transactions.files import TransactionFile, load
+from splitbrain.histories.transactions.reader import NATIVE
 
 HEADER = '{"format":"splitbrain","version":1}\n'
 OURS = (
@@ -54,7 +55,7 @@ def same(path: Path) -> None:
     assert "whole" not in vars(found)
 
 
-needs_native = pytest.mark.skipif(not kernel.NATIVE, reason="there is no native code here")
+needs_native = pytest.mark.skipif(not NATIVE, reason="there is no native code here")
 
 
 @needs_native

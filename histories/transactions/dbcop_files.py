@@ -13,7 +13,7 @@ from typing import Final, Literal
 import msgspec
 
 from ...errors import HistoryError
-from ...histories.history import History
+from ..history import History
 from .session_files import Listed, history_of, without_zeros
 
 _STEP: Final = r"([A-Za-z_]\w*)(:=(?=\d)|==)(\d{1,40}|\?)"

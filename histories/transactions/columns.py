@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 
 from msgspec import Struct
 
-from ...histories.columns import NEVER
-from ...histories.operation import Value
+from ..columns import NEVER
+from ..operation import Value
 
 if TYPE_CHECKING:
     from .outline import Outline

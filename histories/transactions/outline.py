@@ -7,13 +7,13 @@ from typing import Final, overload
 import msgspec
 
 from ...errors import HistoryError
-from ...histories.columns import Columns
-from ...histories.event import NemesisEvent
-from ...histories.formats.jepsen.forms import text_of, value_of
-from ...histories.formats.notations import edn
-from ...histories.operation import Value
-from ...histories.store import read
-from ...histories.value import to_value
+from ..columns import Columns
+from ..event import NemesisEvent
+from ..formats.jepsen.forms import text_of, value_of
+from ..formats.notations import edn
+from ..operation import Value
+from ..store import read
+from ..value import to_value
 from .columns import Transactions
 
 TXN: Final = 1

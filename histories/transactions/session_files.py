@@ -13,16 +13,16 @@ from typing import Any, Final, TypeAlias
 import msgspec
 
 from ...errors import HistoryError
-from ...histories import store
-from ...histories.formats.jepsen.forms import value_of
-from ...histories.formats.notations import edn
-from ...histories.history import History
-from ...histories.labels import Labels
-from ...histories.operation import Operation, Outcome
-from ...histories.value import to_value
+from .. import store
+from ..formats.jepsen.forms import value_of
+from ..formats.notations import edn
+from ..history import History
+from ..labels import Labels
+from ..operation import Operation, Outcome
+from ..value import to_value
 from .columns import READS
+from .step_lists import STEPS, are_steps
 from .step_objects import EVENTS, json_records
-from .steps import STEPS, are_steps
 
 _PLUME: Final = re.compile(r"([rw])\((-?\d{1,40}), ?(-?\d{1,40}), ?(\d{1,18}), ?(-?\d{1,40})\)")
 _AWDIT: Final = re.compile(r"([rw]) +(\d{1,40}) +(\d{1,40})")

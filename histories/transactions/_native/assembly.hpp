@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "../../../histories/_native/interned.hpp"
+#include "../../_native/interned.hpp"
 #include "columns.hpp"
 
 namespace splitbrain {

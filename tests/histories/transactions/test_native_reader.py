@@ -6,12 +6,12 @@ from random import Random
 import pytest
 from every_order import history_of, tiny
 
-from splitbrain.checkers.transactions import Transactions, judge, kernel, transactions_of
-from splitbrain.checkers.transactions.reader import read
+from splitbrain.checkers.transactions import Transactions, judge, transactions_of
 from splitbrain.histories.history import History
 from splitbrain.histories.store import load, save
+from splitbrain.histories.transactions.reader import NATIVE, read
 
-pytestmark = pytest.mark.skipif(not kernel.NATIVE, reason="there is no native code here")
+pytestmark = pytest.mark.skipif(not NATIVE, reason="there is no native code here")
 
 
 def same(one: Transactions, other: Transactions) -> None:

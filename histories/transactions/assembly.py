@@ -4,8 +4,8 @@ from array import array
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from typing import Any, cast
 
-from ...histories.columns import NEVER
-from ...histories.operation import Value
+from ..columns import NEVER
+from ..operation import Value
 from .columns import (
     AMBIGUOUS,
     FAIL,

@@ -8,14 +8,14 @@ from contextlib import suppress
 from functools import cached_property
 
 from ...errors import HistoryError
-from ...histories import files, store
-from ...histories.columns import OUTCOMES, Columns
-from ...histories.event import NemesisEvent
-from ...histories.formats.detect import first_object, is_edn
-from ...histories.history import History, InColumns
-from ...histories.labels import Labels
-from ...histories.operation import Operation, Outcome
-from ...histories.reading import NO_OPTIONS, Options, Reading
+from .. import files, store
+from ..columns import OUTCOMES, Columns
+from ..event import NemesisEvent
+from ..formats.detect import first_object, is_edn
+from ..history import History, InColumns
+from ..labels import Labels
+from ..operation import Operation, Outcome
+from ..reading import NO_OPTIONS, Options, Reading
 from .columns import Transactions
 
 BEGINNING = 1 << 16
