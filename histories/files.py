@@ -80,14 +80,6 @@ def watches(report: str) -> Sequence[str]:
     return [os.path.relpath(each, report) for each in found if read(each, _CHUNK).strip(b"{}[] \r\n")]
 
 
-def is_stream(path: str | os.PathLike[str]) -> bool:
-    """Whether it is standard input or a pipe, whose text can be read only once."""
-    try:
-        return os.fspath(path) == STDIN or stat.S_ISFIFO(os.stat(path).st_mode)
-    except (OSError, ValueError):
-        return False
-
-
 def _is_standard_input(file: IO[bytes]) -> bool:
     try:
         return os.path.sameopenfile(file.fileno(), 0) and not os.path.samefile(file.fileno(), os.devnull)

@@ -54,11 +54,15 @@ def load_with(path: str | os.PathLike[str], format: str | None, options: Options
     data = files.read(path)
     if not data or data.isspace():
         raise HistoryError("the file is empty: there is no history in it", str(path))
-    return read(str(path), data, format, options)
+    from .transactions import files as transactions  # whose readers call `read`
+
+    name = os.fsdecode(path)
+    found = None if format else transactions.read(name, data, options)
+    return read(name, data, format, options) if found is None else found
 
 
 def read(name: str, data: bytes, format: str | None, options: Options, more: Options = NO_OPTIONS) -> History:
-    """The history in the bytes of that name, as `load` gives it. `more` options win against the others."""
+    """The history in the bytes of that name, by the general reader. `more` options win against the others."""
     options = {**options, **more}
     try:
         with without_collector():
@@ -107,8 +111,10 @@ def _file_of(path: str | os.PathLike[str]) -> str | os.PathLike[str]:
 
 def is_history(path: str | os.PathLike[str]) -> bool:
     """Whether the beginning of the file shows one of the formats. Raises `HistoryError` if it cannot be read."""
-    data = files.read(path, BEGINNING)
-    return bool(data.strip()) and has_operations(str(path), data)
+    from .transactions.files import reader_of_sessions
+
+    name, data = os.fsdecode(path), files.read(path, BEGINNING)
+    return bool(data.strip()) and (has_operations(name, data) or reader_of_sessions(name, data) is not None)
 
 
 def save(history: History, path: str | os.PathLike[str], format: str | None = None) -> None:

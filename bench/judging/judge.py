@@ -18,7 +18,7 @@ from ...checkers.verdict import Validity, Verdict
 from ...errors import AnswerError, ContractError, HistoryError, OperationError
 from ...histories.history import History
 from ...histories.reading import Options, Reading, parse, require_effect, word
-from ...histories.transactions.files import load
+from ...histories.store import load_with
 from ..directories.names import HISTORY
 from .checker_choice import CheckerChoice, judges, judges_of_run, judges_of_workload, run_of
 from .grades import grade_broken, grade_history
@@ -153,7 +153,7 @@ def judge(given: str | History, asked: Asked, budget: Budget, name: str = "") ->
         yield from _readings(given, asked, budget, name, None)
         return
     file = inside if os.path.isfile(inside := os.path.join(given, HISTORY)) else given
-    history = load(given, asked.format, asked.options)
+    history = load_with(given, asked.format, asked.options)
     require_effect(history.reading.unused if history.reading and not asked.is_shared else (), asked.options)
     try:
         yield from _readings(history, asked, budget, name or given, run_of(file))

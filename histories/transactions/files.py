@@ -1,53 +1,44 @@
-"""Loads histories of transactions from files: quickly where the text is plain, else as any other history."""
+"""Chooses the reader for a file of transactions: a quick one if the text is plain, or that of another checker."""
 
-import os
 import re
 from collections import Counter
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import cached_property
+from typing import Any
 
 from ...errors import HistoryError
-from .. import files, store
+from .. import store
 from ..columns import OUTCOMES, Columns
 from ..event import NemesisEvent
 from ..formats.detect import first_object, is_edn
 from ..history import History, InColumns
 from ..labels import Labels
 from ..operation import Operation, Outcome
-from ..reading import NO_OPTIONS, Options, Reading
+from ..reading import Options, Reading
 from .columns import Transactions
 
 BEGINNING = 1 << 16
 """How many bytes of a file show whether it may hold transactions."""
 
 
-def load(path: str | os.PathLike[str], format: str | None = None, options: Options = NO_OPTIONS) -> History:
-    """The history in a file, as `histories.store` loads it. One of transactions may be a `TransactionFile`."""
-    stream = isinstance(path, str | os.PathLike) and files.is_stream(path)
-    if format is not None or not (stream or os.path.isfile(path)):
-        return store.load_with(path, format, options)
-    name = os.fspath(path)
-    if not options and name.lower().endswith(".bincode"):
+def read(name: str, data: bytes, options: Options) -> History | None:
+    """The history in the bytes of a file; None if their beginning shows no transactions. Raises HistoryError."""
+    begin = data[:BEGINNING]
+    if not options and (reader := reader_of_sessions(name, begin)):
+        return reader(name, data)
+    return _read(name, data, options) if _may_have_transactions(begin) else None
+
+
+def reader_of_sessions(name: str, begin: bytes) -> Callable[[str, bytes], History] | None:
+    """The function that reads a file which lists transactions by session, if it begins like one."""
+    if name.lower().endswith(".bincode"):
         from .dbcop_files import read_binary
 
-        return read_binary(name)
-    whole = files.read(path) if stream else None  # a stream can be read only once
-    if whole is not None and (not whole or whole.isspace()):
-        raise HistoryError("the file is empty: there is no history in it", name)
-    begin = files.read(path, BEGINNING) if whole is None else whole[:BEGINNING]
-    if not options and (reader := _reader_of_sessions(begin)):
-        return reader(name, whole or files.read(path))
-    if _may_have_transactions(begin):
-        return _read(name, whole or files.read(path), options)
-    return store.load_with(path, None, options) if whole is None else store.read(name, whole, None, options)
-
-
-def _reader_of_sessions(begin: bytes) -> Callable[[str, bytes], History] | None:
-    """The function that reads a text which lists transactions by session, if it begins like one."""
+        return lambda path, _: read_binary(path)  # the loader has taken the bytes for a text
     if begin.startswith(b"{") and b'"committed"' not in begin:  # the patterns below take a millisecond to compile
         return None
-    if re.match(rb"[-=\s]*[rw](\(\d+(, ?-?\d+){3}\)| \d+ \d+)\r?\n", begin):
+    if re.match(rb"[-=\s]*[rw](\(\d+(, ?-?\d+){3}\)| \d+ \d+)[ \t]*(\r?\n|\Z)", begin):
         from .session_files import read_sessions
 
         return read_sessions
@@ -67,10 +58,10 @@ def _may_have_transactions(begin: bytes) -> bool:
 
 
 def _read(name: str, data: bytes, options: Options) -> History:
-    from .reader import read
+    from . import reader
     from .step_objects import with_steps
 
-    given = None if options else read(data)
+    given = None if options else reader.read(data)
     if given is not None:
         return TransactionFile.of(name, data, given)
     try:
@@ -98,10 +89,18 @@ class TransactionFile(InColumns):
     data: bytes
     transactions: Transactions
 
+    def __new__(cls, *fields: Any, **named: Any) -> Any:
+        """`dataclasses.replace` calls the class with other fields, which makes a history like any other."""
+        return History(*fields, **named)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """A copy reads the text again, because the columns refer to it through functions that cannot be pickled."""
+        return read, (self.path, self.data, {})
+
     @classmethod
     def of(cls, path: str, data: bytes, given: Transactions) -> "TransactionFile":
         """The history in the text of a file."""
-        history = cls.__new__(cls)
+        history = object.__new__(cls)
         vars(history).update(path=path, data=data, transactions=given, warnings=(), coarse=False, initial=None)
         return history
 

@@ -10,7 +10,7 @@ from every_order import Txn, history_of
 
 from splitbrain.checkers.transactions import judge, level_named, transactions_of
 from splitbrain.histories.history import History
-from splitbrain.histories.transactions.files import load
+from splitbrain.histories.store import load
 
 FOLDER = Path(__file__).resolve().parents[4] / "shared" / "transactions"
 NAMES = {

@@ -14,7 +14,8 @@ from splitbrain.errors import HistoryError
 from splitbrain.histories import store
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.history import History
-from splitbrain.histories.transactions.files import TransactionFile, load
+from splitbrain.histories.store import load
+from splitbrain.histories.transactions.files import TransactionFile
 from splitbrain.histories.transactions.reader import NATIVE
 
 HEADER = '{"format":"splitbrain","version":1}\n'
@@ -47,7 +48,7 @@ DBCOP = [
 
 def same(path: Path) -> None:
     """The file says the same as any other history in it, without being read as one."""
-    found, other = load(path), store.load(path)
+    found, other = load(path), store.read(str(path), path.read_bytes(), None, {})
     assert isinstance(found, TransactionFile)
     assert found.at(range(len(found))) == other.operations
     assert found.nemesis == other.nemesis
