@@ -7,7 +7,10 @@ from importlib import import_module
 from types import ModuleType
 from typing import Final
 
+from msgspec import structs
+
 from ...checkers.checker import Budget, Checker
+from ...checkers.signatures import Signatures, signatures_of
 from ...checkers.verdict import Validity, Verdict
 from ...errors import UsageError
 from ...histories.history import History
@@ -15,6 +18,7 @@ from ..definition import catalogue
 from ..definition.generators import Each
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
+from ..judging.guarded_checker import Guarded
 from .scenario import Scenario, play
 
 LABS: Final = ("ping_pong", "exactly_once", "primary_backup", "paxos", "raft", "sharded", "transactions")
@@ -71,7 +75,7 @@ def case(part: Part, points: int, *, servers: int | None = None, clients: int = 
         name=script.__name__,
         summary=" ".join((script.__doc__ or "").split()),
         calls=lambda test, random: Calls(Each(()), ()),
-        checkers=checkers,
+        checkers=tuple(map(_with_script, checkers)),
         script=partial(play, script, part.rules),
         part=part,
         points=points,
@@ -106,3 +110,16 @@ class _ByScript:
 
     def check(self, history: History, budget: Budget) -> Verdict:
         return Verdict(self.name, Validity.VALID, "the case itself judges the answers")
+
+
+class _WithScript(Guarded):
+    """A checker that leaves some operations to others. In a case, the script judges their answers."""
+
+    def signatures(self, history: History) -> Signatures:
+        declared = super().signatures(history) or {}
+        return {f: structs.replace(each, judged=True) for f, each in declared.items()}
+
+
+def _with_script(checker: Checker) -> Checker:
+    declared = signatures_of(checker, History()) or {}
+    return checker if all(each.judged for each in declared.values()) else _WithScript(checker)

@@ -62,9 +62,11 @@ def test_all_of_them_in_one_call(real_data: Path, capsys: pytest.CaptureFixture[
     folders = [str(real_data / folder) for folder in ("adversarial", "knossos", "porcupine")]
     assert run(["check", "--json", *folders, "--model", "*/knossos/cas-register/*=cas-register0"]) == 1
     found = [json.loads(line) for line in capsys.readouterr().out.splitlines()]
-    verdicts = {str(Path(each["history"]).relative_to(real_data)): each["verdict"] == "valid" for each in found}
-    assert verdicts == listed
-    assert sum(each["grade"] == "vacuous" for each in found) == 2  # nothing at all was ok there
+    verdicts = {str(Path(each["history"]).relative_to(real_data)): each["verdict"] for each in found}
+    unanswered = [f"knossos/cas-register/good/mongodb-v0-ack-rollback-{number}.edn" for number in (9, 10)]
+    expected = {file: "valid" if valid else "invalid" for file, valid in listed.items()}
+    assert verdicts == expected | dict.fromkeys(unanswered, "unknown")  # nothing at all was ok there
+    assert sum(each["grade"] == "vacuous" for each in found) == len(unanswered)
 
 
 REAL = {
