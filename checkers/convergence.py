@@ -60,6 +60,11 @@ def _counter_wrong(operations: Sequence[Operation], finals: Sequence[Operation])
         for read, bounds in counters.bounded(operations)
         if read.index in last and (missed := bounds.missed(read.output))
     ]
+    wrong = wrong or [
+        ValueAnomaly(f"no sum of the additions at {show(read.input)}", read.output, (read,))
+        for read in finals
+        if not counters.is_possible(read, operations)
+    ]
     return wrong or [
         ValueAnomaly(f"{missed} of any additions so far", read.output, (read,))
         for read, bounds in counters.bounded(operations, lagging=True)

@@ -21,6 +21,8 @@ from .signatures import INTEGER, INTEGER_OR_NIL, Signature, Signatures
 from .verdict import Verdict
 
 CHANGES: Final = frozenset({"add", "inc", "decr"})
+WIDEST: Final = 1 << 20
+"""Between bounds that are further apart, every sum counts as possible."""
 SIGNATURES: Final = {
     "add": Signature(INTEGER),
     "inc": Signature(INTEGER_OR_NIL),
@@ -97,6 +99,19 @@ def bounded(operations: Sequence[Operation], *, lagging: bool = False) -> list[t
             upper = ups.before(read.return_) + sure_downs.before(read.call)
             found.append((read, Bounds(lower, upper)))
     return found
+
+
+def is_possible(read: Operation, operations: Sequence[Operation]) -> bool:
+    """Whether a read within its bounds has the sum of the certain changes and of some of the uncertain ones."""
+    changes = [each for each in operations if each.f in CHANGES and each.outcome != "fail" and not read.precedes(each)]
+    uncertain = [_amount(each) for each in changes if not each.precedes(read)]
+    least = sum(_amount(each) for each in changes if each.precedes(read)) + sum(min(0, each) for each in uncertain)
+    if not isinstance(read.output, int) or sum(map(abs, uncertain)) > WIDEST:
+        return True
+    sums = 1  # bit n is set if least + n is possible
+    for amount in uncertain:
+        sums |= sums << abs(amount)
+    return read.output >= least and bool(sums >> (read.output - least) & 1)
 
 
 def _answering_sums(changes: Sequence[Operation]) -> set[str]:

@@ -53,7 +53,7 @@ def verdict(
     told = {
         **(details or {}),
         "findings": [
-            {"anomaly": each.anomaly, "value": each.value, "operations": [one.index for one in each.operations]}
+            {"anomaly": each.anomaly, "value": each.value, "operations": [one.index for one in _numbered(each)]}
             for each in wrong
         ],
     }
@@ -73,6 +73,12 @@ def _named(findings: Sequence[ValueAnomaly]) -> str:
 
 
 def _one(finding: ValueAnomaly) -> str:
-    places = ", ".join(str(operation.index) for operation in finding.operations[:3])
-    several = "s" if len(finding.operations) > 1 else ""
+    numbered = _numbered(finding)
+    places = ", ".join(str(operation.index) for operation in numbered[:3])
+    several = "s" if len(numbered) > 1 else ""
     return f"{show(finding.value)} (operation{several} {places})" if places else show(finding.value)
+
+
+def _numbered(finding: ValueAnomaly) -> list[Operation]:
+    """The operations of the history. Others only stand for first values."""
+    return [each for each in finding.operations if each.index >= 0]

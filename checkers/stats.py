@@ -12,6 +12,9 @@ from .verdict import Validity, Verdict
 ENOUGH = 20
 """An `f` invoked at least this often, of which none was `ok`, makes a history vacuous."""
 
+CRASH = "crash"
+"""The operation with which Jepsen's Kafka workload ends a client. It is never ok."""
+
 LONGEST = 120
 """Characters of an error that are repeated."""
 
@@ -22,7 +25,7 @@ def vacuous(history: History) -> str | None:
     if not any(of["ok"] for of in counts.values()):
         return f"none of the {len(history)} operations was ok{_mostly(history)}"
     for f, of in counts.items():
-        if not of["ok"] and of["invoked"] >= ENOUGH:
+        if not of["ok"] and of["invoked"] >= ENOUGH and f != CRASH:
             return f"none of the {of['invoked']} operations {f} was ok{_mostly(history, f)}"
     return None
 

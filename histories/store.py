@@ -14,7 +14,7 @@ from . import etcd_report, files
 from .argument_errors import as_history, mistaken
 from .formats.detect import detect, has_operations, records_in, require_format
 from .history import History
-from .jepsen_store import HISTORIES
+from .jepsen_store import HISTORIES, store_of
 from .reading import NO_OPTIONS, Options, Spelled, parse, require_effect
 
 if TYPE_CHECKING:
@@ -87,6 +87,8 @@ def _foreign(name: str, data: bytes, format: str, options: Options) -> History:
     from .formats.inference.infer import infer
 
     records = records_in(name, data, format, options)
+    if isinstance(records, History) and not options and store_of(name, None).workload:
+        return records  # Maelstrom records what a node answered, so "4" is not 4 and no text is a word
     reading = infer(records, options)
     words = [said.rpartition(":")[2].strip('"') for flag, said in reading.unused if flag == "answers"]
     if reading.format not in ("records", "jepsen-log", "etcd") and any(os.fsencode(each) in data for each in words):

@@ -30,7 +30,13 @@ _GIBIBYTE: Final = 2**30
     "--level",
     metavar="LEVEL",
     help="Isolation level that transactions must have (see `splitbrain list levels`). [default: that of the system "
-    "in a run, else strict-serializable]",
+    "in a run or of the test in a store, else strict-serializable]",
+)
+@click.option(
+    "--initial",
+    metavar="JSON",
+    help='Value that every key holds at first, such as 0, or one for each key, such as {"x": 5, "y": 6}. The value of '
+    "a set, a queue or a list is the list of its elements. [default: as the file says, else nothing]",
 )
 @click.option(
     "--f",

@@ -11,6 +11,7 @@ from ...checkers.models import NAMES, Model
 from ...checkers.models.catalogue import named
 from ...checkers.models.operation_names import parse_names
 from ...errors import HistoryError, RunDirectoryError, SplitbrainError, UsageError
+from ...histories.initial import parse as parse_initial
 from ...histories.reading import require_effect
 from ...reports.words import printable, printable_json
 from ...support.garbage_collection import rare_collections
@@ -33,6 +34,7 @@ def check_paths(
     *,
     models: Sequence[str] = (),
     level: str | None = None,
+    initial: str | None = None,
     renames: Sequence[str] = (),
     workload: str | None = None,
     format: str | None = None,
@@ -51,6 +53,8 @@ def check_paths(
         raise UsageError("--level is for transactions, which need neither --model nor --workload: leave that out")
     by_pattern = [_model(text) for text in models] if level is None else [("*", transactions.isolation(level))]
     names = parse_names(renames)
+    if initial is not None:
+        parse_initial(initial)  # a mistake is reported once, not for each file
     by = None if workload is None else _workload(workload)
     budget = budget or Budget()
     found, codes = _found(paths)
@@ -64,7 +68,7 @@ def check_paths(
             codes.append(NOT_A_PASS)  # should it be interrupted
             try:
                 words = ",".join(fields), ",".join(answers)
-                asked = Asked(_model_for(name, by_pattern), by, format, engine, names, *words, len(found) > 1)
+                asked = Asked(_model_for(name, by_pattern), by, format, engine, names, *words, len(found) > 1, initial)
                 again = _again(name, asked, models, level, workload)
                 for checked in _told(judge(file, asked, budget, name), as_json, again, alone=len(found) == 1):
                     codes[-1] = of_grade(checked.grade)
@@ -95,6 +99,7 @@ def _again(name: str, asked: Asked, models: Sequence[str], level: str | None, wo
     others = {
         "level": level,
         "workload": workload,
+        "initial": asked.initial,
         "format": asked.format,
         "fields": asked.fields,
         "answers": asked.answers,
@@ -154,7 +159,7 @@ def _model(text: str) -> tuple[str, Model | Checker]:
 def _workload(name: str) -> "Workload":
     from ..definition import catalogue
 
-    return catalogue.workload(name)
+    return catalogue.workload(name if ":" in name else name.replace("-", "_"))
 
 
 def _model_for(path: str, by_pattern: Sequence[tuple[str, Model | Checker]]) -> Model | Checker | None:

@@ -2,7 +2,7 @@
 
 import os
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -11,10 +11,12 @@ from ...checkers import transactions
 from ...checkers.checker import Checker
 from ...checkers.linearizability import linearizable
 from ...checkers.models import Model
-from ...checkers.models.catalogue import named
+from ...checkers.models.catalogue import by_name, named
 from ...checkers.models.operation_names import functions
 from ...errors import RunDirectoryError
 from ...histories.history import History
+from ...histories.jepsen_store import WORKLOADS as MAELSTROM
+from ...histories.jepsen_store import Store
 from ...histories.reading import Reading
 from ..directories.names import HISTORY, TEST
 
@@ -22,6 +24,12 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from ..definition.workload import Workload
+
+_OF_MAELSTROM: Final = {name.replace("-", "_"): name for name in MAELSTROM} | {
+    "counter": "pn-counter",
+    "maelstrom_kafka": "kafka",
+}
+"""For each of our workloads that Maelstrom has too, its name there."""
 
 
 class CheckerChoice(Struct, frozen=True):
@@ -58,6 +66,51 @@ def judges(
         return CheckerChoice(history, (chosen,), guessed=guessed)
     adapted = chosen.adapt(chosen, history)
     return CheckerChoice(adapted.history, (linearizable(adapted.model, engine),), chosen, adapted.notes, guessed)
+
+
+def maelstrom_workload(history: History, store: Store, chosen: "Workload | None") -> str | None:
+    """The workload of Maelstrom that judges a file: the chosen one, else that of its store or of its operations."""
+    named = store.workload
+    if chosen is not None:
+        from ..definition.catalogue import workload
+
+        named = _OF_MAELSTROM.get(chosen.name)
+        if named is None or chosen is not workload(chosen.name):
+            return None
+    if named in (None, "kafka") and _is_kafka(history):
+        return "kafka"
+    if named == "kafka" or (history.reading is None and not store.consistency_models and not store.workload):
+        return None  # the operations are in our own words
+    if named is None and store.consistency_models and transactions.are_transactions(history):
+        return "txn-list-append"
+    return named or next((f for f in ("echo", "broadcast") if functions(history) - {"read"} == {f}), None)
+
+
+def _is_kafka(history: History) -> bool:
+    if functions(history).isdisjoint(("send", "poll", "txn")) or transactions.are_transactions(history):
+        return False
+    from ...histories.formats.jepsen.value_conventions import are_kafka_steps
+
+    return are_kafka_steps(history.columns)
+
+
+def with_first_values(by: CheckerChoice, history: History, engine: str | None) -> CheckerChoice:
+    """The same checkers, for objects that hold `history.initial` at first. Raises UsageError if they cannot."""
+    from ...checkers.first_values import checker_with
+    from ...checkers.models.first_values import model_with
+
+    if by.model is not None:
+        model = by_name(by.model.name.partition(" ")[0].partition(":")[0]) if by.guessed else by.model
+        again = judges(history, model_with(model, history), engine)
+        return replace(by, history=again.history, model=again.model, checkers=(*again.checkers, *by.checkers[1:]))
+    checkers: list[Checker] = []
+    for checker in by.checkers:
+        if isinstance(own := getattr(checker, "model", None), Model):
+            again = judges(by.history, model_with(own, history), engine)
+            by, checkers = replace(by, history=again.history), [*checkers, *again.checkers]
+        else:
+            checkers.append(checker_with(checker, by.history))
+    return replace(by, checkers=tuple(checkers))
 
 
 def judges_of_workload(history: History, workload: "Workload", engine: str | None, run: "Path | None") -> CheckerChoice:

@@ -3,6 +3,7 @@
 import os
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
+from itertools import chain
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
@@ -16,11 +17,21 @@ from ...checkers.models.catalogue import ADVICE
 from ...checkers.models.operation_names import renamed, with_usual_names
 from ...checkers.verdict import Validity, Verdict
 from ...errors import AnswerError, ContractError, HistoryError, OperationError
+from ...histories import initial
 from ...histories.history import History
+from ...histories.jepsen_store import Store, file_of, store_of
 from ...histories.reading import Options, Reading, parse, require_effect, word
 from ...histories.store import load_with
 from ..directories.names import HISTORY
-from .checker_choice import CheckerChoice, judges, judges_of_run, judges_of_workload, run_of
+from .checker_choice import (
+    CheckerChoice,
+    judges,
+    judges_of_run,
+    judges_of_workload,
+    maelstrom_workload,
+    run_of,
+    with_first_values,
+)
 from .grades import grade_broken, grade_history
 from .stages import CHECK_INTERRUPTED, Verdicts, judging
 
@@ -45,6 +56,10 @@ class Asked(Struct, frozen=True):
     answers: str = ""
     is_shared: bool = False
     """Whether the options are for several files, of which one may lack a word that they name."""
+    initial: str | None = None
+    """The first values, in JSON."""
+    store: Store = Store()
+    """What Jepsen or Maelstrom stored beside the file."""
 
     @property
     def options(self) -> Options:
@@ -152,8 +167,9 @@ def judge(given: str | History, asked: Asked, budget: Budget, name: str = "") ->
     if not isinstance(given, str):
         yield from _readings(given, asked, budget, name, None)
         return
-    file = inside if os.path.isfile(inside := os.path.join(given, HISTORY)) else given
-    history = load_with(given, asked.format, asked.options)
+    file = inside if os.path.isfile(inside := os.path.join(given, HISTORY)) else file_of(given)
+    history = load_with(file, asked.format, asked.options)
+    asked = replace(asked, store=store_of(file, history.reading))
     require_effect(history.reading.unused if history.reading and not asked.is_shared else (), asked.options)
     try:
         yield from _readings(history, asked, budget, name or given, run_of(file))
@@ -169,10 +185,10 @@ def judge(given: str | History, asked: Asked, budget: Budget, name: str = "") ->
 
 def _readings(given: History, asked: Asked, budget: Budget, name: str, run: "Path | None") -> Iterator[CheckResult]:
     """Judge a history by all readings that its file allows."""
-    if isinstance(asked.chosen, Model):
-        given = _read_for(asked.chosen, given)
+    if isinstance(asked.chosen, Model) or asked.initial is not None:
+        given = _read_for(asked, given)
     if given.reading is None or not given.reading.questions:
-        yield from _stages(given, asked, budget, name, run)
+        yield from _unless_assumed(given, asked, budget, name, run)
         return
     from .readings import ReadingGrade, compare
 
@@ -188,15 +204,42 @@ def _readings(given: History, asked: Asked, budget: Budget, name: str, run: "Pat
             name, given, CheckerChoice(given, ()), undecided, budget, None, given.reading, found.alternatives
         )
         return
-    for checked in _stages(given, asked, budget, name, run):
+    for checked in _unless_assumed(given, asked, budget, name, run):
         yield replace(checked, agreement=found.sentence)
 
 
-def _read_for(model: Model, history: History) -> History:
-    """The history as it is read for a model that the user chose: its operations and its first value are no guesses."""
+def _unless_assumed(
+    given: History, asked: Asked, budget: Budget, name: str, run: "Path | None"
+) -> Iterator[CheckResult]:
+    """Judge one reading, and ask if it is invalid only by an assumption that the file gives reason to doubt."""
+    stages = _stages(given, asked, budget, name, run)
+    first, notes = next(stages), tuple[str, ...]()
+    if first.verdicts[0].validity is Validity.INVALID and run is None and asked.initial is None:
+        from .assumptions import doubted
+
+        if doubt := doubted(first.judges, first.verdicts[0], asked.store):
+            other = next(_stages(given, replace(asked, initial=doubt.initial, store=doubt.store), budget, name, run))
+            if doubt.is_question and other.grade != "invalid":
+                undecided = Verdicts((_undecided(f"It depends on {doubt.subject}:"),))
+                by = CheckerChoice(first.history, ())
+                yield replace(first, judges=by, judged=undecided, alternatives=doubt.alternatives(other.grade))
+                return
+            notes = doubt.notes(other.grade, other.sentence)
+    for each in chain([first], stages):
+        yield replace(each, judges=replace(each.judges, notes=(*each.judges.notes, *notes))) if notes else each
+
+
+def _read_for(asked: Asked, history: History) -> History:
+    """The history as it is read for the model and the first values that the user gave, which are no guesses."""
     if history.reading is None or history.reread is None:
         return history
-    first = {model.name.partition(":")[2], word(model.initial) if isinstance(model.initial, str | int) else ""}
+    first, known = set[str](), set[str]()
+    if isinstance(model := asked.chosen, Model):
+        first = {model.name.partition(":")[2], word(model.initial) if isinstance(model.initial, str | int) else ""}
+        known = {*model.functions, *model.others}
+    if asked.initial is not None:
+        held = initial.parse(asked.initial)
+        first |= {*map(word, (initial.of_keys(held) or {"": held}).values())}
     first = {*first, *(each.strip('"') for each in first)} - {"null"}
     options: dict[tuple[str, str], str] = {}
     reading = history.reading
@@ -204,7 +247,7 @@ def _read_for(model: Model, history: History) -> History:
     for f, kind in reading.names.items():
         said = {*reading.answers.get(f, ()), *(key.partition(":")[2] for (_, key), _ in doubts)} & first
         options |= {("answers", f"{word(f)}:{each}"): "value" for each in said if kind in ("read", "get")}
-        fitting = [ours for key, ours in doubts if key == ("f", f) and ours in model.functions | model.others]
+        fitting = [ours for key, ours in doubts if key == ("f", f) and ours in known]
         options |= {("f", f): fitting[0]} if len(fitting) == 1 else {}
     return history.reread(options) if options else history
 
@@ -212,7 +255,11 @@ def _read_for(model: Model, history: History) -> History:
 def _stages(given: History, asked: Asked, budget: Budget, name: str, run: "Path | None") -> Iterator[CheckResult]:
     """Judge one reading of a history."""
     reading = given.reading
-    if run is None and asked.workload is None:
+    by_itself = run is None and asked.chosen is None
+    stored = maelstrom_workload(given, asked.store, asked.workload) if by_itself else None
+    if asked.initial is not None:
+        given = initial.with_initial(given, initial.parse(asked.initial))
+    if run is None and asked.workload is None and stored is None:
         known = asked.chosen.functions if isinstance(asked.chosen, Model) else frozenset()
         history = with_usual_names(given, asked.names, known)
     else:
@@ -226,7 +273,11 @@ def _stages(given: History, asked: Asked, budget: Budget, name: str, run: "Path 
 
         record = read_record(run)
     try:
-        if asked.chosen is not None or (run is None and asked.workload is None):
+        if stored is not None:
+            from .stores import judges_of_store
+
+            by = judges_of_store(history, stored, asked.store, asked.engine)
+        elif asked.chosen is not None or (run is None and asked.workload is None):
             by = judges(history, asked.chosen, asked.engine, given.reading)
         elif asked.workload is not None:
             by = judges_of_workload(history, asked.workload, asked.engine, run)
@@ -237,6 +288,8 @@ def _stages(given: History, asked: Asked, budget: Budget, name: str, run: "Path 
         by = CheckerChoice(history, ())
         yield CheckResult(name, history, by, Verdicts((_undecided(str(why)),)), budget, record, reading)
         return
+    if asked.initial is not None and history.initial is not None:
+        by = with_first_values(by, history, asked.engine)
     for judged in _judged(by, budget):
         yield CheckResult(name, history, by, judged, budget, record, reading)
 

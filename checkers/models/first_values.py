@@ -1,16 +1,64 @@
-"""Models in which each key has a first value of its own, as in `register:{"x": 5, "y": 6}`."""
+"""Gives first values to models: one for all keys, or one for each, as in `register:{"x": 5, "y": 6}`."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Final
 
+from ...errors import UsageError
 from ...histories.history import History
+from ...histories.initial import as_json, first_of, of_keys
 from ...histories.operation import Operation, Value
+from .catalogue import by_name
 from .model import Adapted, Model, State, Step, unnamed
-from .values import same
+from .multi_register import steps
+from .values import canonical, same
+
+_NAMED: Final = ("register", "cas-register", "rmw-register", "kv", "counter", "versioned", "bank")
+"""Models that take first values after their name."""
+_COLLECTIONS: Final = {
+    "set": "add",
+    "queue": "enqueue",
+    "unordered-queue": "enqueue",
+    "stack": "push",
+    "priority-queue": "push",
+}
+"""Models whose first value is a list, each with the operation that puts an element in."""
 
 _UNTOUCHED: Final = frozenset({"first value"})
 """The state of a key that holds its first value. A model has one initial state, so `step` looks up the value."""
+
+
+def model_with(model: Model, history: History) -> Model:
+    """The model in which objects hold `history.initial` at first. Raises UsageError if they cannot."""
+    kind, _, said = model.name.partition(":")
+    initial, text = history.initial, as_json(history.initial)
+    each = of_keys(initial)
+    if kind in _NAMED and said in ("", "overdraft", text):
+        return by_name(f"{kind}:{text}{',overdraft' if said == 'overdraft' else ''}")
+    if kind in _NAMED:
+        raise UsageError(f"the model {model.name} has other first values: give them only once")
+    if kind == "multi-register":
+        keys = {canonical(key): key for operation in history for _, key, _ in steps(operation)}.values()
+        held = ((key, value) for key in sorted(keys, key=repr) if (value := first_of(initial, key)) is not None)
+        return replace(model, name=f"{kind} holding {text}", initial=tuple(held))
+    if kind == "transactions" and each is None:
+        from .transactions import transactions
+
+        return transactions(initial)
+    if kind not in _COLLECTIONS:
+        raise UsageError(f"the model {model.name} takes no such first values")
+    # The hints of a collection take for granted that some operation has put each element in.
+    plain = replace(model, name=f"{model.name} holding {text}", observes=lambda *_: True, narrowed=None)
+    if each is None:
+        return replace(plain, initial=_filled(model, initial))
+    return _with_states(plain, {key: _filled(model, value) for key, value in each.items()})
+
+
+def elements(name: str, value: Value) -> tuple[Value, ...]:
+    """The elements of the first value of a collection. Raises UsageError if it is no list."""
+    if value is not None and (not isinstance(value, tuple) or None in value):
+        raise UsageError(f"the first value of a {name} is the list of its elements, as in [1,2]")
+    return value or ()
 
 
 def by_key(make: Callable[..., Model], first: Mapping[str, Value]) -> Model:
@@ -20,6 +68,14 @@ def by_key(make: Callable[..., Model], first: Mapping[str, Value]) -> Model:
         return replace(plain, adapt=lambda model, history: _store(model, history, first))
     model = _with_states(plain, {key: make(value).initial for key, value in first.items()})
     return replace(model, adapt=lambda model, history: Adapted(model, plain.adapt(plain, history).history))
+
+
+def _filled(model: Model, value: Value) -> State:
+    """The state of a collection into which these elements were put, one after the other."""
+    kind, state = model.name.partition(":")[0], model.initial
+    for element in elements(kind, value):
+        (state,) = model.after(state, Operation(process=0, f=_COLLECTIONS[kind], input=element, call=0))
+    return state
 
 
 def _store(model: Model, history: History, first: Mapping[str, Value]) -> Adapted:
@@ -35,8 +91,8 @@ def _store(model: Model, history: History, first: Mapping[str, Value]) -> Adapte
 def _with_states(model: Model, states: Mapping[str, State]) -> Model:
     def step(state: State, operation: Operation) -> tuple[Step, ...]:
         first = states.get(str(operation.key), model.initial)
-        steps = model.step(first if state == _UNTOUCHED else state, operation)
-        return tuple((output, _UNTOUCHED if same(after, first) else after) for output, after in steps)
+        allowed = model.step(first if state == _UNTOUCHED else state, operation)
+        return tuple((output, _UNTOUCHED if same(after, first) else after) for output, after in allowed)
 
     return replace(
         model,

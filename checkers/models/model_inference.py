@@ -8,13 +8,12 @@ from collections.abc import Iterator, Sequence, Set
 from itertools import islice
 from typing import Any, Final
 
-import msgspec
-
 from ...errors import UsageError
 from ...histories.column_functions import distinct
 from ...histories.formats.vocabulary import COUNTING, WRITING
 from ...histories.history import History
-from ...histories.operation import BY_KEY, Value
+from ...histories.initial import as_json
+from ...histories.operation import Value
 from ...histories.reading import Reading
 from ...support.loading import resolve
 from .catalogue import ADVICE, MODELS, NoModelError, by_name
@@ -78,13 +77,13 @@ def recorded(history: History, reading: "Reading | None" = None) -> Model:
         is_counter = model.name == "rmw-register" and functions(history) <= COUNTING | READS | {"add"}
         starts_at_zero = is_counter and not any(None in answers(history, f) for f in READS)
         return by_name("rmw-register:0") if starts_at_zero else model
-    is_by_key = isinstance(first, tuple) and first[0] == BY_KEY
-    held = msgspec.json.encode({str(key): value for key, value in first[1]} if is_by_key else first).decode()
+    from .first_values import model_with  # few histories have any
+
     try:
-        return by_name(f"{model.name}:{held}")
+        return model_with(model, history)
     except UsageError:
         raise NoModelError(
-            f"the recorder says that objects held {held} at first, and a {model.name} cannot: {ADVICE}"
+            f"objects are said to hold {as_json(first)} at first, and a {model.name} cannot: {ADVICE}"
         ) from None
 
 

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from ...errors import OperationError
 from ...histories.columns import NEVER, OUTCOMES, Columns
 from ...histories.history import History
+from ...histories.initial import of_keys
 from ...histories.operation import Operation, Value
 from ...histories.transactions.columns import APPEND, FAIL, LIST, OK, READS, Step, Transactions
 from ...histories.transactions.step_lists import STEPS, are_steps
@@ -155,6 +156,10 @@ class _Reader:
 
     def __init__(self, columns: Columns, rows: Sequence[int], initial: Value) -> None:
         self.columns, self.initial = columns, None if initial == () else initial
+        self.initial_of = of_keys(initial)
+        requests: Any = () if initial is None else filter(are_steps, (columns.values[columns.input[r]] for r in rows))
+        self.lists = {canonical(step[1]) for steps in requests for step in steps if STEPS[step[0]] == APPEND}
+        """Keys that are appended to. They are only needed with first values."""
         self.omitted = ""
         self.steps = [*map(self._recorded, rows)]
         self.registers: set[Hashable] = set()
@@ -212,9 +217,20 @@ class _Reader:
     def _normal(self, steps: Any) -> list[Step]:
         found: list[Any] = [(STEPS[f], key, *(rest or [None])) for f, key, *rest in steps]
         if self.initial is not None:
-            renamed = {canonical(self.initial): None, None: NULL}
-            found = [(f, key, v if f == APPEND else renamed.get(canonical(v), v), *rest) for f, key, v, *rest in found]
+            found = [(f, key, v if f == APPEND else self._since_initial(key, v), *rest) for f, key, v, *rest in found]
         return found
+
+    def _since_initial(self, key: Value, value: Value) -> Value:
+        """The value as if the key had been empty at first. A list loses its first elements."""
+        first = self.initial if self.initial_of is None else self.initial_of.get(str(key))
+        if first in (None, ()):
+            return value
+        if canonical(value) == canonical(first):
+            return None
+        if not isinstance(first, tuple) or canonical(key) not in self.lists:
+            return NULL if value in (None, ()) else value
+        elements = value if isinstance(value, tuple) else ()
+        return elements[len(first) :] if canonical(elements[: len(first)]) == canonical(first) else (NULL, *elements)
 
     def canonical_steps(self, t: int) -> Iterator[Sequence[object]]:
         """The steps that identify their writers, with keys and values in canonical form."""

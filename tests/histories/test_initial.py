@@ -52,6 +52,6 @@ def test_a_first_value_for_each_key(write: str, tmp_path: Path) -> None:
 
 def test_a_first_value_that_the_model_cannot_hold(tmp_path: Path) -> None:
     file = tmp_path / "history"
-    file.write_text('{"initial": [7]}\n' + WRITE.replace("write", "enqueue") + "\n" + READ.replace("read", "dequeue"))
+    file.write_text('{"initial": 7}\n' + WRITE.replace("write", "enqueue") + "\n" + READ.replace("read", "dequeue"))
     assert splitbrain.check(file).validity == "unknown"
     assert "a queue cannot" in splitbrain.check(file).reason

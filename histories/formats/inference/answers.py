@@ -10,6 +10,7 @@ from ....errors import HistoryError
 from ...history import History
 from ...reading import ALL, ECHO, Doubt, word
 from ..application.answers import Answers
+from ..jepsen.value_conventions import are_kafka_steps
 from ..vocabulary import CHANGING, COMPARING, COUNTING, FAILURE, READING, REFUSABLE, WRITING, is_blank, known_meaning
 from .draft import Draft
 from .signs import is_negative, is_taken, types
@@ -26,6 +27,9 @@ _CREATING: Final = Doubt("a write of a missing key only", "record each as a cas 
 
 def infer_answers(draft: Draft, history: History) -> None:
     """Decide the words in the answers of a history. Raises `HistoryError` if inputs are missing."""
+    if are_kafka_steps(history.columns):
+        draft.names = {f: draft.options.get(("f", f), f) for f in sorted(history.columns.functions)}
+        return
     draft.name(history.columns.functions)
     if draft.options or not Answers(history, draft.reading()).are_all_written():
         search = _Search(draft, history)
@@ -132,6 +136,7 @@ class _Search(Answers):
         other = {each for each in found if not self.is_written(each) and self.decoded(each) != each}
         number = sum(self.values[each] in other for each in self.of(f, self.columns.output)) if other else 0
         is_clear = number > 1 or self.counts or "b'" in str(other)  # a single answer may be a fault of the system
+        is_clear &= not self.draft.format.startswith("jepsen")  # whose checkers take "5" for another value than 5
         if other and self.decide(f, ALL, ["decoded"] if is_clear else ["value", "decoded"]) == "decoded":
             self.said[f] = {*map(self.decoded, self.said[f])}
         elif not other and any(map(self._mentions_written, found)):
@@ -208,7 +213,7 @@ class _Search(Answers):
         is_counter &= bool(self.kinds & COUNTING) or int in types(self.read)
         nothing = "[]" if "add" in self.kinds and self.has_lists else "0" if is_counter else "null"
         if value is None:
-            return ["value"] if nothing == "null" or self.draft.format.startswith("jepsen") else [nothing]
+            return ["value" if nothing == "null" else nothing]
         nothing = "info" if "transfer" in self.kinds else nothing  # a bank always has balances
         if value == () and ALL in self.draft.answers.get(f, ()) and tuple not in types(self.said[f] - {()}):
             return [nothing]  # a query that found no row

@@ -13,6 +13,7 @@ from typing import Any, Final, TypeGuard
 from msgspec.structs import replace
 
 from ....errors import HistoryError
+from ...column_functions import distinct, rows_with
 from ...columns import Columns
 from ...event import Event, Invocation, NemesisEvent
 from ...history import History
@@ -25,6 +26,8 @@ MOST: Final = 1_000_000
 """How many operations may be made of those without a key."""
 
 _SILENT: Final = (("read", None), ("get", None))
+_KAFKA_STEPS: Final = ((("send",), 3), (("poll",), 1), (("poll",), 2))
+"""The name and the length of each."""
 
 
 def understood(said: History, stated: Sequence[int], has_keys: bool, names: Mapping[str, str] = {}) -> History:
@@ -34,6 +37,8 @@ def understood(said: History, stated: Sequence[int], has_keys: bool, names: Mapp
     that keys were in a field of their own: then no value holds a key or a version. `names` has the usual names of
     operations. Raises `HistoryError`.
     """
+    if are_kafka_steps(said.columns):
+        return said
     are_keyed = not has_keys and _have_keys(said.columns)
     columns = _with_keys(said.columns) if are_keyed else said.columns
     columns, has_versions = (columns, False) if has_keys else _with_versions(columns)
@@ -41,6 +46,17 @@ def understood(said: History, stated: Sequence[int], has_keys: bool, names: Mapp
         columns = _with_answers(columns if has_keys else _with_transactions(columns), stated, names)
     history = said.with_columns(columns)
     return _on_every_key(history) if are_keyed and not all(columns.key) else history
+
+
+def are_kafka_steps(columns: Columns) -> bool:
+    """Whether these are operations of Jepsen's Kafka workload, with inputs such as `[[:send log 1] [:poll]]`.
+
+    Their values hold no keys and no words.
+    """
+    named = {number for number in distinct(columns.f) if columns.values[number] in ("send", "poll", "txn")}
+    first = columns.values[columns.input[rows_with(columns.f, named)[0]]] if named else None
+    steps = first if isinstance(first, tuple) else ()
+    return bool(steps) and all(type(s) is tuple and (s[:1], len(s)) in _KAFKA_STEPS for s in steps)
 
 
 def _have_keys(said: Columns) -> bool:
@@ -105,7 +121,7 @@ def _with_transactions(said: Columns) -> Columns:
 def _with_answers(said: Columns, stated: Sequence[int], names: Mapping[str, str]) -> Columns:
     """With outputs that are answers, in place of inputs that were written again; and with transfers as triples."""
     kinds = {f: names.get(f) or operation(f) for f in said.functions}
-    repeating = {f for f, kind in kinds.items() if kind not in READING | {"txn", "exchange", "fetch-add"}}
+    repeating = {f for f, kind in kinds.items() if kind not in READING | {"txn", "exchange", "fetch-add", "echo"}}
     sums = {f for f, kind in kinds.items() if kind in COUNTING | {"add"}}
     unsure = sums | {f for f in repeating if kinds[f] not in WRITING | REFUSABLE}
     for f, given, answer in combinations(said, "f", "input", "output") if unsure else ():

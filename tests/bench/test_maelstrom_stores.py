@@ -1,0 +1,151 @@
+"""`splitbrain check` judges a store of Maelstrom by the rules of its workload, whichever file has the history."""
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+from splitbrain.bench.cli import main
+
+BODY = '{:type "echo_ok", :echo %s, :in_reply_to 1}'
+SET = [(0, "add", 1, 1), (1, "read", "nil", "[]"), (1, "add", 2, 2), (0, "read", "nil", "[1 2]")]
+SUM = [(0, "add", 3, 3), (1, "read", "nil", 0), (1, "add", 4, 4), (0, "read", "nil", 7)]
+SENT = [(0, "send", '[[:send "k" 5]]', '[[:send "k" [0 5]]]'), (1, "assign", '["k" "l"]', '["k" "l"]')]
+WORKLOADS = {
+    "echo": ([], (0, "echo", '"hi"'), BODY % '"hi"', [BODY % '"ho"', '{:type "echo_ok"}', "nil"]),
+    "unique-ids": ([(1, "generate", "nil", '["n1" 1]')], (0, "generate", "nil"), '["n0" 1]', ['["n1" 1]']),
+    "broadcast": (
+        [(by, f.replace("add", "broadcast"), *rest) for by, f, *rest in SET],
+        (1, "read", "nil"),
+        "[2 1]",
+        ["[2]", "[1 2 3]", '["1" "2"]', "nil"],
+    ),
+    "g-set": (SET, (1, "read", "nil"), "[2 1 2]", ["[1]", "[1 2 9]"]),
+    "g-counter": (SUM, (1, "read", "nil"), 7, [4, 8, "nil"]),
+    "pn-counter": ([(2, "add", -5, None), *SUM], (1, "read", "nil"), 2, [4, 1]),
+    "lin-kv": (
+        [(0, "write", "[0 4]", "[0 4]"), (0, "cas", "[0 [4 5]]", "[0 [4 5]]")],
+        (1, "read", "[0 nil]"),
+        "[0 5]",
+        ["[0 4]", '[0 "5"]', '[0 "timeout"]', "[0 [5]]"],
+    ),
+    "kafka": (SENT, (1, "poll", "[[:poll]]"), '[[:poll {"k" [[0 5]]}]]', ['[[:poll {"k" [[0 6]]}]]']),
+    "txn-list-append": (
+        [(0, "txn", "[[:append 1 1]]", "[[:append 1 1]]")],
+        (1, "txn", "[[:r 1 nil]]"),
+        "[[:r 1 [1]]]",
+        ["[[:r 1 nil]]", "[[:r 1 [1 9]]]"],
+    ),
+    "txn-rw-register": (
+        [(0, "txn", "[[:w 1 1]]", "[[:w 1 1]]")],
+        (1, "txn", "[[:r 1 nil]]"),
+        "[[:r 1 1]]",
+        ["[[:r 1 nil]]", "[[:r 1 9]]"],
+    ),
+}
+"""The first operations, the last request, its right answer, and wrong ones. An answer of None is a timeout."""
+FILES = ("history.edn", "history.txt", "jepsen.log")
+
+
+@pytest.fixture(autouse=True)
+def somewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+
+
+def store(workload: str, answer: object, options: str = ":consistency-models [:strict-serializable]") -> Path:
+    first, last, *_ = WORKLOADS[workload]
+    events = []
+    for by, f, asked, answered in (*first, (*last, answer)):
+        events += [(by, "invoke", f, asked), (by, "info", f, asked) if answered is None else (by, "ok", f, answered)]
+    folder = Path("store", workload, "20300101T000000.000Z")
+    folder.mkdir(parents=True, exist_ok=True)
+    maps = (f"{{:type :{kind}, :process {by}, :f :{f}, :value {value}}}\n" for by, kind, f, value in events)
+    lines = [f"{by}\t:{kind}\t:{f}\t{value}\n" for by, kind, f, value in events]
+    head = f"jepsen.core: Running test:\n{{:args []\n :log-net-send false\n :workload :{workload}\n {options}}}\n\n"
+    (folder / "history.edn").write_text("".join(maps))
+    (folder / "history.txt").write_text("".join(lines))
+    logged = "".join(f"INFO jepsen.util: {line}" for line in lines)
+    (folder / "jepsen.log").write_text(f"{head}{logged}INFO jepsen.core: Run complete, writing\n")
+    return folder
+
+
+def check(*arguments: object) -> int:
+    return main.run(["check", *map(str, arguments)])
+
+
+@pytest.mark.parametrize("workload", WORKLOADS)
+def test_each_file_of_a_store_has_the_verdict_of_its_workload(workload: str) -> None:
+    *_, right, wrong = WORKLOADS[workload]
+    for answer, code in ((right, 0), *((each, 1) for each in wrong)):
+        folder = store(workload, answer)
+        assert [check(folder), *(check(folder / name) for name in FILES)] == [code] * 4, answer
+
+
+@pytest.mark.parametrize("workload", WORKLOADS)
+def test_the_workload_can_be_named_for_a_file_outside_a_store(workload: str) -> None:
+    *_, right, wrong = WORKLOADS[workload]
+    for answer, code in ((right, 0), (wrong[0], 1)):
+        shutil.copy(store(workload, answer) / "history.txt", "copy.txt")
+        assert check("copy.txt", "--workload", workload) == code
+
+
+def test_a_store_without_its_log_is_known_by_its_path_or_its_results() -> None:
+    folder = store("g-counter", 7)
+    (folder / "jepsen.log").unlink()
+    Path("store/latest").symlink_to(folder.relative_to("store"))
+    assert check("store/latest") == 0
+    copy = Path(shutil.copytree(folder, "copy"))
+    assert check(copy) == 1
+    (copy / "results.edn").write_text("{:net {:valid? true},\n :workload {:valid? true, :final-reads (7 7)}}")
+    assert check(copy) == 0
+
+
+def test_a_store_in_an_archive_keeps_its_workload() -> None:
+    store("g-counter", 7)
+    assert check(shutil.make_archive("packed", "zip", ".", "store")) == 0
+
+
+def test_transactions_are_judged_at_the_levels_that_the_store_names(capsys: pytest.CaptureFixture[str]) -> None:
+    def stale(models: str) -> Path:
+        return store("txn-rw-register", "[[:r 1 nil]]", f":consistency-models {models}")
+
+    assert check(stale("(:read-committed)")) == 0
+    assert check(stale("(:read-committed)"), "--level", "strict-serializable") == 1
+    assert check(stale("[:serializable\n  :strong-snapshot-isolation]")) == 1
+    assert check(stale("[:cursor-stability]")) == 2
+    assert "cursor-stability, which is not judged: choose a level with --level" in capsys.readouterr().out
+
+
+def test_the_level_is_also_found_in_the_binary_file_of_the_test() -> None:
+    def keyword(name: bytes) -> bytes:
+        return b"\xca\xf7\xcd\xe3%c%s" % (len(name), name)
+
+    folder = store("txn-rw-register", "[[:r 1 nil]]")
+    (folder / "jepsen.log").unlink()
+    assert check(folder) == 1
+    models = keyword(b"consistency-models") + b"\xe5" + keyword(b"read-committed") + keyword(b"topology")
+    (folder / "test.jepsen").write_bytes(
+        keyword(b"log-net-send") + b"\xf6" + keyword(b"workload") + keyword(b"txn-rw-register") + models
+    )
+    assert check(folder) == 0
+
+
+def test_the_availability_that_the_store_names_is_required(capsys: pytest.CaptureFixture[str]) -> None:
+    assert check(store("pn-counter", 7, ":availability 0.8")) == 0
+    assert check(store("pn-counter", 7, ":availability :total")) == 1
+    assert "5 of 6 operations were ok, but the test asks for 100.00%" in capsys.readouterr().out
+
+
+def test_a_test_that_was_killed_has_no_final_reads() -> None:
+    log = store("g-counter", 4) / "jepsen.log"
+    log.write_text(log.read_text().partition("INFO jepsen.core: Run complete")[0])
+    assert check(log) == 2
+
+
+def test_marks_say_which_reads_are_final(capsys: pytest.CaptureFixture[str]) -> None:
+    """Process 0 has a stale read as its last one, which is not marked."""
+    lines = (store("g-counter", 7) / "history.edn").read_text().replace(":value 7}", ":value 3}", 1).splitlines()
+    Path("marked.edn").write_text("\n".join([*lines[:-2], *(f"{line[:-1]}, :final? true}}" for line in lines[-2:])]))
+    assert check("marked.edn", "--workload", "g_counter") == 0
+    assert check("marked.edn") == 2
+    assert "--workload pn_counter" in capsys.readouterr().out
