@@ -9,7 +9,7 @@ from typing import Final
 from msgspec import Struct
 
 from ..errors import HistoryError
-from . import files
+from . import archives, files
 from .reading import Reading
 
 HISTORIES: Final = ("history.edn", "history.txt", "jepsen.log")
@@ -77,7 +77,9 @@ def store_of(file: str, reading: Reading | None) -> Store:
 
 
 def _marked_final(file: str) -> int:
-    marked = () if files.is_stream(file) else re.findall(rb"(?m)^.*:final\?[\s,]+true.*", files.read(file))
+    if not os.path.isfile(archives.around(file)):
+        return 0  # a pipe can be read only once
+    marked = re.findall(rb"(?m)^.*:final\?[\s,]+true.*", files.read(file))
     return sum(b":invoke" in line for line in marked)
 
 
