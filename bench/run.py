@@ -7,6 +7,7 @@ from dataclasses import replace as replace_data
 from os import PathLike
 from pathlib import Path
 from time import monotonic
+from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -42,6 +43,9 @@ from .judging.stages import CHECK_INTERRUPTED, Verdicts, judging
 from .keeper import Keeper
 from .worlds.kind import Setting
 from .worlds.loops import own_loop
+
+if TYPE_CHECKING:
+    import networkx as nx
 
 
 @dataclass(frozen=True)
@@ -104,6 +108,19 @@ class RunResult:
         found |= {finding.monitor for finding in self.record.findings}
         found |= {"crash"} if self.record.grade == "crashed" else set()
         return tuple(sorted(found)) or ("liveness",)
+
+    def happens_before(self) -> "nx.DiGraph[int]":
+        """The events of a simulated run as a graph, in which a path leads to each event that one could influence.
+
+        Events are numbered in their order. Each has its `node`, `time`, `kind` and `subject` (such as the message), and
+        `invoke` and `complete` have the place of their `operation` in the history. An edge of the `kind` "node" leads
+        to the next event of the same node, and a "message" from the sender's event to the delivery (Lamport 1978).
+
+        The run is repeated for this. Raises UsageError if it was not simulated, ContractError if the repeat differs.
+        """
+        from .inquiry.happens_before import happens_before  # networkx is slow to load
+
+        return happens_before(self.test, self.record)
 
 
 def run(

@@ -35,9 +35,9 @@ from msgspec import Struct
 from ..histories.history import History
 from ..histories.operation import Operation, Value
 from .checker import Budget, Checker
+from .graphs import shortest_path
 from .models.model import ANY, Model
 from .models.values import on_key
-from .orders.graphs import shortest_path
 from .orders.version_graph import ALL, ALWAYS, INITIAL, REAL_TIME, SWAPPED, Guarantee, VersionGraph, version_graph
 from .orders.versions import Versions, versions
 from .signatures import Signature, Signatures

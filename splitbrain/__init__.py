@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 __version__ = "0.1.0"
 
 if TYPE_CHECKING:
+    from .bench.campaign.frame import campaign_results as campaign_results
     from .bench.definition.generators import Generator as Generator
     from .bench.definition.generators import Mix as Mix
     from .bench.definition.generators import PerKey as PerKey
@@ -39,6 +40,7 @@ if TYPE_CHECKING:
     from .checkers.models import kv as kv
     from .checkers.models import register as register
     from .checkers.stats import stats as stats
+    from .checkers.transactions.dependency_graph import dependency_graph as dependency_graph
     from .checkers.verdict import Evidence as Evidence
     from .checkers.verdict import Validity as Validity
     from .checkers.verdict import Verdict as Verdict
@@ -86,6 +88,7 @@ if TYPE_CHECKING:
     from .systems.system import Tolerance as Tolerance
 
 _MODULES = {
+    "bench.campaign.frame": ("campaign_results",),
     "bench.definition.generators": ("Generator", "Mix", "PerKey", "Repeat", "Request"),
     "bench.suites.seeds": ("seeds",),
     "bench.run": ("RunResult", "run"),
@@ -97,6 +100,7 @@ _MODULES = {
     "checkers.linearizability": ("linearizable",),
     "checkers.models": ("Model", "cas_register", "kv", "register"),
     "checkers.stats": ("stats",),
+    "checkers.transactions.dependency_graph": ("dependency_graph",),
     "checkers.verdict": ("Evidence", "Validity", "Verdict"),
     "errors": ("ContractError", "HistoryError", "RunDirectoryError", "SplitbrainError", "UsageError"),
     "histories.event": ("Completion", "Event", "Invocation", "NemesisEvent"),
@@ -114,7 +118,7 @@ _MODULES = {
 }
 _HOME = {name: module for module, names in _MODULES.items() for name in names}
 
-_LATER = {"Mix", "PerKey", "Repeat", "seeds", "service", "verify"}
+_LATER = {"Mix", "PerKey", "Repeat", "campaign_results", "dependency_graph", "seeds", "service", "verify"}
 """Names that came after the first release. `from splitbrain import *` leaves them out: in a program that was written
 before, they would hide what it calls so itself."""
 

@@ -113,6 +113,7 @@ def test_all_models_are_described() -> None:
         assert re.search(rf"`{name}[:`]", text), name
 
 
+@pytest.mark.slow
 def test_the_page_for_python_runs_as_it_stands(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -121,10 +122,15 @@ def test_the_page_for_python_runs_as_it_stands(
     assert history
     (tmp_path / "history.jsonl").write_text(history[1])
     monkeypatch.chdir(tmp_path)
+    (plan,) = re.findall(r"```toml\n(.*?)```", text, re.DOTALL)
+    Path("contention.toml").write_text(plan)
+    assert run(["campaign", "contention.toml", "--processes", "1"]) == 1
+    capsys.readouterr()
     names: dict[str, object] = {}
     for example in re.findall(r"```python\n(.*?)```", text, re.DOTALL):
         exec(example, names)
-    assert capsys.readouterr().out in text
+        printed = capsys.readouterr().out
+        assert not printed or f"```\n{printed}```" in text, printed
 
 
 def test_the_readme_names_every_page_of_the_manual() -> None:

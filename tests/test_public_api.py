@@ -62,8 +62,10 @@ NAMES = [
     "Value",
     "Verdict",
     "Workload",
+    "campaign_results",
     "cas_register",
     "check",
+    "dependency_graph",
     "external",
     "kv",
     "linearizable",
@@ -78,7 +80,7 @@ NAMES = [
 ]
 
 
-LATER = {"Mix", "PerKey", "Repeat", "seeds", "service", "verify"}
+LATER = {"Mix", "PerKey", "Repeat", "campaign_results", "dependency_graph", "seeds", "service", "verify"}
 """What a star import leaves out, since it did not give it at first."""
 
 

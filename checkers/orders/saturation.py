@@ -20,8 +20,8 @@ from typing import Final, Literal
 from msgspec import Struct
 
 from ...histories.operation import Operation
+from ..graphs import components, shortest_path
 from ..models.model import ANY
-from .graphs import components, shortest_path
 from .versions import Versions
 
 Reason = Literal["process", "read", "found-later", "overwritten-later"]

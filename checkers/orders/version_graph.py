@@ -3,7 +3,6 @@
 from collections.abc import Iterable, Mapping, Sequence
 from enum import IntFlag
 from functools import cached_property
-from heapq import heapify, heappop, heappush
 from math import inf
 from operator import itemgetter
 from typing import Final
@@ -11,7 +10,7 @@ from typing import Final
 from msgspec import Struct
 
 from ...histories.operation import Operation
-from .graphs import components
+from ..graphs import components, topological_order
 from .versions import Versions
 
 
@@ -100,22 +99,8 @@ class VersionGraph(Struct, dict=True):
     def sorted(self, mask: int, ranks: Sequence[float]) -> list[int] | None:
         """The versions as these reasons ask, by rank where they leave it open; None if that is not possible."""
         after = [[to for to, why, _ in edges if why & mask] for edges in self.edges]
-        missing = [0] * len(after)
-        for targets in after:
-            for to in targets:
-                missing[to] += 1
         ranks = [*ranks, *[-inf] * (len(after) - self.versions)]
-        ready = [(ranks[node], node) for node, count in enumerate(missing) if not count]
-        heapify(ready)
-        order: list[int] = []
-        while ready:
-            _, node = heappop(ready)
-            if node < self.versions:
-                order.append(node)
-            for to in after[node]:
-                missing[to] -= 1
-                if not missing[to]:
-                    heappush(ready, (ranks[to], to))
+        order = [node for node in topological_order(after, ranks) if node < self.versions]
         return order if len(order) == self.versions else None
 
 

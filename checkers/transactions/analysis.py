@@ -14,10 +14,11 @@ from msgspec.structs import replace
 
 from ...histories.transactions.columns import UNORDERED, Transactions
 from ...histories.transactions.problems import OF_LEVEL, Problem
+from ..graphs import shortest_path
 from .dependencies import Dependencies, Edges
-from .graphs import Graph
 from .kernel import chronological, dependencies, missed, overtaking, schedule, short_cycle
 from .levels import EVERY, LEVELS, STRICT, VISIBILITY, keeps_sessions, keeps_time, stronger, weaker
+from .precedence import Graph
 from .visibility import TooLongError
 
 if TYPE_CHECKING:
@@ -287,7 +288,11 @@ class IsolationAnalysis:
 
     def _way(self, level: str, before: Mapping[int, Sequence[int]], begin: int, end: int) -> tuple[int, ...]:
         """The transactions through which `end` sees `begin`. Only causal consistency has any between the two."""
-        return tuple(self._shortened(level, _shortest(before, begin, end))) if level == "causal" else (begin, end)
+        if level != "causal":
+            return begin, end
+        backwards = shortest_path(end, begin, lambda t: before.get(t, ()))
+        assert backwards is not None
+        return tuple(self._shortened(level, backwards[::-1]))
 
     @cached_property
     def _schedules(self) -> "dict[str, array[int] | None]":
@@ -311,20 +316,6 @@ class IsolationAnalysis:
 
 def _unseen(path: tuple[int, ...]) -> Violation:
     return Violation(cycle=path, missed=(*[False] * (len(path) - 1), True), by_visibility=True)
-
-
-def _shortest(before: Mapping[int, Sequence[int]], begin: int, end: int) -> tuple[int, ...]:
-    """The shortest way between two transactions, given who is directly before whom."""
-    following = {end: end}
-    for node in (queue := [end]):  # which grows
-        for other in before.get(node, ()):
-            if other not in following:
-                following[other] = node
-                queue.append(other)
-    way = [begin]
-    while way[-1] != end:
-        way.append(following[way[-1]])
-    return tuple(way)
 
 
 _WITH_TIME: Final = {

@@ -11,7 +11,7 @@ from typing import TypeAlias
 from msgspec import Struct
 
 from .anomalies import RW, WW, Reason, last_written, reason_between
-from .graphs import Graph, successors
+from .precedence import Graph, successors
 from .registers import Registers, WriteOrder
 
 

@@ -10,9 +10,9 @@ from typing import Any
 from ...histories.transactions.columns import Transactions
 from ...support import native
 from . import dependencies as finding
-from . import graphs, visibility
+from . import precedence, visibility
 from .dependencies import Dependencies, Edges
-from .graphs import Graph
+from .precedence import Graph
 from .visibility import TooLongError
 
 try:
@@ -45,27 +45,27 @@ def dependencies(given: Transactions) -> Dependencies:
 def schedule(graph: Graph) -> "array[int] | None":
     """The nodes that come too late for their transaction's return; None if there is a cycle."""
     if not NATIVE:
-        return graphs.schedule(graph)
+        return precedence.schedule(graph)
     late = _transactions.schedule(*_packed(graph))
     return None if late is None else _numbers(late)
 
 
 def short_cycle(graph: Graph) -> "array[int]":
     """A short cycle; empty if there is none."""
-    return _numbers(_transactions.cycle(_packed(graph), graphs.STEPS)) if NATIVE else graphs.cycle(graph)
+    return _numbers(_transactions.cycle(_packed(graph), precedence.STEPS)) if NATIVE else precedence.cycle(graph)
 
 
 def overtaking(graph: Graph, late: "array[int]") -> "array[int]":
     """A short path of nodes in their order, though the last had returned before the first was called."""
     if not NATIVE:
-        return graphs.overtaking(graph, late)
-    return _numbers(_transactions.overtaking(_packed(graph), late, graphs.STEPS))
+        return precedence.overtaking(graph, late)
+    return _numbers(_transactions.overtaking(_packed(graph), late, precedence.STEPS))
 
 
 def chronological(graph: Graph, return_: "array[int]") -> "array[int]":
     """All transactions of a graph without cycles, by their returns as far as the edges allow."""
     if not NATIVE:
-        return graphs.chronological(graph, return_)
+        return precedence.chronological(graph, return_)
     return _numbers(_transactions.chronological(_packed(graph), return_))
 
 

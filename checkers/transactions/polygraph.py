@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from itertools import count, pairwise
 
-from .graphs import Graph, add_time, successors
+from .precedence import Graph, add_time, successors
 from .registers import Registers, WriteOrder
 from .topological_order import TopologicalOrder
 from .visibility import TooLongError

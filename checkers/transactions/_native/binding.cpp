@@ -6,7 +6,7 @@
 #include <new>
 
 #include "dependencies.hpp"
-#include "graphs.hpp"
+#include "precedence.hpp"
 #include "visibility.hpp"
 
 namespace {

@@ -1,4 +1,4 @@
-"""Orders of transactions, and cycles that forbid them: in Python, as the twin of the native code (see kernel.py)."""
+"""The precedence graph of transactions, with its orders and cycles. The twin of the native code (see kernel.py)."""
 
 from array import array
 from collections.abc import Sequence
@@ -7,6 +7,7 @@ from typing import Final
 from msgspec import Struct
 
 from ...histories.columns import NEVER
+from ..graphs import shortest_cycle
 from .dependencies import Edges
 
 STEPS: Final = 2_000_000
@@ -116,82 +117,9 @@ def schedule(graph: Graph) -> "array[int] | None":
     return array("i", [node for node, limit in enumerate(graph.return_, first) if time[node] > limit])
 
 
-def components(after: Sequence[Sequence[int]]) -> "array[int]":
-    """For each node the number of its strongly connected component, -1 where it is alone (Tarjan 1972)."""
-    index, low, found = [0] * len(after), [0] * len(after), array("i", [-1]) * len(after)
-    stack: list[int] = []
-    done = bytearray(len(after))
-    count = component = 0
-    for root in range(len(after)):
-        if index[root]:
-            continue
-        count += 1
-        index[root] = low[root] = count
-        stack.append(root)
-        path = [(root, iter(after[root]))]
-        while path:
-            node, others = path[-1]
-            for other in others:
-                if not index[other]:
-                    count += 1
-                    index[other] = low[other] = count
-                    stack.append(other)
-                    path.append((other, iter(after[other])))
-                    break
-                if not done[other] and index[other] < low[node]:
-                    low[node] = index[other]
-            else:
-                path.pop()
-                if path and low[node] < low[path[-1][0]]:
-                    low[path[-1][0]] = low[node]
-                if low[node] < index[node]:
-                    continue
-                alone = stack[-1] == node
-                while True:
-                    other = stack.pop()
-                    done[other] = 1
-                    if not alone:
-                        found[other] = component
-                    if other == node:
-                        break
-                component += not alone
-    return found
-
-
 def cycle(graph: Graph) -> "array[int]":
     """A short cycle: the shortest, unless finding it takes more than STEPS. Empty if there is none."""
-    after = successors(graph)
-    component = components(after)
-    seen = array("i", [-1]) * len(after)
-    before = [0] * len(after)
-    best = array("i")
-    steps = 0
-    for start in range(len(after)):
-        if component[start] < 0:
-            continue
-        layer, depth, seen[start] = [start], 1, start
-        while layer and (not best or depth < len(best)):
-            reached: list[int] = []
-            for node in layer:
-                for other in after[node]:
-                    steps += 1
-                    if other == start:
-                        best = array("i", [node])
-                        while best[-1] != start:
-                            best.append(before[best[-1]])
-                        best.reverse()
-                        reached.clear()
-                        break
-                    if seen[other] != start and component[other] == component[start]:
-                        seen[other], before[other] = start, node
-                        reached.append(other)
-                else:
-                    continue
-                break
-            layer, depth = reached, depth + 1
-        if best and (len(best) == 2 or steps > STEPS):
-            break
-    return best
+    return array("i", shortest_cycle(successors(graph), STEPS))
 
 
 def overtaking(graph: Graph, late: Sequence[int]) -> "array[int]":

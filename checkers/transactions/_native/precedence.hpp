@@ -1,4 +1,4 @@
-// Orders of transactions, and cycles that forbid them: the native twin of graphs.py, which says why.
+// Orders of transactions, and cycles that forbid them: the native twin of precedence.py, which says why.
 #pragma once
 
 #include <algorithm>

@@ -1,0 +1,62 @@
+"""The happens-before relation of a simulated run, as a graph of networkx. No run loads this module by itself."""
+
+from collections.abc import Iterable
+from math import inf
+
+import networkx as nx
+
+from ...errors import ContractError, UsageError
+from ...histories.event import Invocation
+from ...reports.record import RunRecord
+from ...reports.story.steps import Step
+from ..definition.test import Test
+from ..driving.preparation import prepare
+from ..judging.live_check import Watch
+from ..worlds.choice import kind_of_test
+from .rerun import observed
+
+
+def happens_before(test: Test, record: RunRecord) -> "nx.DiGraph[int]":
+    """Repeat a run with every step recorded, and return the graph that `RunResult.happens_before` describes."""
+    if kind_of_test(test).inspect is None:
+        raise UsageError(f"happens_before() needs a simulated run, and this one ran in the world {test.world}")
+    if record.grade == "interrupted":
+        raise UsageError("happens_before() needs a complete run, and this one was interrupted: run the test again")
+    prepared = prepare(test, None, pcap=False, keep_data=False)
+    watch = Watch(prepared.workload.checkers, bool(prepared.system.monitors)) if test.stop_on_violation else None
+    world, _ = observed(prepared, watch, lambda: None, window=(inf, inf))
+    if world.record().trace.hash != record.event_log:
+        raise ContractError(
+            f"happens_before() repeats the run, and the repeat of {test.system} differed: "
+            "`splitbrain replay` of a kept run shows where"
+        )
+    return _graph(world.steps)
+
+
+def _graph(steps: Iterable[Step]) -> "nx.DiGraph[int]":
+    graph: nx.DiGraph[int] = nx.DiGraph()
+    latest: dict[str, int] = {}
+    for step in steps:
+        if step.kind in ("drop", "hold"):  # these happen in the network, and the node does not see them
+            continue
+        graph.add_node(
+            step.position,
+            node=step.node,
+            time=step.time,
+            kind=step.kind,
+            subject=step.subject,
+            operation=_operation(step),
+        )
+        if step.node in latest:
+            graph.add_edge(latest[step.node], step.position, kind="node")
+        if step.kind == "deliver" and step.caused_by is not None:
+            graph.add_edge(step.caused_by, step.position, kind="message")
+        latest[step.node] = step.position
+    return graph
+
+
+def _operation(step: Step) -> int | None:
+    match step.kind, step.subject:
+        case ("invoke", Invocation(operation=number)) | ("complete", (int() as number, *_)):
+            return number
+    return None

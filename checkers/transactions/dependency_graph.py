@@ -1,0 +1,90 @@
+"""The dependencies of transactions as a graph of networkx, for a user's own questions. No check loads this module."""
+
+from collections import defaultdict
+from collections.abc import Iterator
+from itertools import pairwise
+from typing import TypeAlias
+
+import networkx as nx
+
+from ...histories.argument_errors import as_history, mistaken
+from ...histories.history import History
+from ...histories.transactions.columns import LIST, OK, READ, Transactions
+from .anomalies import RW, WR, WW
+from .dependencies import Dependencies
+from .kernel import dependencies
+from .registers import INITIAL, Registers
+from .steps import transactions_of
+
+_Edge: TypeAlias = tuple[int, int, str, int]
+"""Two transactions, the kind of their dependency, and the number of its key."""
+
+
+def dependency_graph(history: History) -> "nx.MultiDiGraph[int]":
+    """The transactions that took effect, with their `ww`, `wr` and `rw` dependencies (Adya 1999).
+
+    A node is the place of a transaction in the history, and has its `process`, `outcome` and `steps`. Two nodes have at
+    most one edge of each `kind`, which is also the edge's key in networkx. Its `keys` are those of the database that
+    cause the dependency.
+
+    A cycle proves that the history is not serializable. The graph has only the orders of writes that the history shows,
+    so a graph without a cycle proves nothing. Raises HistoryError if the operations are not transactions.
+    """
+    if not isinstance(history, History):
+        raise mistaken("dependency_graph() takes a History", history, as_history(history))
+    given = transactions_of(history)
+    found, rows = dependencies(given), given.rows
+    graph: nx.MultiDiGraph[int] = nx.MultiDiGraph()
+    for t, operation in enumerate(history.at(rows)):
+        if found.happened[t]:
+            steps = tuple(given.steps_of(t))
+            graph.add_node(rows[t], process=operation.process, outcome=str(operation.outcome), steps=steps)
+    causes: dict[tuple[int, int, str], set[int]] = defaultdict(set)
+    for a, b, kind, k in (*_of_lists(given, found), *_of_registers(given, found)):
+        if a != b and min(a, b) >= 0 and found.happened[a] and found.happened[b]:
+            causes[a, b, kind].add(k)
+    for (a, b, kind), keys in sorted(causes.items()):
+        graph.add_edge(rows[a], rows[b], kind, kind=kind, keys=tuple(map(given.key_named, sorted(keys))))
+    return graph
+
+
+def _of_lists(given: Transactions, found: Dependencies) -> Iterator[_Edge]:
+    """The `wr` edges of all keys, and the other edges of lists.
+
+    The checker keeps fewer edges with the same cycles, and does not keep their keys.
+    """
+    writers = [given.writers[first:last] for first, last in pairwise(given.versions)]
+    unread: dict[int, set[int]] = defaultdict(set)
+    reads = []
+    for t in range(len(given)):
+        for step in range(given.first[t], given.last[t]):
+            k, at = given.key[step], given.place[step]
+            if given.kind[step] != READ and not at:
+                unread[k].add(t)
+            elif given.kind[step] == READ and at >= 0 and given.outcome[t] == OK:
+                reads.append((t, k, at))
+    for t, k, at in reads:
+        if at:
+            yield writers[k][at - 1], t, WR, k
+        if given.ordered[k] == LIST:
+            yield from ((t, later, RW, k) for later in writers[k][at : at + 1] or unread[k])
+    for k, each in enumerate(writers):
+        if given.ordered[k] == LIST:
+            order = [t for t in each if t >= 0 and found.happened[t]]
+            yield from ((a, b, WW, k) for a, b in pairwise(order))
+            yield from ((last, later, WW, k) for last in order[-1:] for later in unread[k])
+
+
+def _of_registers(given: Transactions, found: Dependencies) -> Iterator[_Edge]:
+    """A write follows the initial value, the value that its transaction read, and lower versions of the database."""
+    registers = Registers(given, found)
+    orders = [*registers.reported]
+    orders += [(k, INITIAL, t) for k, writers in registers.writers.items() for t in writers]
+    orders += [
+        (read.key, read.writer, read.reader)
+        for read in registers.reads
+        if read.reader in registers.writers.get(read.key, ())
+    ]
+    for k, first, second in orders:
+        yield first, second, WW, k
+        yield from ((reader, second, RW, k) for reader in registers.readers.get((k, first), ()))
