@@ -55,10 +55,9 @@ class Slow:
 
     def _go(self) -> None:
         while not self._over.is_set():
-            with _still(self._those) as any_stood:
-                begun = time.monotonic_ns()
+            with _still(self._those) as since:
                 self._over.wait(self._still)
-                self._stood += time.monotonic_ns() - begun if any_stood else 0
+                self._stood += 0 if since is None else time.monotonic_ns() - since
             self._over.wait(self._runs)
 
 
@@ -95,9 +94,13 @@ class FileLimit:
 
 
 @contextmanager
-def _still(those: Those) -> Iterator[bool]:
-    """Have them stand still. Children that were made before their parent stopped are found in a further look."""
+def _still(those: Those) -> Iterator[int | None]:
+    """Have them stand still. Gives the time at which the first one stopped, by the monotonic clock; None if none did.
+
+    Children that were made before their parent stopped are found in a further look, which may take long.
+    """
     handles: dict[Process, int] = {}
+    since = None
     try:
         while True:
             fresh = [process for process in those() if process not in handles]
@@ -105,7 +108,9 @@ def _still(those: Those) -> Iterator[bool]:
                 break
             for process in fresh:
                 handles[process] = _stop(process)
-        yield any(handle >= 0 for handle in handles.values())
+                if since is None and handles[process] >= 0:
+                    since = time.monotonic_ns()
+        yield since
     finally:
         for handle in reversed(handles.values()):
             if handle >= 0:
