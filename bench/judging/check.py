@@ -58,14 +58,12 @@ def _given(history: object) -> str | History:
 def _verdict(checked: CheckResult) -> Verdict:
     """The verdicts of all checkers, and what else is known, as one verdict.
 
-    A vacuous history is valid if each checker had answers to judge, and found them right. A model also allows a
-    history in which no outcome is known: programs that were written for the first release rely on this.
+    A vacuous history is valid if each checker had answers to judge, and found them right.
     """
     validity, reason = _VALIDITY.get(checked.grade, Validity.UNKNOWN), checked.sentence
     reason = renamed(reason, names_in_file(checked.history.labels))
     if checked.grade == "vacuous":
-        unanswered = any(outcome == "info" for _, outcome in checked.history.counts)
-        if all(checked.verdicts) or (unanswered and checked.judges.model is not None):
+        if all(checked.verdicts):
             validity = Validity.VALID
         else:
             reason = f"there was nothing to judge: {reason}"

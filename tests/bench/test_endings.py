@@ -174,7 +174,7 @@ def test_ctrl_c_after_the_verdict_does_not_change_it(
         ("run.warnings_of", 2, "INTERRUPTED  the check was interrupted; the history is complete"),
         ("run.record_of", 1, "INVALID  "),
         ("keeper.Keeper.results", 1, "INVALID  "),
-        ("story.story.observed", 1, "INVALID  "),
+        ("inquiry.inquiry.observed", 1, "INVALID  "),
         ("directories.directory.RunDirectory.merge", 1, "INVALID  "),
         ("cli.run.link_latest", 1, "INVALID  "),
     ],

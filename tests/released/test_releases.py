@@ -12,8 +12,11 @@ from pathlib import Path
 import pytest
 
 RELEASED = Path(os.environ.get("SPLITBRAIN_RELEASED", Path(__file__).resolve().parents[3] / "shared" / "released"))
-CORRECTED = {"06-lock_service-valid 26 9 unknown 26 13": "06-lock_service-valid 26 9 valid 26 13"}
-"""Lines that were wrong: no model knew what an `increment` is."""
+CORRECTED = {
+    "06-lock_service-valid 26 9 unknown 26 13": "06-lock_service-valid 26 9 valid 26 13",
+    "12-raft-local-interrupted 10 5 valid 10 13": "12-raft-local-interrupted 10 5 unknown 10 13",
+}
+"""Lines that were wrong: no model knew what an `increment` is, and a history without one answer was valid."""
 NOW_READ = {'splitbrain check "$U/histories/worker.json"': 0}
 """Files that a release refused, with the exit code that the release gave them once their fields were named."""
 RELEASES = sorted(path.parent for path in RELEASED.glob("*/commands.txt"))
