@@ -21,8 +21,8 @@ _SHEETS: Final = rb"xl/workbook\.(?:xml|bin)|mimetypeapplication/vnd\.oasis\.ope
 _WORKBOOKS: Final = frozenset(("xl/workbook.xml", "xl/workbook.bin", "META-INF/manifest.xml", "Index/Document.iwa"))
 """How a workbook shows in the bytes of a zip archive, and in the names of its files."""
 
-_RATIO, _ANY = 500, 64 << 20
-"""A file may unpack to 500 times its size, or to 64 MiB. Real histories are packed to a tenth or a fiftieth."""
+_RATIO, _ANY = 200, 64 << 20
+"""A file may unpack to 200 times its size, or to 64 MiB. Real histories are packed to a tenth or a fiftieth."""
 
 
 def require_ratio(size: int, packed: int) -> None:

@@ -77,6 +77,7 @@ def test_a_field_that_only_writes_have_is_a_question(notation, name, check):
     "text",
     [
         "client,op,key,value,zork 0,write,x,1,new 1,write,x,2,new",
+        "client,op,key,value,version 0,put,x,1,0 1,put,x,2,0 2,get,x,2,2",
         "client,op,key,value,zork 0,write,x,1,plain 1,write,x,2,create 0,read,x,2,plain",
         "client,op,key,value,zork 0,write,x,1,- 1,delete,x,-,7 0,read,x,-,-",
         "client,op,key,value,old,new 0,write,x,1,-,- 1,write,x,2,9,- 0,cas,x,-,2,3",
@@ -85,6 +86,10 @@ def test_a_field_that_only_writes_have_is_a_question(notation, name, check):
 def test_other_conditions(text, check):
     code, said = check(records(text))
     assert (code, "a condition of writes" in said) == (2, True)
+
+
+def test_a_condition_is_not_taken_for_the_written_value(check):
+    assert check(records("client,op,key,value,args 0,put,x,1,NX 1,put,x,2,NX 2,get,x,2,-"))[0] == 2
 
 
 def test_a_condition_late_in_a_long_file(check):
@@ -171,6 +176,10 @@ def test_documents_as_answers(document, written, read, check):
 def test_some_answers_in_another_field(check):
     rows = records("client,op,value,zork 0,read,-,7 0,write,1,- 1,read,1,-")
     assert "It depends on what `zork` is" in check(rows)[1]
+
+
+def test_a_write_without_an_outcome_among_others_is_a_question(check):
+    assert check(records("client,op,value,status 0,write,1,ok 0,write,2,- 1,read,1,ok"))[0] == 2
 
 
 def test_an_answer_beside_not_found(check):

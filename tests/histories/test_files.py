@@ -85,7 +85,7 @@ def test_a_file_that_unpacks_to_too_much_is_refused(kind: str, tmp_path: Path, m
         (path := tmp_path / "h.gz").write_bytes(gzip.compress(blanks))
     else:
         path = Path(shutil.make_archive(str(tmp_path / "a"), {"tar.gz": "gztar"}.get(kind, kind), tmp_path / "in"), "h")
-    with pytest.raises(HistoryError, match=r"h[.gz]*: unpacks to more than 500 times its size"):
+    with pytest.raises(HistoryError, match=r"h[.gz]*: unpacks to more than 200 times its size"):
         read(path)
 
 

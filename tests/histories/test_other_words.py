@@ -180,7 +180,7 @@ def test_a_return_and_a_duration_beside_a_counter(last: int, tmp_path: Path) -> 
 @pytest.mark.parametrize("last", [2, 1])
 def test_an_insert_beside_reads_of_single_values_is_a_write(last: int, tmp_path: Path) -> None:
     rows = [{"op": f, "value": value} for f, value in (("insert", 1), ("insert", 2), ("read", last))]
-    assert code_of(tmp_path, whole(rows)) == (last != 2)
+    assert code_of(tmp_path, whole(rows)) == (2 if last == 2 else 1)  # the second insert may have had to fail
 
 
 def test_pairs_that_all_have_one_prefix(tmp_path: Path) -> None:

@@ -48,6 +48,12 @@ def test_spellings_that_may_be_one_are_a_question(rows, tmp_path):
     assert check(table(tmp_path, *rows)).reason.startswith("It depends on what")
 
 
+def test_pairs_in_a_log_stay_apart_too(tmp_path):
+    rows = enumerate((("write", "1.1", 1), ("write", "1.10", 2), ("read", "1.1", 1)))
+    lines = (f"op={f} key={key} value={value} start={9 * n + 1} end={9 * n + 5}\n" for n, (f, key, value) in rows)
+    assert check(saved(tmp_path, "".join(lines)))
+
+
 def test_the_fractions_of_pandas_and_several_words_for_nothing_are_no_question(tmp_path):
     rows = (1, "read", "x", "None"), (1, "read", "x", ""), (1, "write", "x", "1"), (1, "read", "x", "1.0")
     assert check(table(tmp_path, *rows))
@@ -101,6 +107,16 @@ def test_what_pyyaml_writes(around, style, tmp_path):
 
 def test_a_document_for_each_operation(tmp_path):
     assert check(saved(tmp_path, yaml.safe_dump_all(STALE))).validity == "invalid"
+
+
+def test_what_python_prints_is_no_yaml(tmp_path):
+    printed = repr([{"client": 0, "op": "read", "value": None, "start": 1, "end": 2}])
+    assert not load(saved(tmp_path, printed)).reading.answers
+
+
+def test_aliases_in_brackets_are_refused_too(tmp_path):
+    with pytest.raises(HistoryError, match="YAML with aliases is not read"):
+        load(saved(tmp_path, yaml.safe_dump(STALE * 2, default_flow_style=True)))
 
 
 def test_yaml_without_libyaml(tmp_path, monkeypatch):

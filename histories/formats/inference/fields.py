@@ -96,6 +96,7 @@ class _Search(Accounting):
         users |= {"swapped": {"cas"}, "fence": {"acquire"}, "found": {*READING}}
         users["version"] = {"put"} if draft.having("versionfound") else set()
         users |= {each: set() for each in (("call", "return", "duration") if draft.invocations else ("index", "time"))}
+        users |= {"id": set()} if draft.having("client") and not draft.invocations else {}
         for meaning, kinds in users.items():
             field, others = self.having(meaning), self.present - kinds
             is_lost = meaning == "expected" and bool(field.inputs(others & WRITING) - field.inputs(READING))

@@ -108,7 +108,7 @@ class _Column:
         if known == "null":
             has_ok = self.meaning == "outcome" and any(name == f and known_meaning(w) == "ok" for name, w in self.seen)
             is_plain = not has_ok or (is_read and is_proven) or has_errors
-            return ["null"] if is_plain else ["null", "info"] if is_read else ["info"]
+            return ["null"] if is_plain else ["null", "info"] if is_read else ["info", "null"]
         if value is False and {*self.draft.having("found" if is_read else "swapped" * (kind == "cas"))} & {*outcomes}:
             return ["ok"]
         is_found = kinds <= READING and (kind in ("dequeue", "pop") or "ok" in map(stem, outcomes))

@@ -35,6 +35,11 @@ def _only_writes_have(sample: Sample, field: Field) -> bool:
     others = field.inputs(sample.present - changes)
     if not own - others or field.name == "logged":
         return False
+    writes = [
+        each for each in zip(sample.having("key").of(changes), field.of(changes), strict=True) if each[1] is not None
+    ]
+    if field.suggests("version", "expected") and len({*writes}) < len(writes):  # each write makes a new version
+        return True
     if sample.present == changes:  # nothing to compare with
         return not _is_known(field) and not changes.isdisjoint(("write", "put", "insert"))
     return not others or (field.is_only_of(changes) and not _is_known(field))

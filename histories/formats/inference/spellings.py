@@ -1,4 +1,4 @@
-"""Keeps cells of a table apart that are spelled differently but typed alike: `1.1` and `1.10`, `NA` and `None`."""
+"""Keeps cells apart that are spelled differently but typed alike: `1.1` and `1.10`, `NA` and `None`."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
@@ -19,7 +19,7 @@ def infer_spellings(draft: Draft, table: Table) -> None:
 
     They are different if changes use both. Else it is a question: one program may print what another one wrote.
     """
-    if not table.source.cells:
+    if not table.source.spellings:
         return
     kinds = [draft.names.get(f) for f in functions_of(draft.reading(), table)]
     changes = [kind in CHANGING for kind in kinds]

@@ -124,7 +124,8 @@ class Values(Sample):
         are_pairs = all(type(each) is tuple and len(each) == 2 for each in values.inputs())
         are_keyed = are_pairs and any(type(key) is str or value is None for key, value in values.inputs(READING))
         if confirms or (inputs and has_inputs and has_parts and not draft.having("output")):
-            draft.choose("", [as_answer])
+            is_read = self.read() & values.inputs(WRITING) and self.read().isdisjoint(inputs.inputs(WRITING))
+            draft.choose(f"what `{name}` is", [as_answer, *[{"value": name, "input": ""}] * bool(is_read and inputs)])
         elif are_sums and self.present <= COUNTING | READING and not self.having("output").answers(COUNTING):
             draft.choose(f"what `{name}` is", [{"value": name}, as_answer])
         elif are_keyed and not inputs and not draft.having("key") and name in self.table.raw:

@@ -2,7 +2,7 @@
 
 import re
 from codecs import utf_8_decode
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar
 
 import msgspec
@@ -29,9 +29,8 @@ class Source:
     def __init__(self, path: str, data: bytes, number: int = 0) -> None:
         self.path, self.data, self.number = path, data, number
         self.warnings: list[str] = []
-        self.header: list[str] = []
-        self.cells: dict[int, list[str]] = {}
-        """Of a table, the names of its columns, and by line the cells of each row as they are spelled."""
+        self.spellings: dict[int, dict[str, str]] = {}
+        """By line and field, the texts that were typed as a fraction, a truth or null, which lost their spelling."""
         self.torn: HistoryError | None = None
         """The error of a last record that was left out. It counts if the record was a whole operation."""
 
@@ -57,6 +56,12 @@ class Source:
         except UnicodeDecodeError as error:
             self.number = self.data.count(b"\n", 0, error.start) + 1
             raise self.blame(f"{_NO_TEXT}: save it as UTF-8") from None
+
+    def note_spellings(self, texts: Iterable[tuple[str, str]], record: Record) -> None:
+        """Keep the texts of the record that is being read which its values do not show."""
+        found = {n: text for n, text in texts if text and not text.isdecimal() and type(record.get(n, "")) is not str}
+        if found:
+            self.spellings[self.number] = found
 
     def refuse(self, why: str, *, is_torn: bool) -> None:
         """Raises `HistoryError` for the record that is being read. A torn one is left out with a warning instead."""

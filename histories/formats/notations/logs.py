@@ -72,8 +72,11 @@ def records(source: Source, text: str, notation: re.Pattern[str]) -> Iterator[Re
             found, end = in_line(text, at, notation)
         except UNDECODABLE as error:
             why = describe(error, text[at:].encode()) if isinstance(error, json.JSONDecodeError) else str(error)
+            why = describe(error, b"") if isinstance(error, RecursionError) else why
             source.refuse(why, is_torn="\n" not in text[at:] and len(notation.findall(text, at)) <= _FEWEST + 1)
             break
+        if len(found) == 1 and notation is LOGGED:
+            source.note_spellings(_PAIR.findall(text, at, end), found[0])
         yield from found
         if not found and (not at or text[at - 1] == "\n") and re.search(r"[\w\0]", text[at:end]):
             others.append(source.number)

@@ -17,7 +17,7 @@ from .lines import CUT_OFF, UNDECODABLE, Record, Source, describe, shorten
 from .tables import rows
 from .times import is_time
 from .variants import without_variants
-from .yaml_lists import documents, is_yaml, may_be_flow
+from .yaml_lists import NotYamlError, documents, is_yaml, may_be_flow
 
 BEGINNING: Final = 50
 SIZE: Final = 1 << 18
@@ -57,7 +57,7 @@ class Records(Source):
             return _of_json(self, text)
         if is_yaml(text):
             return _of_yaml(self, text)
-        with suppress(HistoryError):
+        with suppress(NotYamlError):
             if may_be_flow(text) and (numbered := [(each, self.number) for each in _of_yaml(self, text)]):
                 return (record for record, self.number in numbered)
         notation = logs.notation_of(text)

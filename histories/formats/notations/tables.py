@@ -67,7 +67,7 @@ def rows(source: Source, text: str) -> Iterator[Record]:
         if delimiter == lines[first][0] == " " and len("".join(lines[first + 1 :][:1]).split()) > sum(map(bool, names)):
             names = ["", *filter(None, names)]  # above the numbers of the rows, as pandas prints them
         has_inner, source.number = any("." in name for name in names), first + 1 + reader.line_num
-        source.header = names = _distinct(names, delimiter)
+        names = _distinct(names, delimiter)
         for row in reader:
             if source.number < first + reader.line_num:  # a quotation mark that lacks its partner takes in other rows
                 next(csv.reader(lines[source.number - 1 : first + reader.line_num], reader.dialect, strict=True))
@@ -83,7 +83,7 @@ def rows(source: Source, text: str) -> Iterator[Record]:
                         f"{len(row)} cells, but the header names {len(names)}: quote what has a {delimiter!r}"
                     )
                 record = {name: cell_of(cell, delimiter) for name, cell in zip(names, cells, strict=False) if name}
-                source.cells[source.number] = cells
+                source.note_spellings(zip(names, cells, strict=False), record)
                 yield nested(record) if has_inner else record
             source.number = first + 1 + reader.line_num
     except csv.Error as error:

@@ -3,6 +3,7 @@
 import re
 from typing import Any, Final
 
+from ....errors import HistoryError
 from ...value import MAX_DEPTH
 from .lines import Record, Source
 from .tables import value_of
@@ -14,13 +15,17 @@ _BEGINNING: Final = re.compile(
     rf"(?: *+-\s++(?:&\S++\s++)?(?:\{{{_NAME}|{_NAME}.*+\n(?:{_ASIDE}| ++.*+\n)*? ++{_NAME})"
     rf"|--- *+(?:\{{|\r?\n){_NAME}(?:.*+\n)+?---\s)"
 )
-_FLOW: Final = re.compile(rf"(?:\{{{_NAME}(?:.|\n+ )*?: )?\[\{{{_NAME}")
+_FLOW: Final = re.compile(r"(?:\{\w++: (?:(?:.|\n+ )*?:\s+)??)?\[(?:&\w++ )?\{\w++: ")
 _LOOKED_AT: Final = 1 << 14
 
 _CONSTANTS: Final = {
     **dict.fromkeys(("", "~", "null", "Null", "NULL", ".nan", ".NaN")),
     **dict.fromkeys((".inf", ".Inf"), float("inf")),
 }
+
+
+class NotYamlError(HistoryError):
+    """The text breaks the syntax of YAML."""
 
 
 def is_yaml(text: str) -> bool:
@@ -65,8 +70,8 @@ def documents(source: Source, text: str) -> tuple[list[Any], dict[int, int]]:
                 lines[id(items[-1])] = start.start_mark.line + 1
     except yaml.YAMLError as error:
         mark = getattr(error, "problem_mark", None)
-        source.number = mark.line + 1 if mark else source.number
-        raise source.blame(f"not YAML: {getattr(error, 'problem', None) or error}") from None
+        why = f"not YAML: {getattr(error, 'problem', None) or error}"
+        raise NotYamlError(why, source.path, mark.line + 1 if mark else source.number) from None
     return found, lines
 
 

@@ -71,10 +71,10 @@ class Table:
         return [row if len(row) > 1 else next(iter(row), None) for row in rows]
 
     def spelled(self, field: str) -> list[str]:
-        """The cells of a column as a table of text spells them; empty where there is none."""
-        header, cells = self.source.header, self.source.cells
-        place = header.index(field) if field in header else len(header)
-        return [row[place] if place < len(row := cells.get(line, ())) else "" for line in self.lines]
+        """The values of a field as the file spells them; empty where there is none."""
+        both = zip(self.lines, self.column(field), strict=True)
+        noted = self.source.spellings
+        return [noted.get(line, {}).get(field) or (str(v) if type(v) in (int, str) else "") for line, v in both]
 
     def keep_text(self, fields: Iterable[str], text: str) -> None:
         """Take the cells with this text for that text, and not for the number or the null that it looks like."""
