@@ -87,10 +87,12 @@ async def main(name, port, peers, directory):
 
 async def greeter(name, port, peers, directory):
     async def greet(number):
-        socket.socket(type=socket.SOCK_DGRAM).sendto(b"%d" % number, ("s1", 9))
+        socket.socket(type=socket.SOCK_DGRAM).sendto(b"%d" % number, (peers[-1], 9))
 
     await asyncio.start_server(lambda reader, writer: writer.close(), port=port)
-    for each in asyncio.as_completed([greet(number) for number in range(MANY)]):
+    greetings = [greet(number) for number in range(MANY)]
+    sys.kept += greetings  # so that the next run gets other addresses
+    for each in asyncio.as_completed(greetings):
         await each
     with concurrent.futures.ThreadPoolExecutor(4) as pool:
         futures = [pool.submit(int, number) for number in range(MANY)]
@@ -123,7 +125,7 @@ class Idle:
 
 
 SETS = service("sets", main, Idle, servers=1)
-GREETER = service("greeter", greeter, Idle, servers=1)
+GREETER = service("greeter", greeter, Idle, servers=2)
 CAREFUL = service("careful", careful, Idle, servers=1)
 
 LIBRARY = """
@@ -165,8 +167,11 @@ def test_a_set_has_the_order_in_which_its_objects_were_hashed(kind: str, monkeyp
     assert first[start:] + first[:start] == [*range(MANY)]
 
 
-def test_as_completed_gives_one_run() -> None:
-    assert len({ran("GREETER").event_log for _ in range(4)}) == 1
+def test_as_completed_gives_one_run(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sys, "kept", [], raising=False)
+    records = [ran("GREETER") for _ in range(4)]
+    assert not any(record.crashes for record in records)
+    assert len({record.event_log for record in records}) == 1
 
 
 def test_other_hashes_are_kept(monkeypatch: pytest.MonkeyPatch) -> None:
