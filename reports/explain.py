@@ -4,12 +4,13 @@ Every sentence is checked against the whole history before it is said; where the
 general one is used.
 """
 
+import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from ..checkers.verdict import Evidence, Verdict
+from ..checkers.verdict import Evidence, Validity, Verdict
 from ..histories.history import History
 from ..histories.operation import Operation
 from ..histories.selection import concerning
@@ -21,7 +22,7 @@ from .cycles import cycle_svg
 from .faults import Span, active, in_words, spans
 from .implied_values import READS, WRITERS
 from .times import TimeFormat, format_of
-from .words import answer, name, plain, request, show
+from .words import answer, keyed_request, name, plain, request, show
 
 MOST_ROWS: Final = 40
 """How many operations of one piece of evidence are shown."""
@@ -34,6 +35,9 @@ SMALL: Final = 2_000
 
 FEW: Final = 2
 """Up to how many faults of one family are named one by one."""
+
+_NUMBERED: Final = re.compile(r'"(?:[^"\\]|\\.)*"|\boperations? ([0-9]{1,18}(?:, [0-9]{1,18})*)')
+"""Matches quoted values too, so that nothing in them is taken for the number of an operation."""
 
 
 @dataclass(frozen=True)
@@ -121,6 +125,30 @@ def explanations(verdict: Verdict, history: History, origin: int | None = None) 
         names = client_names(history.operations if len(history) < SMALL else scope, history.labels)
         found.append(_with_clients(words, names))
     return tuple(found)
+
+
+def named_rows(verdict: Verdict, history: History, origin: int | None = None) -> tuple[str, ...]:
+    """A line for each operation that an invalid verdict without evidence names by its number; times as in `explain`."""
+    if verdict.validity is not Validity.INVALID or verdict.evidence:
+        return ()
+    numbers = {int(each) for found in _NUMBERED.findall(verdict.reason) for each in found.split(", ") if each}
+    operations = [each for each in history if each.index in numbers][:MOST_ROWS] if numbers else []
+    times = {time for each in operations for time in (each.invoked, each.completed) if time is not None}
+    clock, names = format_of(history, origin).apart(times), client_names(operations, history.labels)
+    rows = (
+        OperationRow(
+            index=each.index,
+            name=f"operation {each.index}",
+            client=names[each.process],
+            request=keyed_request(each, 40),
+            answer=answer(each, 40),
+            time=clock.between(each.invoked, each.completed),
+            remark=plain(each.error or "", 80),
+            culprit=False,
+        )
+        for each in operations
+    )
+    return Explanation("", "", "", tuple(rows), 0, "").lines()[1:]
 
 
 def around(operations: Sequence[Operation], culprit: int | None, most: int) -> slice:

@@ -44,6 +44,7 @@ def details(checked: CheckResult, first: CheckResult) -> Sequence[Line]:
             found += [f"{explanation.anomaly}: {sentence}", *rest]
     if not found and checked.sentence != first.sentence:
         found = [_as_in_file(checked, checked.sentence.removeprefix(first.sentence).removeprefix("; "))]
+    found += _named_rows(checked)
     if checked.judged.interrupted:
         found.append("interrupted; the verdict holds")
     if checked.instead is not None:
@@ -87,6 +88,16 @@ def _as_data(reading: Reading) -> Mapping[str, object]:
     return msgspec.structs.asdict(reading) | {"options": str(reading), "questions": questions}
 
 
+def _named_rows(checked: CheckResult) -> list[str]:
+    """The operations that invalid verdicts without evidence name."""
+    bare = [each for each in checked.verdicts if each.validity is Validity.INVALID and not each.evidence]
+    if not bare:
+        return []
+    from ...reports.explain import named_rows
+
+    return [row for verdict in bare for row in named_rows(verdict, checked.judges.history, checked.began)]
+
+
 def _beyond(checked: CheckResult) -> Sequence[str]:
     """The weaker guarantees that the history meets, with clients named as in the evidence."""
     lines = beyond(checked.judged.graded)
@@ -122,6 +133,7 @@ def to_json(checked: CheckResult) -> str:
 
     verdicts = checked.verdicts
     first = next((verdict for verdict in verdicts if verdict.validity is not Validity.VALID), verdicts[0])
+    explained = [line for each in verdicts for line in explain(each, checked.history, checked.began)]
     return msgspec.json.encode(
         {
             "history": printable(checked.path),
@@ -133,7 +145,7 @@ def to_json(checked: CheckResult) -> str:
             "operations": len(checked.history),
             "judged": checked.operations_judged,
             "evidence": [each for verdict in verdicts for each in verdict.evidence],
-            "explanation": [line for each in verdicts for line in explain(each, checked.history, checked.began)],
+            "explanation": [*explained, *_named_rows(checked)],
             "valid_instead": checked.instead,
             "beyond": None if checked.judged.graded is None else _as_in_file(checked, as_data(checked.judged.graded)),
             "reading": checked.reading and _as_data(checked.reading),

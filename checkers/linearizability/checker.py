@@ -97,7 +97,8 @@ def _judged(model: Model, history: History, budget: Budget, engine: str | None) 
     evidence = _from_conflicts(model, objects, results, clock) if engine is None else {}
     if all(result.validity is not Validity.INVALID for result in results.values()):
         _search_further(model, present, results, clock, engine)
-    begin = history.span[0] if any(each.validity is Validity.UNKNOWN for each in results.values()) else 0
+    is_timed = history.labels.times == "clock" and any(each.validity is Validity.UNKNOWN for each in results.values())
+    begin = history.span[0] if is_timed else None
 
     def judgements() -> tuple[KeyVerdict, ...]:
         judged = {
@@ -317,10 +318,11 @@ def _return(operation: Operation | None) -> float:
     return inf if operation is None or operation.return_ is None else operation.return_
 
 
-def _reason(operations: Sequence[Operation], result: EngineResult, begin: int) -> str:
+def _reason(operations: Sequence[Operation], result: EngineResult, begin: int | None) -> str:
+    """Why it is not valid. Times are told in seconds since `begin`, and not at all without it."""
     if result.conflict is not None:
         shown = ", ".join(str(operation.index) for operation in result.conflict.operations[:SHOWN])
-        return f"{result.conflict.anomaly} (operations {shown})"
+        return f"{result.conflict.anomaly} (operation{'s' * (len(result.conflict.operations) > 1)} {shown})"
     if result.validity is not Validity.UNKNOWN:
         return result.reason
     if result.order:
@@ -328,7 +330,7 @@ def _reason(operations: Sequence[Operation], result: EngineResult, begin: int) -
     reached = next((each for each in operations if each.index == result.reached), None)
     got = "" if result.engine == "porcupine" else "; it had only begun"
     if reached is not None:
-        at = f" at {(reached.completed - begin) / 1e9:.3f} s" if reached.completed is not None else ""
+        at = "" if begin is None or reached.completed is None else f" at {(reached.completed - begin) / 1e9:.3f} s"
         returned = sum(_return(each) < _return(reached) for each in operations)
         got = f"; it got to the return of operation {reached.index}{at}, {returned} of {len(operations)} operations"
     more = next((each for each in ("configurations", "memory") if each in result.reason), "time")

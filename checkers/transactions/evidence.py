@@ -8,12 +8,13 @@ from msgspec.structs import replace
 from ...histories.history import History
 from ...histories.operation import Operation
 from ...histories.transactions.columns import Transactions
+from ...histories.transactions.step_lists import are_steps
 from ..models.values import canonical
 from ..verdict import Dependency, Evidence
 from .anomalies import RW, Anomaly, flattened
 from .levels import weaker
 from .sentences import Explanation, why
-from .steps import are_steps, operations_at
+from .steps import operations_at
 from .verdict import IsolationVerdict
 
 LONG: Final = 4

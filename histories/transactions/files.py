@@ -105,7 +105,7 @@ class TransactionFile(InColumns):
         return history
 
     @cached_property
-    def labels(self) -> Labels:  # type: ignore[override]
+    def labels(self) -> Labels:
         found = self.transactions.outline
         return Labels("clock" if self.reading is None else "nanoseconds" if found and found.has_times else "positions")
 

@@ -166,3 +166,12 @@ def test_the_rows_of_long_evidence_include_its_culprit():
     (words,) = explanations(splitbrain.Verdict("mine", "invalid", "", evidence=(evidence,)), history)
     assert [row.index for row in words.rows if row.culprit] == [3]
     assert f"{len(history) - MOST_ROWS} later operations of the evidence are not shown." in words.lines()
+
+
+@pytest.mark.parametrize(
+    ("model", "answer", "shown"), [("counter-bounds", 3, "read +3 "), ("set-full", "[3]", r"read +\[3\]")]
+)
+def test_a_checker_without_evidence_shows_the_operations_that_it_names(said, model, answer, shown):
+    terminal, _, data = said(log((0, "add", 3), (0, "add", 4), (1, "read", answer)), "--model", model)
+    for text in terminal, data:
+        assert re.search(f"operation 2 +process 1 +{shown}.*events 5–6", text)

@@ -201,7 +201,7 @@ def from_named_conflict(
         key=lambda each: each.return_ or 0,
         default=None,
     )
-    for part in _around(model, present, conflict, culprit):
+    for part in _around(model, present, conflict, culprit, clock):
         if len(part.forms) <= LARGEST and fails(model, part.forms, clock):
             found = _confirmed(model, operations, present, part, None, clock)
             if found is not None:
@@ -210,7 +210,7 @@ def from_named_conflict(
 
 
 def _around(
-    model: Model, present: Sequence[Operation], conflict: Conflict, culprit: Operation | None
+    model: Model, present: Sequence[Operation], conflict: Conflict, culprit: Operation | None, clock: Deadline
 ) -> Iterator[Part]:
     indexes = {operation.index for operation in conflict.operations}
     if model.narrowed is not None and conflict.elements:
@@ -218,13 +218,13 @@ def _around(
             yield _narrowed(model, present, indexes, elements)
         yield _narrowed(model, present, indexes, conflict.elements)
         return
-    few = _depended_on(model, present, conflict.operations, SMALL)
+    few = _depended_on(model, present, conflict.operations, SMALL, clock)
     if len(few) <= SMALL:
         yield from _up_to(model, few, culprit)
     if culprit is not None:
         yield from windows(model, present, culprit)
     if len(few) > SMALL:
-        yield from _up_to(model, _depended_on(model, present, conflict.operations, LARGEST), culprit)
+        yield from _up_to(model, _depended_on(model, present, conflict.operations, LARGEST, clock), culprit)
 
 
 def _up_to(model: Model, operations: Sequence[Operation], culprit: Operation | None) -> Iterator[Part]:
@@ -243,30 +243,26 @@ def _narrowed(model: Model, present: Sequence[Operation], indexes: Set[int], ele
     return Part(tuple(form for form in forms if form is not None), elements=elements)
 
 
-def _depended_on(model: Model, present: Sequence[Operation], shown: Sequence[Operation], most: int) -> list[Operation]:
-    """The operations shown, the mutators that they observe, those that these observe, and so on; some if too many."""
-    mutators = {operation.index: operation for operation in present if not model.is_read(operation)}
+def _depended_on(
+    model: Model, present: Sequence[Operation], shown: Sequence[Operation], most: int, clock: Deadline
+) -> list[Operation]:
+    """The operations shown, the mutators that they observe, those that these observe, and so on.
+
+    Only some of them if there are too many, or if the time is up.
+    """
     kept = {operation.index: operation for operation in shown}
-    work = list(kept.values())
-    while work and len(kept) <= most:
+    others = [each for each in present if not model.is_read(each) and each.index not in kept]
+    resets: list[Operation] = []
+    work, observed = [*kept.values()], [*kept.values()]
+    while work and others and len(kept) <= most and not clock.spent():
+        resets += [each for each in observed if each.outcome == "ok" and model.is_reset(each)]
         observer = work.pop()
-        hidden_until = max(
-            (
-                each.call
-                for each in kept.values()
-                if each.outcome == "ok" and model.is_reset(each) and each.precedes(observer)
-            ),
-            default=-1,
-        )
-        observed = [
-            each
-            for each in mutators.values()
-            if each.index not in kept
-            and (each.return_ is None or each.return_ >= hidden_until)
-            and model.observes(observer, each)
-        ]
-        kept.update((each.index, each) for each in observed)
-        work += observed
+        hidden_until = max((each.call for each in resets if each.precedes(observer)), default=-1)
+        visible = (each for each in others if each.return_ is None or each.return_ >= hidden_until)
+        if observed := [each for each in visible if model.observes(observer, each)]:
+            kept.update((each.index, each) for each in observed)
+            others = [each for each in others if each.index not in kept]
+            work += observed
     return sorted(kept.values(), key=lambda each: each.index)
 
 

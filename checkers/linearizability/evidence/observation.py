@@ -1,6 +1,6 @@
 """An index of which operations observe which others: `Model.observes`, without asking it for every pair."""
 
-from collections.abc import Collection, Hashable, Iterable, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 
 from ....histories.operation import Operation
 from ...models.model import ANY, Model
@@ -10,12 +10,19 @@ class Observation:
     """Labels: an operation observes exactly those mutators whose label it has seen; `everything` stands for all labels.
 
     For operations of one object, by their positions. `label[position]` is None for a read. With `among`, only what is
-    observed of the mutators there is of interest, which saves asking about the others.
+    observed of the mutators there is of interest, which saves asking about the others. Once `spent()` is true, the
+    remaining operations are taken to observe everything, which is always safe.
     """
 
     everything: Hashable = ("everything",)
 
-    def __init__(self, model: Model, operations: Sequence[Operation], among: Collection[int] | None = None) -> None:
+    def __init__(
+        self,
+        model: Model,
+        operations: Sequence[Operation],
+        among: Collection[int] | None = None,
+        spent: Callable[[], bool] = lambda: False,
+    ) -> None:
         self.operations = operations
         self.label: list[Hashable] = []
         self.seen: list[tuple[Hashable, ...]] = []
@@ -34,7 +41,8 @@ class Observation:
             self.label[place] = place
         asked = mutators if among is None else sorted(among)
         for operation in operations:
-            self.seen.append(tuple(place for place in asked if model.observes(operation, operations[place])))
+            observed = (place for place in asked if model.observes(operation, operations[place]))
+            self.seen.append((self.everything,) if spent() else tuple(observed))
 
     def observed(self, mutators: Iterable[int], observers: Iterable[int]) -> set[int]:
         """Those mutators that one of the observers, or of the mutators so found, observes and may come after."""

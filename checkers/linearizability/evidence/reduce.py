@@ -40,7 +40,7 @@ class Reduction:
         self.operations = operations
         self.kept = set(range(len(operations)))
         self.work = 0
-        self._observation = Observation(model, operations)
+        self._observation = Observation(model, operations, spent=clock.spent)
         self._resets = sorted(  # by return; with call and place
             (operation.return_, operation.call, place)
             for place, operation in enumerate(operations)

@@ -28,6 +28,8 @@ def states_before(model: Model, evidence: Evidence, clock: Deadline) -> tuple[St
     end = culprit.return_
     others = [each for each in evidence.constraints if each.call < end and each.index != culprit.index]
     required = sum(1 << place for place, each in enumerate(others) if each.return_ is not None and each.return_ < end)
+    if required.bit_count() * len(others) > WORK:  # even one order is too long
+        return ()
     before = [sum(1 << place for place, each in enumerate(others) if each.precedes(operation)) for operation in others]
     found: dict[object, State] = {}
     seen: set[object] = set()
