@@ -25,7 +25,7 @@ from .fault import Fault, Moment, Trigger
 from .late_answers import PACE, late_answers
 from .partitions import SHAPES
 from .patterns import DRAW, STOPPING, Stage
-from .selection import PATTERNS, SWARM, limit, parse
+from .selection import PATTERNS, PLANNER, SWARM, limit, parse
 
 SECTION = 10_000 * MILLISECOND
 """About how long a schedule is: a longer run has several, each with parameters, families and patterns of its own."""
@@ -119,6 +119,7 @@ class Run:
     messages: Sequence[str]
     duration: int
     beyond_tolerance: bool
+    version: int
     first: int = 0
 
 
@@ -131,6 +132,7 @@ def plan(
     duration: int,
     random: Random,
     beyond_tolerance: bool = False,
+    version: int = PLANNER,
 ) -> tuple[Fault, ...]:
     """The faults of one run: schedules that follow each other until its end.
 
@@ -138,7 +140,7 @@ def plan(
     families and patterns joined by commas, all of which are used. `groups` is the group of every server, `messages` the
     names of the classes of messages. `duration` is how long the run is expected to be under faults, in nanoseconds: all
     of them are over a little later, so that a run which took much longer, since clients were hardly served, serves them
-    after that. A long run has more.
+    after that. A long run has more. `version` is that of the planner.
 
     Raises UsageError if `faults` names something that does not exist or is beyond the fault model.
     """
@@ -153,7 +155,7 @@ def plan(
     if schedules == 1 and not model.interval:
         expected = int(OVERTIME * expected)
     section = expected // schedules
-    run = Run(model, groups, messages, int(section * (1 - model.rest)), beyond_tolerance)
+    run = Run(model, groups, messages, int(section * (1 - model.rest)), beyond_tolerance, version)
     planned: list[Fault] = []
     start, end = 0, expected if schedules == 1 else int(LONGER * expected)
     while start < end:

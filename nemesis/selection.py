@@ -18,6 +18,9 @@ PATTERNS: Mapping[str, str] = {
 
 SWARM, NONE = "swarm", "none"
 
+PLANNER = 2
+"""The version of the planner. Raise it when a seed draws other faults, and keep what the earlier versions draw."""
+
 
 def allowed(model: FaultModel) -> tuple[str, ...]:
     """The families and patterns that the fault model allows on some group of servers, in their order here."""

@@ -93,7 +93,7 @@ def client_options(command: F) -> F:
 def _option(name: str, option: Option) -> Callable[[F], F]:
     """The field of that name on the command line."""
     flags = option.flags or (f"--{name.replace('_', '-')}",)
-    if option.convert is arguments.count:
+    if option.convert in (arguments.count, arguments.planner):
         return number(*flags, help=option.help)
     if option.convert is arguments.duration:
         return length(*flags, help=option.help)

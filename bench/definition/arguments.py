@@ -15,6 +15,7 @@ from msgspec import Struct
 from ...errors import UsageError
 from ...histories.argument_errors import mistaken
 from ...nemesis.fault import Fault
+from ...nemesis.selection import PLANNER
 from ...reports.words import encodable, printable
 from ...systems.running.names import public
 from ...systems.system import Bug, System
@@ -187,6 +188,14 @@ def count(name: str, given: Any) -> int:
 def seed(name: str, given: Any) -> int:
     """A whole number, at least 0."""
     return _number(name, given, 0)
+
+
+def planner(name: str, given: Any) -> int:
+    """The version of a planner that this Splitbrain has."""
+    version = _number(name, given, 1)
+    if version > PLANNER:
+        raise UsageError(f"{name} is {version}, but the latest version here is {PLANNER}: use a newer Splitbrain")
+    return version
 
 
 def duration(name: str, given: Any) -> int:

@@ -15,7 +15,7 @@ from msgspec.structs import force_setattr
 
 from ...errors import UsageError
 from ...nemesis.fault import Fault
-from ...nemesis.selection import SWARM
+from ...nemesis.selection import PLANNER, SWARM
 from ...support.units import MILLISECOND as MILLISECOND
 from ...support.units import SECOND as SECOND
 from ...systems.maelstrom import own_name
@@ -70,6 +70,7 @@ class Arguments(TypedDict, total=False):
     requests: "Request | Iterable[Request]"
     probe: Probe | None
     trace: Iterable[str]
+    planner: int
 
 
 class Test(msgspec.Struct, frozen=True, kw_only=True):
@@ -93,7 +94,8 @@ class Test(msgspec.Struct, frozen=True, kw_only=True):
     `system` may also be the URL or the file of a cluster that already runs. `probe` is then a command that takes the
     place of the faults.
 
-    `trace` fixes the order of the first events of a simulated run, as `splitbrain explore` found it.
+    `trace` fixes the order of the first events of a simulated run, as `splitbrain explore` found it. `planner` is the
+    version of the code that draws faults from the seed.
 
     Objects may stand for their names (`system=my_system`), lists and mappings for texts (`faults=["kill", "pause"]`,
     `options={"reads": "serializable"}`). Raises UsageError for what cannot be meant, such as a time of 20: times are
@@ -221,6 +223,15 @@ class Test(msgspec.Struct, frozen=True, kw_only=True):
         ),
     ] = "varied"
     trace: Annotated[tuple[str, ...], Option(arguments.trace, usual=())] = ()
+    planner: Annotated[
+        int,
+        Option(
+            arguments.planner,
+            f"Draw the faults that the seed gave with an earlier version of the planner. [default: {PLANNER}]",
+            "VERSION",
+            usual=PLANNER,
+        ),
+    ] = PLANNER
 
     if TYPE_CHECKING:
 

@@ -174,13 +174,21 @@ def read_recorded(directory: Path) -> Recorded:
     """The test of a run directory. Raises RunDirectoryError if there is none, or it cannot be read."""
     path = directory / TEST
     try:
-        return msgspec.json.decode(path.read_bytes(), type=Recorded)
+        return _with_planner(path.read_bytes())
     except FileNotFoundError:
         raise RunDirectoryError(f"{directory}: not a run directory: it has no test.json") from None
     except OSError as error:
         raise RunDirectoryError(f"{path}: cannot be read: {error.strerror}") from None
     except msgspec.DecodeError as error:
         raise RunDirectoryError(f"{path}: not a test as this version writes it: {error}") from None
+
+
+def _with_planner(stored: bytes) -> Recorded:
+    """The content of a `test.json`. A test that names no planner was drawn by the first."""
+    recorded = msgspec.json.decode(stored, type=Recorded)
+    if "planner" in msgspec.json.decode(stored)["test"]:
+        return recorded
+    return msgspec.structs.replace(recorded, test=msgspec.structs.replace(recorded.test, planner=1))
 
 
 def unknown_fields(directory: Path, recorded: Recorded) -> tuple[str, ...]:

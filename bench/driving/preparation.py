@@ -153,6 +153,7 @@ def _plan(test: Test, system: System, workload: Workload, deployment: Deployment
         duration=workload.lasts(test),
         random=stream(test.seed, "nemesis", "plan"),
         beyond_tolerance=test.beyond_tolerance,
+        version=test.planner,
     )
     if not test.upgrade or any(fault.family == "upgrade" for fault in faults):
         return faults

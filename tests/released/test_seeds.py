@@ -7,15 +7,17 @@ import pytest
 
 import splitbrain
 from splitbrain.bench.cli.main import run
+from splitbrain.bench.directories.directory import read_recorded
+from splitbrain.bench.driving.replay_command import command
 
 HERE = Path(__file__).parent
 HASHES = json.loads((HERE / "event_hashes.json").read_text())
-"""For each system, the hash of all events with the seeds 1, 2 and 3."""
+"""For each system, the hash of all events with the seeds 1, 2 and 3 of the first planner."""
 
 
 @pytest.mark.parametrize("system", HASHES)
 def test_a_seed_gives_the_same_events(system):
-    runs = [splitbrain.run(splitbrain.Test(system=system, seed=seed, operations=30)) for seed in (1, 2, 3)]
+    runs = [splitbrain.run(splitbrain.Test(system=system, seed=seed, operations=30, planner=1)) for seed in (1, 2, 3)]
     assert [each.record.event_log for each in runs] == HASHES[system]
 
 
@@ -27,3 +29,17 @@ def test_a_stored_run_opens_and_replays(stored, tmp_path, monkeypatch, capsys):
     assert run(["check", str(stored)]) == code
     assert run(["replay", str(stored)]) == code
     assert "the event logs are equal" in capsys.readouterr().out
+
+
+def test_a_test_that_names_no_planner_was_drawn_by_the_first(tmp_path):
+    old = read_recorded(HERE / "runs" / "ping_pong").test
+    assert old.planner == 1
+    assert command(old).endswith("--planner 1")
+    new = splitbrain.run(splitbrain.Test(system="ping_pong", seed=1, operations=5), tmp_path)
+    assert read_recorded(tmp_path).test.planner == new.test.planner > 1
+    assert "--planner" not in new.record.command
+
+
+def test_a_planner_of_the_future_is_refused():
+    with pytest.raises(splitbrain.UsageError, match="use a newer Splitbrain"):
+        splitbrain.Test(system="ping_pong", seed=1, planner=99)
