@@ -10,9 +10,9 @@ from enum import Enum
 from typing import Any, TypeGuard
 
 from ..errors import HistoryError
+from .general_reader import read
 from .history import History
 from .reading import Spelled, parse, require_effect
-from .store import read
 
 NAME = "the records"
 

@@ -2,20 +2,20 @@
 
 import os
 from collections.abc import Mapping
-from functools import partial
 from importlib import import_module
 from typing import TYPE_CHECKING, Final
 
 from ..errors import HistoryError, RunDirectoryError, UsageError
 from ..support import output_file
-from ..support.garbage_collection import without_collector
 from ..support.loading import resolve
-from . import etcd_report, files
+from . import files
 from .argument_errors import as_history, mistaken
-from .formats.detect import detect, has_operations, records_in, require_format
+from .formats.detect import has_operations, require_format
+from .general_reader import read
 from .history import History
-from .jepsen_store import HISTORIES, store_of
-from .reading import NO_OPTIONS, Options, Spelled, parse, require_effect
+from .jepsen_store import HISTORIES
+from .reading import Options, Spelled, parse, require_effect
+from .transactions import files as transactions
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -54,52 +54,9 @@ def load_with(path: str | os.PathLike[str], format: str | None, options: Options
     data = files.read(path)
     if not data or data.isspace():
         raise HistoryError("the file is empty: there is no history in it", str(path))
-    from .transactions import files as transactions  # whose readers call `read`
-
     name = os.fsdecode(path)
     found = None if format else transactions.read(name, data, options)
     return read(name, data, format, options) if found is None else found
-
-
-def read(name: str, data: bytes, format: str | None, options: Options, more: Options = NO_OPTIONS) -> History:
-    """The history in the bytes of that name, by the general reader. `more` options win against the others."""
-    options = {**options, **more}
-    try:
-        with without_collector():
-            format = format or detect(name, data)
-            if format != "splitbrain":
-                return _foreign(name, data, format, options)
-            if any(flag != "f" for flag, _ in options):
-                raise UsageError("--fields and --answers are for files of other recorders: leave them out for a run")
-            from .formats import jsonl
-
-            return jsonl.read(name, data)
-    except MemoryError:
-        raise HistoryError("there is not enough memory for the history", name) from None
-    except RecursionError:
-        raise HistoryError("nested too deeply", name) from None
-    except HistoryError as error:
-        raise (error if error.path else HistoryError(error.reason, name)) from None
-
-
-def _foreign(name: str, data: bytes, format: str, options: Options) -> History:
-    from .formats.application.apply import apply  # slow to load
-    from .formats.inference.infer import infer
-
-    records = records_in(name, data, format, options)
-    if isinstance(records, History) and not options and store_of(name, None).workload:
-        return records  # Maelstrom records what a node answered, so "4" is not 4 and no text is a word
-    reading = infer(records, options)
-    words = [said.rpartition(":")[2].strip('"') for flag, said in reading.unused if flag == "answers"]
-    if reading.format not in ("records", "jepsen-log", "etcd") and any(os.fsencode(each) in data for each in words):
-        records = records_in(name, data, format, options, constant=False)  # the word may be an outcome or an error
-        reading = infer(records, options)
-    if reading.format == "etcd":
-        reading = etcd_report.with_watches(reading, files.watches(name), options)
-    history = apply(reading, records)
-    if reading.questions or reading.answers:  # else the bytes need not be kept
-        vars(history).update(reread=partial(read, name, data, format, options))
-    return history
 
 
 def _file_of(path: str | os.PathLike[str]) -> str | os.PathLike[str]:
@@ -113,10 +70,10 @@ def _file_of(path: str | os.PathLike[str]) -> str | os.PathLike[str]:
 
 def is_history(path: str | os.PathLike[str]) -> bool:
     """Whether the beginning of the file shows one of the formats. Raises `HistoryError` if it cannot be read."""
-    from .transactions.files import reader_of_sessions
-
     name, data = os.fsdecode(path), files.read(path, BEGINNING)
-    return bool(data.strip()) and (has_operations(name, data) or reader_of_sessions(name, data) is not None)
+    return bool(data.strip()) and (
+        has_operations(name, data) or transactions.reader_of_sessions(name, data) is not None
+    )
 
 
 def save(history: History, path: str | os.PathLike[str], format: str | None = None) -> None:

@@ -59,8 +59,8 @@ def from_pandas(frame: "pd.DataFrame", fields: "Spelled" = "", answers: "Spelled
     if not hasattr(frame, "itertuples"):
         raise UsageError(f"from_pandas() takes a data frame, not a {type(frame).__name__}")
     from .formats.detect import has_operations
+    from .general_reader import read
     from .reading import parse
-    from .store import read
 
     twice = frame.columns[frame.columns.duplicated()]
     if len(twice):

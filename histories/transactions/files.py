@@ -8,7 +8,7 @@ from functools import cached_property
 from typing import Any
 
 from ...errors import HistoryError
-from .. import store
+from .. import general_reader
 from ..columns import OUTCOMES, Columns
 from ..event import NemesisEvent
 from ..formats.detect import first_object, is_edn
@@ -65,7 +65,7 @@ def _read(name: str, data: bytes, options: Options) -> History:
     if given is not None:
         return TransactionFile.of(name, data, given)
     try:
-        return store.read(name, with_steps(data) or data, None, options)
+        return general_reader.read(name, with_steps(data) or data, None, options)
     except HistoryError:
         from .session_files import read_events
 
@@ -121,7 +121,7 @@ class TransactionFile(InColumns):
     @cached_property
     def whole(self) -> History:
         """The same history, read as any other."""
-        return store.read(self.path, self.data, None, {})
+        return general_reader.read(self.path, self.data, None, {})
 
     @cached_property
     def operations(self) -> tuple[Operation, ...]:

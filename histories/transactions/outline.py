@@ -11,8 +11,8 @@ from ..columns import Columns
 from ..event import NemesisEvent
 from ..formats.jepsen.forms import text_of, value_of
 from ..formats.notations import edn
+from ..general_reader import read
 from ..operation import Value
-from ..store import read
 from ..value import to_value
 from .columns import Transactions
 

@@ -1,7 +1,7 @@
 """Reads transactions from the text of a file directly into columns, with native code.
 
 It takes plain files as Splitbrain, Jepsen and elle-cli write them: keys and values are integers or names, and events
-are in order. All other files go to `histories.store`, which reads more forms and reports errors.
+are in order. All other files go to `general_reader`, which reads more forms and reports errors.
 """
 
 import re

@@ -13,7 +13,7 @@ from typing import Any, Final, TypeAlias
 import msgspec
 
 from ...errors import HistoryError
-from .. import store
+from .. import general_reader
 from ..formats.jepsen.forms import value_of
 from ..formats.notations import edn
 from ..history import History
@@ -73,7 +73,7 @@ def read_events(path: str, data: bytes) -> History | None:
     if len({"process" in event for event in events}) > 1:
         return None
     lines = (msgspec.json.encode({"process": 0, "f": "txn", **event}) for event in events)
-    return store.read(path, b"\n".join(lines), "elle", {})
+    return general_reader.read(path, b"\n".join(lines), "elle", {})
 
 
 def history_of(transactions: Iterable[Listed]) -> History:

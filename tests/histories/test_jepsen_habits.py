@@ -13,7 +13,7 @@ from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.models import infer
 from splitbrain.checkers.verdict import Validity
 from splitbrain.errors import HistoryError
-from splitbrain.histories import store
+from splitbrain.histories import general_reader
 from splitbrain.histories.formats.rows import plain
 from splitbrain.histories.formats.rows.known_formats import read_natively
 from splitbrain.histories.history import History
@@ -192,7 +192,7 @@ def test_times_of_threads_that_race(loaded: Loaded) -> None:
 
 def read(text: bytes, format: str) -> str:
     try:
-        history = store.read("h", text, format, {})
+        history = general_reader.read("h", text, format, {})
         return repr((history.operations, history.nemesis, history.warnings))
     except HistoryError as error:
         return str(error)

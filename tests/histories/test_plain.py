@@ -11,7 +11,7 @@ from fuzz import OURS, damaged
 from hypothesis import given
 
 from splitbrain.errors import HistoryError
-from splitbrain.histories import store
+from splitbrain.histories import general_reader
 from splitbrain.histories.columns import Columns
 from splitbrain.histories.formats import jsonl
 from splitbrain.histories.formats.rows import plain
@@ -40,7 +40,7 @@ native = pytest.mark.skipif(not plain.NATIVE, reason="there is no native code he
 def read(text: str | bytes, format: str = "splitbrain") -> str:
     """The history, or what is wrong, and the values with their types."""
     try:
-        history = store.read("h", text.encode() if isinstance(text, str) else text, format, {})
+        history = general_reader.read("h", text.encode() if isinstance(text, str) else text, format, {})
         return repr((history.operations, history.nemesis, history.warnings, history.coarse))
     except HistoryError as error:
         return str(error)

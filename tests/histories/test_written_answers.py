@@ -7,7 +7,7 @@ import pytest
 
 from splitbrain.errors import HistoryError
 from splitbrain.histories.formats.application.answers import Answers
-from splitbrain.histories.store import read
+from splitbrain.histories.general_reader import read
 
 VALUES: tuple[object, ...] = (None, "", "a", "ab", "abcd", "timeout", "nil", "1", 0, 1, -1, True, [], [1])
 NAMES = (("read", "write"), ("get", "put"), ("get", "append"), ("get", "put", "append"))

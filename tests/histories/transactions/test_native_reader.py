@@ -7,7 +7,7 @@ import pytest
 from every_order import history_of, tiny
 
 from splitbrain.checkers.transactions import Transactions, judge, transactions_of
-from splitbrain.histories import store
+from splitbrain.histories import general_reader, store
 from splitbrain.histories.history import History
 from splitbrain.histories.transactions.reader import NATIVE, read
 
@@ -51,7 +51,7 @@ def test_edn_and_registers(lists: bool, tmp_path: Path) -> None:
             found = read(text)
             if found is not None:
                 plain += 1
-                same(found, transactions_of(store.read("", path.read_bytes(), None, {})))
+                same(found, transactions_of(general_reader.read("", path.read_bytes(), None, {})))
     assert plain > 100
 
 
@@ -95,7 +95,7 @@ def test_spaces_commas_and_longer_lists(tmp_path: Path) -> None:
         "{:process 1 :type :ok :f :txn :value [[:r :x [1 2]]] :index 6}\n"
         "{:process 0 :type :ok :f :txn :value [[:append x 1] [:append x 2] [:append x 3]] :index 7}\n"
     )
-    found = transactions_of(store.read("", path.read_bytes(), None, {}))
+    found = transactions_of(general_reader.read("", path.read_bytes(), None, {}))
     plain = read(path.read_bytes())
     assert plain is not None
     same(plain, found)

@@ -11,7 +11,7 @@ from every_order import history_of, tiny
 
 from splitbrain.checkers.transactions import judge, transactions_of
 from splitbrain.errors import HistoryError
-from splitbrain.histories import store
+from splitbrain.histories import general_reader, store
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.history import History
 from splitbrain.histories.store import load
@@ -48,7 +48,7 @@ DBCOP = [
 
 def same(path: Path) -> None:
     """The file says the same as any other history in it, without being read as one."""
-    found, other = load(path), store.read(str(path), path.read_bytes(), None, {})
+    found, other = load(path), general_reader.read(str(path), path.read_bytes(), None, {})
     assert isinstance(found, TransactionFile)
     assert found.at(range(len(found))) == other.operations
     assert found.nemesis == other.nemesis

@@ -1,0 +1,53 @@
+"""Reads a history from bytes: in our own format, or as the records of another recorder."""
+
+import os
+from functools import partial
+
+from ..errors import HistoryError, UsageError
+from ..support.garbage_collection import without_collector
+from . import etcd_report, files
+from .formats.detect import detect, records_in
+from .history import History
+from .jepsen_store import store_of
+from .reading import NO_OPTIONS, Options
+
+
+def read(name: str, data: bytes, format: str | None, options: Options, more: Options = NO_OPTIONS) -> History:
+    """The history in the bytes of that name. `more` options win against the others."""
+    options = {**options, **more}
+    try:
+        with without_collector():
+            format = format or detect(name, data)
+            if format != "splitbrain":
+                return _foreign(name, data, format, options)
+            if any(flag != "f" for flag, _ in options):
+                raise UsageError("--fields and --answers are for files of other recorders: leave them out for a run")
+            from .formats import jsonl
+
+            return jsonl.read(name, data)
+    except MemoryError:
+        raise HistoryError("there is not enough memory for the history", name) from None
+    except RecursionError:
+        raise HistoryError("nested too deeply", name) from None
+    except HistoryError as error:
+        raise (error if error.path else HistoryError(error.reason, name)) from None
+
+
+def _foreign(name: str, data: bytes, format: str, options: Options) -> History:
+    from .formats.application.apply import apply  # slow to load
+    from .formats.inference.infer import infer
+
+    records = records_in(name, data, format, options)
+    if isinstance(records, History) and not options and store_of(name, None).workload:
+        return records  # Maelstrom records what a node answered, so "4" is not 4 and no text is a word
+    reading = infer(records, options)
+    words = [said.rpartition(":")[2].strip('"') for flag, said in reading.unused if flag == "answers"]
+    if reading.format not in ("records", "jepsen-log", "etcd") and any(os.fsencode(each) in data for each in words):
+        records = records_in(name, data, format, options, constant=False)  # the word may be an outcome or an error
+        reading = infer(records, options)
+    if reading.format == "etcd":
+        reading = etcd_report.with_watches(reading, files.watches(name), options)
+    history = apply(reading, records)
+    if reading.questions or reading.answers:  # else the bytes need not be kept
+        vars(history).update(reread=partial(read, name, data, format, options))
+    return history
