@@ -44,6 +44,8 @@ class History:
     labels: Labels = NO_LABELS
     reading: "ClassVar[Reading | None]" = None
     """How the file of another recorder was read."""
+    null_stands_for: ClassVar[int | None] = None
+    """The first value that the format of the file prescribes. Reads of it were loaded as reads of null."""
     reread: "ClassVar[partial[History] | None]" = None
     """Reads that file again with further options."""
 

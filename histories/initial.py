@@ -41,7 +41,14 @@ def first_of(initial: Value, key: Value) -> Value:
 
 
 def with_initial(history: History, initial: Value) -> History:
-    """The history with these first values, in place of those that its recorder gave."""
+    """The history with these first values, in place of those that its recorder gave.
+
+    Raises UsageError if its format prescribes another one.
+    """
+    if history.null_stands_for is not None:
+        if initial not in (None, history.null_stands_for):
+            raise UsageError(f"in this format every key holds {history.null_stands_for} at first: leave out --initial")
+        return history
     changed = history.with_columns(history.columns)
     vars(changed).update(initial=initial, reading=history.reading)
     return changed

@@ -80,7 +80,7 @@ def read_binary(path: str) -> History:
     """The history in a file `.bincode`. Raises HistoryError if the file cannot be read, or is not complete."""
     try:
         with open(path, "rb") as file:
-            return history_of(without_zeros(list(_binary(file.read()))))
+            return without_zeros(list(_binary(file.read())))
     except OSError as error:
         raise HistoryError(f"cannot be read: {error.strerror}", path) from None
     except (struct.error, OverflowError):

@@ -40,14 +40,18 @@ def read_sessions(path: str, data: bytes) -> History:
     listed: list[Listed] = [
         (session, "ok" if t >= 0 else "fail", steps) for (session, t), steps in transactions.items()
     ]
-    return history_of(without_zeros(listed))
+    return without_zeros(listed)
 
 
-def without_zeros(listed: Sequence[Listed]) -> Iterator[Listed]:
-    """The transactions, in which a read of 0 finds the initial value, unless a transaction wrote 0 to that key."""
+def without_zeros(listed: Sequence[Listed]) -> History:
+    """The history in which a read of 0 finds the initial value, unless a transaction wrote 0 to that key."""
     zeros = {key for _, _, steps in listed for f, key, value in steps if f == "w" and not value}
-    for session, outcome, steps in listed:
-        yield session, outcome, tuple((f, key, value if value or key in zeros else None) for f, key, value in steps)
+    history = history_of(
+        (session, outcome, tuple((f, key, value if value or key in zeros else None) for f, key, value in steps))
+        for session, outcome, steps in listed
+    )
+    vars(history).update(null_stands_for=0)
+    return history
 
 
 def read_events(path: str, data: bytes) -> History | None:
