@@ -32,8 +32,8 @@ class Assumption(Struct, frozen=True):
     other: tuple[str, str]
     store: Store
     initial: str | None = None
-    is_question: bool = True
-    """Whether the other choice is so usual that no verdict is given without an answer. Else it only gets a note."""
+    asks_if: tuple[str, ...] = ("valid",)
+    """The grades by the other choice at which the user is asked. An unusual choice has none, and only gets a note."""
 
     def alternatives(self, grade: str) -> tuple[Alternative, ...]:
         """Both answers to the question, given the grade by the other choice."""
@@ -41,7 +41,7 @@ class Assumption(Struct, frozen=True):
 
     def notes(self, grade: str, sentence: str) -> tuple[str, ...]:
         """The result of the other choice, if it is worth telling."""
-        return (f"with {self.other[1]} it is {grade}: {sentence}",) if self.is_question or grade == "valid" else ()
+        return (f"with {self.other[1]} it is {grade}: {sentence}",) if self.asks_if or grade == "valid" else ()
 
 
 def doubted(by: CheckerChoice, verdict: Verdict, store: Store) -> Assumption | None:
@@ -63,7 +63,8 @@ def doubted(by: CheckerChoice, verdict: Verdict, store: Store) -> Assumption | N
     ((identity, value),) = values.items()
     other = show(value), f"--initial {quote(as_json(value))}"
     subject = "what keys hold before their first write"
-    return Assumption(subject, ("nothing", "--initial null"), other, store, as_json(value), identity in _DEFAULTS)
+    asks_if = ("valid", "unknown") if identity in _DEFAULTS else ()
+    return Assumption(subject, ("nothing", "--initial null"), other, store, as_json(value), asks_if)
 
 
 def _unwritten(history: History) -> Iterator[Value]:

@@ -2,6 +2,7 @@
 
 import os
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import cached_property
 from itertools import chain
 from typing import TYPE_CHECKING
@@ -218,13 +219,15 @@ def _unless_assumed(
         from .assumptions import doubted
 
         if doubt := doubted(first.judges, first.verdicts[0], asked.store):
-            other = next(_stages(given, replace(asked, initial=doubt.initial, store=doubt.store), budget, name, run))
-            if doubt.is_question and other.grade != "invalid":
-                undecided = Verdicts((_undecided(f"It depends on {doubt.subject}:"),))
-                by = CheckerChoice(first.history, ())
-                yield replace(first, judges=by, judged=undecided, alternatives=doubt.alternatives(other.grade))
-                return
-            notes = doubt.notes(other.grade, other.sentence)
+            with suppress(HistoryError):  # the operations do not allow the other choice
+                otherwise = replace(asked, initial=doubt.initial, store=doubt.store)
+                other = next(_stages(given, otherwise, budget, name, run))
+                notes = doubt.notes(other.grade, other.sentence)
+                if other.grade in doubt.asks_if:
+                    undecided = Verdicts((_undecided(f"It depends on {doubt.subject}:"),))
+                    by = CheckerChoice(first.history, ())
+                    yield replace(first, judges=by, judged=undecided, alternatives=doubt.alternatives(other.grade))
+                    return
     for each in chain([first], stages):
         yield replace(each, judges=replace(each.judges, notes=(*each.judges.notes, *notes))) if notes else each
 

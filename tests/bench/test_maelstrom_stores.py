@@ -149,3 +149,17 @@ def test_marks_say_which_reads_are_final(capsys: pytest.CaptureFixture[str]) -> 
     assert check("marked.edn", "--workload", "g_counter") == 0
     assert check("marked.edn") == 2
     assert "--workload pn_counter" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("change", ["write", "add", "enqueue"])
+@pytest.mark.parametrize("word", ["nil", "0", "-1", '"1"', ":timeout", ":empty", "[]"])
+def test_a_word_means_the_same_in_both_files_of_jepsen(change: str, word: str) -> None:
+    """A history.edn may have fields that its history.txt lacks."""
+    read = "dequeue" if change == "enqueue" else "read"
+    events = [("invoke", read, "nil"), ("ok", read, word)] * 2 + [("invoke", change, 1), ("ok", change, 1)]
+    events += [("invoke", read, "nil"), ("ok", read, word if word == '"1"' else 1)]
+    Path("h.txt").write_text("".join(f"0\t:{kind}\t:{f}\t{value}\n" for kind, f, value in events))
+    for more in ("", ", :debug {:a 1}"):
+        maps = (f"{{:process 0, :type :{kind}, :f :{f}, :value {value}{more}}}\n" for kind, f, value in events)
+        Path("h.edn").write_text("".join(maps))
+        assert check("h.edn") == check("h.txt")

@@ -136,7 +136,7 @@ class _Search(Answers):
         other = {each for each in found if not self.is_written(each) and self.decoded(each) != each}
         number = sum(self.values[each] in other for each in self.of(f, self.columns.output)) if other else 0
         is_clear = number > 1 or self.counts or "b'" in str(other)  # a single answer may be a fault of the system
-        is_clear &= not self.draft.format.startswith("jepsen")  # whose checkers take "5" for another value than 5
+        is_clear &= not self.draft.is_jepsen  # whose checkers take "5" for another value than 5
         if other and self.decide(f, ALL, ["decoded"] if is_clear else ["value", "decoded"]) == "decoded":
             self.said[f] = {*map(self.decoded, self.said[f])}
         elif not other and any(map(self._mentions_written, found)):
@@ -221,7 +221,8 @@ class _Search(Answers):
         if type(value) is not str and takes and value != 1:
             return ["null", "value"] if type(value) is int else ["null"]
         if type(value) is not str or (value == "" and has_texts):
-            is_odd = value == -1 or (value == 0 and (self.draft.format == "records" or value in self.placeholders))
+            is_unknown_recorder = self.draft.format == "records" and not self.draft.is_jepsen
+            is_odd = value == -1 or (value == 0 and (is_unknown_recorder or value in self.placeholders))
             is_odd |= value is False
             is_odd &= kind in ("read", "get") and not self.counts and bool(self.kinds & CHANGING)
             if not is_odd:

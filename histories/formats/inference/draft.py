@@ -12,6 +12,8 @@ class Draft:
 
     def __init__(self, options: Options, known: Reading) -> None:
         self.options, self.format, self.records = options, known.format, known.records
+        self.is_jepsen = known.format.startswith("jepsen")
+        """Whether Jepsen wrote the file. Its words then mean the same in history.edn and history.txt."""
         self.fields, self.units, self.invocations = dict(known.fields), dict(known.units), known.invocations
         self.outcomes: dict[str, dict[str, str]] = {}
         self.answers: dict[str, dict[str, str]] = {}

@@ -29,5 +29,6 @@ def infer(records: "Table | History", options: Options = NO_OPTIONS) -> Reading:
     draft = Draft(options, Reading(records=len(records.lines)))
     for step in (infer_layout, infer_fields, infer_spellings, infer_outcomes):
         step(draft, records)
+    draft.is_jepsen = records.format == "jepsen" and draft.invocations == ("invoke",)
     infer_answers(draft, operations_of(draft.reading(), records))
     return draft.reading()

@@ -35,8 +35,8 @@ _FIELDS: Final = {
     "etcd": _PAIRED | {"unknown": "unknown"},
     "events": _JEPSEN | {"time": "t"},
 }
-_OF_KAFKA: Final = ("poll-ms", "seek-to-beginning?", "rebalance-log")
-"""Fields of Jepsen's Kafka workload that only steer or describe its client."""
+_OF_CLIENTS: Final = ("final?", "poll-ms", "seek-to-beginning?", "rebalance-log")
+"""Fields that only steer or describe Jepsen's clients. Its history.txt does not have them."""
 _NODE, _FIELD = 2, 8
 """Where a text stands in a file: see `Place` in foreign.hpp."""
 
@@ -66,7 +66,7 @@ def is_complete(history: History, format: str, unused: Iterable[str]) -> bool:
     columns = history.columns
     values, kinds = columns.values, {f: operation(str(columns.values[f])) for f in distinct(columns.f)}
     harmless = HARMLESS | ({"exception", "final"} if format in ("jepsen", "elle") else set())
-    if unknown := [each for each in unused if stem(each) not in harmless and each not in _OF_KAFKA]:
+    if unknown := [each for each in unused if stem(each) not in harmless and each not in _OF_CLIENTS]:
         has_keys = any(columns.key) or not {"txn", "transfer"}.isdisjoint(kinds.values())
         is_named = any(suggested(each) or stem(each) in SPACES | NUMBERED_SPACES for each in unknown)
         if format != "jepsen" or is_named or not (has_keys and any(columns.input) and any(columns.output)):
@@ -90,7 +90,7 @@ def may_qualify(data: bytes, format: str, history: History, unused: Iterable[str
     if WRITING.isdisjoint(kinds.values()) or "txn" in kinds.values():
         return False
     reads = b"|".join(re.escape(f.encode(errors="replace")) for f, kind in kinds.items() if kind in READING)
-    for field in (each for each in unused if each not in _OF_KAFKA):
+    for field in (each for each in unused if each not in _OF_CLIENTS):
         name = re.escape(field.encode(errors="replace"))
         entry = (rb":%s[\s,]++" if format == "jepsen" else rb'"%s"\s*:\s*+') % name + _FILLED
         found = ((each[1], _line_at(data, each.start())) for each in re.finditer(entry, data))
