@@ -163,3 +163,10 @@ def test_a_word_means_the_same_in_both_files_of_jepsen(change: str, word: str) -
         maps = (f"{{:process 0, :type :{kind}, :f :{f}, :value {value}{more}}}\n" for kind, f, value in events)
         Path("h.edn").write_text("".join(maps))
         assert check("h.edn") == check("h.txt")
+
+
+def test_the_exception_of_a_client_does_not_change_how_answers_are_read() -> None:
+    file = store("pn-counter", '"2"') / "history.edn"
+    trace = ':type :info, :exception {:trace [[clojure.lang.AFn invoke "AFn.java" 1]]}'
+    file.write_text(file.read_text().replace(":type :info", trace))
+    assert check(file) == 254

@@ -35,7 +35,7 @@ _FIELDS: Final = {
     "etcd": _PAIRED | {"unknown": "unknown"},
     "events": _JEPSEN | {"time": "t"},
 }
-_OF_CLIENTS: Final = ("final?", "poll-ms", "seek-to-beginning?", "rebalance-log")
+_OF_CLIENTS: Final = ("final?", "exception", "poll-ms", "seek-to-beginning?", "rebalance-log")
 """Fields that only steer or describe Jepsen's clients. Its history.txt does not have them."""
 _NODE, _FIELD = 2, 8
 """Where a text stands in a file: see `Place` in foreign.hpp."""
