@@ -31,6 +31,8 @@ def with_steps(data: bytes) -> bytes | None:
         records = list(json_records(data))
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         return None
+    if not any(_are_steps(value) for record in records for value in record.values()):
+        return None
     lines: list[dict[str, Any]] = []
     for record in records:
         field, *others = [name for name, value in record.items() if _are_steps(value)] or [""]
@@ -49,7 +51,7 @@ def with_steps(data: bytes) -> bytes | None:
         process = next((name for name in PROCESSES if name in rest), "")
         asked = [[f, key, None, *more] if f in READS else [f, key, value, *more] for f, key, value, *more in steps]
         lines.append({"client": rest.pop(process, len(lines)), "f": "txn", **rest, "input": asked, "output": steps})
-    return b"\n".join(map(msgspec.json.encode, lines)) if lines else None
+    return b"\n".join(map(msgspec.json.encode, lines))
 
 
 def json_records(data: bytes) -> Iterator[dict[str, Any]]:
