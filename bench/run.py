@@ -31,6 +31,7 @@ from .definition.workload import Workload
 from .directories.directory import CAPTURE, DATA, Recorded
 from .driving.driver import Played, Record, drive
 from .driving.driver import Progress as Progress
+from .driving.measurement import measure
 from .driving.preparation import Prepared, prepare
 from .driving.replay_command import again
 from .driving.result import record_of, unpromised, warnings_of
@@ -268,10 +269,12 @@ class _Analysis:
         prepared, driven, played = self._prepared, self._driven, self._driven.played
         summary = played.summary
         self._say(Progress("judging", summary.ended_at, summary.operations))
+        with PRESSES.held():
+            measured = measure(prepared, played)
         begun = monotonic()
         for judged, interrupted in _stages(played, prepared.workload, budget):
             with PRESSES.held():
-                record = record_of(prepared.test, played, judged, interrupted, driven.warnings, driven.watch)
+                record = record_of(prepared.test, played, measured, judged, interrupted, driven.warnings, driven.watch)
                 if self._recording is not None:
                     record = msgspec.structs.replace(record, command=self._recording.command)
                 self._keep(record, judged)

@@ -101,6 +101,9 @@ class LeverInjector:
         self.armed: list[Armed] = []
         self.moments: set[Moment] = set()
         """The moments that the triggers in `armed` wait for. The simulator reports no others, except roles."""
+        self.role_changes: list[tuple[int, str, str]] = []
+        """Each change of a role that was noticed: the time, the server, and its new role."""
+        self._noted: dict[str, str] = {}
         self._active: dict[int, Unit] = {}
         """The units in force."""
         self._waiting: set[int] = set()
@@ -193,6 +196,13 @@ class LeverInjector:
     def roles(self) -> dict[str, str]:
         """What the servers that are up believe to be."""
         return {name: server.believes() for name, server in self._up().items()}
+
+    def note_roles(self) -> None:
+        """Bring `role_changes` up to date. The choice of targets does not depend on when this is done."""
+        for name, server in self._seen.items():
+            role = server.believes() if server.up else ""
+            if role != self._noted.get(name):
+                self._note(name, role)
 
     def fire(self, moment: Moment, type_: str, node: Named) -> None:
         """A moment has come at a node: begin or end the faults that waited for it."""
@@ -395,7 +405,13 @@ class LeverInjector:
     def _up(self) -> dict[str, Seen]:
         return {name: server for name, server in self._seen.items() if server.up}
 
+    def _note(self, name: str, role: str) -> None:
+        self._noted[name] = role
+        self.role_changes.append((self._time.now, name, role))
+
     def _see(self, name: str, role: str) -> None:
+        if role != self._noted.get(name):
+            self._note(name, role)
         leads = role in PRIMARY_ROLES
         if leads and not self._leaders.get(name):
             self._leaders.pop(name, None)

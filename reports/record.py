@@ -6,6 +6,7 @@ import msgspec
 
 from ..nemesis.fault import Effect
 from .story.story import Story
+from .tested import Tested
 
 Grade = Literal["valid", "invalid", "crashed", "unknown", "vacuous", "inert", "interrupted"]
 
@@ -52,7 +53,7 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     is the rolling hash, "" where the world has none. `clients` is the number of client threads: process p belongs to
     thread p % clients; 0 where that is not known. `beyond` says what a history that is not linearizable still is.
     `waited` is for how long faults had to wait until clients were served again. `story` says what led to a violation,
-    where that is known.
+    where that is known. `tested` is None in runs that were stored without it.
     """
 
     grade: Grade
@@ -73,6 +74,7 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     crashes: tuple[Crash, ...] = ()
     waited: int = 0
     story: Story | None = None
+    tested: Tested | None = None
 
     @property
     def faults_begun(self) -> int:

@@ -199,6 +199,8 @@ def _faults(record: "RunRecord", history: History) -> Iterator[Line]:
         yield Line(f"  {text}", "dim" if position == 0 else "plain")
     if len(record.effects) > MOST_FAULTS:
         yield Line(f"  … and {counted(len(record.effects) - MOST_FAULTS, 'more fault')} in the report", "dim")
+    if record.tested is not None and record.tested.episodes:
+        yield Line(f"faults with an effect: {record.tested.families}")
     yield from (Line(text) for text in under_faults(record, history))
 
 

@@ -8,6 +8,7 @@ import pandas as pd
 from msgspec.structs import asdict
 
 from ...histories.argument_errors import mistaken
+from ...reports.tested import Tested
 from ..definition import catalogue
 from ..definition.test import Test
 from .row import Row
@@ -15,23 +16,29 @@ from .store import read_about, read_rows
 
 RENAMED: Final = {"operations": "max_operations"}
 """Fields of a test whose names have another meaning in a result."""
+TESTED: Final = {f"tested.{name}": name for name in Tested.__struct_fields__}
 
 
 def campaign_results(directory: str | PathLike[str]) -> pd.DataFrame:
     """A row for each finished test of the campaign in this directory, in the order of the plan.
 
     The columns are the fields of `results.jsonl`, `passed`, and the other fields of `Test`, whose `operations` is
-    `max_operations` here. Each option of a system has a column, such as `options.reads`. The campaign may still run.
+    `max_operations` here. Each option of a system has a column, such as `options.reads`, and so has each count of
+    `tested`, such as `tested.failovers`. The campaign may still run.
     Raises RunDirectoryError if the directory cannot be read.
     """
     if not isinstance(directory, str | PathLike):
         raise mistaken("campaign_results() takes the directory of a campaign, such as 'runs/nightly'", directory)
     tests = [_columns_of(job.test) for job in read_about(Path(directory)).plan.tests]
     rows = sorted(read_rows(Path(directory)), key=lambda row: row.number)
-    names = dict.fromkeys((*Row.__struct_fields__, "passed", *(name for test in tests for name in test)))
-    del names["version"]
-    records = [tests[row.number % len(tests)] | asdict(row) | {"passed": row.passed} for row in rows]
+    names = dict.fromkeys((*Row.__struct_fields__, "passed", *TESTED, *(name for test in tests for name in test)))
+    del names["version"], names["tested"]
+    records = [tests[row.number % len(tests)] | asdict(row) | _outcome(row) for row in rows]
     return pd.DataFrame(records, columns=list(names))
+
+
+def _outcome(row: Row) -> dict[str, object]:
+    return {"passed": row.passed} | {column: getattr(row.tested, name, None) for column, name in TESTED.items()}
 
 
 def _columns_of(test: Test) -> dict[str, object]:

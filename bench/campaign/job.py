@@ -105,4 +105,5 @@ def _row(job: Job, result: RunResult) -> Row:
         command="" if passed else record.command,
         directory="" if result.directory is None else str(result.directory),
         warnings=result.unwritten,
+        tested=record.tested,
     )

@@ -5,6 +5,7 @@ from typing import Final
 import msgspec
 
 from ...reports.record import Grade
+from ...reports.tested import Tested
 from ..exits import BAD_INPUT, OWN_ERROR, of_grade
 
 VERSION: Final = 1
@@ -29,6 +30,7 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     `faults_hit` the faults that had an effect. `started` is in seconds since 1970, `at` in seconds of the campaign when
     the test was over, `seconds` how long it took, `cpu` the seconds of the processor. `command` shows the run again,
     `directory` is where it was kept, "" if it was not. `warnings` says which files could not be written.
+    `tested` is None if the test came to no result, or was stored without it.
     """
 
     version: int = VERSION
@@ -53,6 +55,7 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     command: str = ""
     directory: str = ""
     warnings: tuple[str, ...] = ()
+    tested: Tested | None = None
 
     @property
     def exit_code(self) -> int:

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from typing import Final, NamedTuple
 
+from ...reports.tested import Tested
 from ..exits import INVALID
 from .former_causes import former_cause
 from .row import Row
@@ -62,6 +63,10 @@ class Tally:
         self.codes: Counter[int] = Counter()
         self.count = 0
         self.ended = 0.0
+        self.by_system: dict[str, Tested] = {}
+        """The sum of what the runs of each system have tested."""
+        self.without_failover = 0
+        """In how many runs faults took a leader away, and no other server ever led."""
         self._keep = max(1, keep)
         self._before = before
         self._known = tuple(known)
@@ -71,6 +76,9 @@ class Tally:
         self.count += 1
         self.ended = max(self.ended, row.at)
         self.kinds.setdefault(Kind(row.system, row.workload, row.faults), Counter())[row.grade] += 1
+        if row.tested is not None:
+            self.by_system[row.system] = self.by_system.get(row.system, Tested()) + row.tested
+            self.without_failover += row.tested.failover_missed
         if row.passed:
             return None
         group = self.groups.get((row.system, row.cause))
@@ -96,6 +104,11 @@ class Tally:
     def grades(self) -> Counter[str]:
         """How often each grade was given."""
         return sum(self.kinds.values(), Counter())
+
+    @property
+    def tested(self) -> Tested:
+        """The sum of what all runs have tested."""
+        return sum(self.by_system.values(), Tested())
 
     @property
     def columns(self) -> tuple[str, ...]:

@@ -69,6 +69,7 @@ def run_document(test: Test, directory: Path | None, results: Results, smallest:
         **_files(directory, results),
         "violation": results.violation,
         "warnings": record.warnings,
+        "tested": record.tested,
         "explanation": results.violation and _explanation(explained, smallest or results, smallest is not None),
     }
 
@@ -97,7 +98,8 @@ def tally_document(tally: Tally, place_of: Callable[[Row], Path | None]) -> Docu
         }
         for group in tally.sorted()
     ]
-    return {"tests": tally.count, "verdicts": dict(tally.grades), "causes": causes}
+    tested = {"tested": tally.tested, "tests_without_failover": tally.without_failover}
+    return {"tests": tally.count, "verdicts": dict(tally.grades), "causes": causes, **tested}
 
 
 def path_of(path: Path | None) -> str | None:

@@ -17,6 +17,7 @@ from ..judging.grades import beyond, grade_broken, grade_history
 from ..judging.live_check import Watch
 from ..judging.stages import Verdicts
 from .driver import Played
+from .measurement import Measured
 from .replay_command import again, command, facts
 
 MOST_NAMED = 20
@@ -24,7 +25,13 @@ MOST_NAMED = 20
 
 
 def record_of(
-    test: Test, played: Played, judged: Verdicts, interrupted: str, warnings: Sequence[str], watch: Watch | None
+    test: Test,
+    played: Played,
+    measured: Measured,
+    judged: Verdicts,
+    interrupted: str,
+    warnings: Sequence[str],
+    watch: Watch | None,
 ) -> RunRecord:
     """All that reports say of a run, once its history was judged; `interrupted` says what ended it before its time."""
     summary, effects = played.summary, played.effects
@@ -39,6 +46,8 @@ def record_of(
         summary.crashes,
         summary.healed_at,
     )
+    if grade == "valid" and summary.healed_at is not None:
+        grade, sentence = measured.objection or (grade, _passed(sentence, measured))
     if objection := played.world.objection:
         if grade in ("valid", "vacuous", "inert") and not interrupted:
             grade, sentence = objection
@@ -65,6 +74,7 @@ def record_of(
         crashes=summary.crashes,
         waited=summary.waited,
         started_at=summary.started_at,
+        tested=measured.tested,
     )
 
 
@@ -97,16 +107,13 @@ def grade_run(
     if grade != "valid" or healed_at is None:
         return grade, sentence
     under_faults = served(history, effects, healed_at)
-    succeeded = f"{sum(operation.outcome == 'ok' for operation in history.operations):,} succeeded"
-    if under_faults is None:
-        return grade, f"{sentence}; {succeeded}"
-    amid = sum(under_faults.succeeded)
-    if under_faults.hardly:
+    if under_faults is not None and under_faults.hardly:
+        amid = sum(under_faults.succeeded)
         return "vacuous", (
             f"hardly anything succeeded under faults: {amid:,} of {sum(under_faults.invoked):,} operations, "
             f"in {under_faults.parts} of {PARTS} equal slices of that time"
         )
-    return grade, f"{sentence}; {succeeded}, {amid:,} of them under faults"
+    return grade, sentence
 
 
 def warnings_of(test: Test, system: System, played: Played, watch: Watch | None, watched: bool) -> tuple[str, ...]:
@@ -132,6 +139,12 @@ def unpromised(system: System, deployment: Deployment) -> tuple[str, ...]:
         f"the fault model names the group {named}, but the servers are in {others}, so the faults allowed for that "
         "group are not injected",
     )
+
+
+def _passed(sentence: str, measured: Measured) -> str:
+    """The reason of the checkers, followed by what the run has tested."""
+    tested = measured.tested
+    return "; ".join(filter(None, (sentence, f"{tested.succeeded:,} succeeded", tested.phrase, measured.caveat)))
 
 
 def _excused(crashes: Sequence[Crash]) -> Iterator[str]:

@@ -8,7 +8,7 @@ from msgspec import Struct
 from ...histories.operation import Value
 from ...nemesis.fault import Effect
 from ...reports.record import Finding, Grade
-from ...reports.server_record import ServerRecord
+from ...reports.server_record import RoleSpan, ServerRecord
 from ...reports.story.steps import Step
 from .actions import Action, Report
 
@@ -45,6 +45,8 @@ class WorldRecord(Struct, frozen=True, kw_only=True):
     """The lines that nodes logged, where they do not write them to files themselves."""
     servers: ServerRecord | None = None
     """The server of each operation, and the servers' roles and logs."""
+    roles: tuple[RoleSpan, ...] = ()
+    """The servers' roles, from a world that has no record of `servers`."""
     trace: Trace = Trace()
 
 

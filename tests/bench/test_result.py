@@ -50,7 +50,7 @@ def test_a_run_in_which_nothing_succeeded_under_faults_is_vacuous() -> None:
     assert grade == "vacuous"
     assert sentence.startswith("hardly anything succeeded under faults: 0 of 50 operations")
     grade, sentence = grade_run(history(*outcomes), [VALID], [], LIVE, PLAN, hit, healed_at=150)
-    assert (grade, sentence) == ("valid", "it is valid; 100 succeeded, 50 of them under faults")
+    assert (grade, sentence) == ("valid", "it is valid")
 
 
 @pytest.mark.parametrize(

@@ -11,6 +11,7 @@ from ....nemesis.fault import Unit
 from ....nemesis.injector import ADMIN, LeverInjector
 from ....nemesis.levers import Levers
 from ....reports.record import Finding
+from ....reports.server_record import role_spans
 from ....reports.story.steps import MOST, Step
 from ....support.garbage_collection import rare_collections
 from ....support.units import MILLISECOND
@@ -174,6 +175,8 @@ class Simulation(BaseWorld[LeverInjector]):
         if not simulator.reports:
             with self._guard:
                 simulator.run(_NEVER if until is None else until)
+                if simulator.reports:
+                    self._injector.note_roles()
         if not simulator.reports and until is not None:
             simulator.now = max(simulator.now, until)
         return simulator.reports.take()
@@ -205,7 +208,8 @@ class Simulation(BaseWorld[LeverInjector]):
             hash=digest,
             unseeded=self._remarks.unseeded,
         )
-        return WorldRecord(effects=self.effects, warnings=(*self._remarks.warnings, *lost), logs=self.logs, trace=trace)
+        warnings, roles = (*self._remarks.warnings, *lost), role_spans(self._injector.role_changes, self.now)
+        return WorldRecord(effects=self.effects, warnings=warnings, logs=self.logs, roles=roles, trace=trace)
 
     @property
     def logs(self) -> dict[str, list[str]]:

@@ -1,0 +1,54 @@
+"""Counts the changes of the leader in a run, and finds the faults that took a leader away."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import pairwise
+from typing import Final
+
+from ...nemesis.cluster import PRIMARY_ROLES
+from ...nemesis.family import STOPS
+from ...nemesis.fault import Effect, Unit
+from ...reports.server_record import RoleSpan
+
+CUTS: Final = ("partition", "links.hold")
+
+
+class Leaders:
+    """The leaders of a run, by the roles that servers reported. Each group of several servers has its own leader."""
+
+    def __init__(self, roles: Iterable[RoleSpan], groups: Mapping[str, str]) -> None:
+        self._peers = {name: {peer for peer in groups if groups[peer] == groups[name]} - {name} for name in groups}
+        self._terms: dict[str, list[RoleSpan]] = {}
+        """For each group, the spans in which its successive leaders led."""
+        before: dict[str, str] = {}
+        for span in sorted(roles, key=lambda span: span.start):
+            if span.role in PRIMARY_ROLES and self._peers.get(span.server):
+                terms = self._terms.setdefault(groups[span.server], [])
+                # A leader that comes back from a pause or a kill may not know yet that it was replaced.
+                if not (before.get(span.server) in PRIMARY_ROLES and terms[-1].end > span.start):
+                    terms.append(span)
+            before[span.server] = span.role
+
+    @property
+    def failovers(self) -> int | None:
+        """How often the lead went to another server. None if there was no leader."""
+        changes = (one.server != other.server for terms in self._terms.values() for one, other in pairwise(terms))
+        return sum(changes) if self._terms else None
+
+    def at(self, time: int) -> Sequence[str]:
+        """The latest leader of each group at this time."""
+        begun = ([term.server for term in terms if term.start <= time] for terms in self._terms.values())
+        return [servers[-1] for servers in begun if servers]
+
+    def taken_away(self, unit: Unit, effect: Effect) -> bool:
+        """Whether a fault stopped a leader, or left it without a majority of its group."""
+        if effect.started is None or not effect.count:
+            return False
+        leaders = self.at(effect.started)
+        if effect.family in STOPS:
+            return any(leader in effect.targets for leader in leaders)
+        return effect.family in CUTS and any(self._is_cut_off(leader, set(unit.grudge)) for leader in leaders)
+
+    def _is_cut_off(self, leader: str, cut: set[tuple[str, str]]) -> bool:
+        peers = self._peers[leader]
+        reached = sum((leader, peer) not in cut for peer in peers)
+        return 2 * (reached + 1) <= len(peers) + 1

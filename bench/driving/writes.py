@@ -1,0 +1,51 @@
+"""Tells the writes of a history from its other operations."""
+
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Final
+
+from ...checkers.checker import Checker
+from ...checkers.models.model import Model
+from ...histories.operation import Operation
+from ...histories.transactions.step_lists import are_steps
+
+WRITES: Final = frozenset({
+    "write", "put", "set", "cas", "append", "delete", "remove", "insert", "update", "add", "increment", "decrement",
+    "multi_put", "swap", "transfer", "enqueue", "push", "send", "acquire", "move", "join", "leave",
+})  # fmt: skip
+"""The operations that are taken for writes where no model says which are."""
+READS: Final = ("r", "read")
+"""The steps of a transaction that change nothing."""
+
+
+def acknowledged_writes(operations: Sequence[Operation], checkers: Sequence[Checker]) -> list[Operation] | None:
+    """The operations that succeeded and changed something. None if no operation is known to be a write.
+
+    A refusal, such as a `cas` that is answered with false, changed nothing.
+    """
+    succeeded = [each for each in operations if each.outcome == "ok"]
+    for model in (getattr(checker, "model", None) for checker in checkers):
+        if isinstance(model, Model) and (reads := _reads(model, succeeded)):
+            others = set(model.functions) - {each.f for each in succeeded if each.index in reads}
+            if any(each.f in others or _is_write(each) for each in operations):
+                return [each for each in succeeded if each.index not in reads and _may_write(each, model)]
+    if not any(map(_is_write, operations)):
+        return None
+    return [each for each in succeeded if _is_write(each) and each.output is not False]
+
+
+def _reads(model: Model, succeeded: Sequence[Operation]) -> set[int]:
+    """The operations that the model calls reads. A model without this hint calls none so."""
+    with suppress(Exception):  # The checker reports a model that raises, and an answer that it cannot read.
+        return {each.index for each in succeeded if each.f in model.functions and model.is_read(each)}
+    return set()
+
+
+def _may_write(operation: Operation, model: Model) -> bool:
+    return (operation.f in model.functions or _is_write(operation)) and operation.output is not False
+
+
+def _is_write(operation: Operation) -> bool:
+    if operation.f == "txn" and isinstance(steps := operation.input, tuple) and are_steps(steps):
+        return any(isinstance(step, tuple) and step[0] not in READS for step in steps)
+    return operation.f in WRITES

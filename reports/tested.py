@@ -1,0 +1,69 @@
+"""`Tested` counts what a run has tested: writes during faults, failovers, restarts, and faults with an effect."""
+
+from collections import Counter
+
+import msgspec
+
+from .words import counted
+
+
+class Tested(msgspec.Struct, frozen=True, kw_only=True):
+    """The counts of one run, or their sum over many runs.
+
+    "During faults" means acknowledged while a fault was active that had an effect.
+    """
+
+    __test__ = False
+
+    succeeded: int = 0
+    succeeded_during_faults: int = 0
+    writes: int | None = None
+    """Writes that were acknowledged before the heal. None if the workload has no operation that is known to write."""
+    writes_during_faults: int | None = None
+    failovers: int | None = None
+    """How often another server took the lead. None if the bench has seen no leader that could be replaced."""
+    leader_faults: int = 0
+    """Faults that stopped a leader, or cut it off from most of its group."""
+    restarts: int = 0
+    episodes: dict[str, int] = {}
+    """The number of faults that had an effect, by family."""
+
+    def __add__(self, other: "Tested") -> "Tested":
+        return Tested(
+            succeeded=self.succeeded + other.succeeded,
+            succeeded_during_faults=self.succeeded_during_faults + other.succeeded_during_faults,
+            writes=_sum(self.writes, other.writes),
+            writes_during_faults=_sum(self.writes_during_faults, other.writes_during_faults),
+            failovers=_sum(self.failovers, other.failovers),
+            leader_faults=self.leader_faults + other.leader_faults,
+            restarts=self.restarts + other.restarts,
+            episodes=dict(sorted((Counter(self.episodes) + Counter(other.episodes)).items())),
+        )
+
+    @property
+    def failover_missed(self) -> bool:
+        """Whether faults took a leader away, and yet no other server ever led."""
+        return self.failovers == 0 and self.leader_faults > 0
+
+    @property
+    def phrase(self) -> str:
+        """The counts for a headline, such as `212 writes during faults, 3 failovers, 4 restarts`."""
+        if not self.episodes:
+            during = "no faults"
+        elif self.writes_during_faults is None:
+            during = f"{counted(self.succeeded_during_faults, 'answer')} during faults"
+        else:
+            during = f"{counted(self.writes_during_faults, 'write')} during faults"
+        failovers = (
+            counted(self.failovers, "failover") if self.failovers or (self.failovers == 0 and self.episodes) else ""
+        )
+        return ", ".join(filter(None, (during, failovers, counted(self.restarts, "restart") if self.restarts else "")))
+
+    @property
+    def families(self) -> str:
+        """The episodes, the most frequent family first, such as `3 kill, 1 partition`."""
+        return ", ".join(f"{count:,} {family}" for family, count in Counter(self.episodes).most_common())
+
+
+def _sum(one: int | None, other: int | None) -> int | None:
+    return None if one is None and other is None else (one or 0) + (other or 0)
