@@ -69,6 +69,7 @@ if TYPE_CHECKING:
     from .reports.record import RunRecord as RunRecord
     from .systems.database import Connection as Connection
     from .systems.database import Database as Database
+    from .systems.database import Group as Group
     from .systems.database import Program as Program
     from .systems.database import Refused as Refused
     from .systems.database import Site as Site
@@ -110,7 +111,7 @@ _MODULES = {
     "histories.store": ("load", "save"),
     "nemesis.fault": ("Effect", "Fault", "Trigger", "Unit"),
     "reports.record": ("RunRecord",),
-    "systems.database": ("Connection", "Database", "Program", "Refused", "Site", "Unknown"),
+    "systems.database": ("Connection", "Database", "Group", "Program", "Refused", "Site", "Unknown"),
     "systems.external.declare": ("external",),
     "systems.node": ("ClientNode", "Context", "Message", "Node", "Storage"),
     "bench.worlds.services.declare": ("service",),
@@ -118,7 +119,7 @@ _MODULES = {
 }
 _HOME = {name: module for module, names in _MODULES.items() for name in names}
 
-_LATER = {"Mix", "PerKey", "Repeat", "campaign_results", "dependency_graph", "seeds", "service", "verify"}
+_LATER = {"Group", "Mix", "PerKey", "Repeat", "campaign_results", "dependency_graph", "seeds", "service", "verify"}
 """Names that came after the first release. `from splitbrain import *` leaves them out: in a program that was written
 before, they would hide what it calls so itself."""
 

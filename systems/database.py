@@ -4,7 +4,8 @@
         def commands(self, site: Site) -> list[list[str]]:
             return [[site.binary("registerd"), "--listen", f"{site.address}:7000", "--data", str(site.directory)]]
 
-These methods may block, because the bench calls them from worker threads.
+`prepare`, `commands` and `environment` run in the bench. All other methods, and each client, run in processes of their
+own, inside the network of the test. They may block, and may use any driver.
 """
 
 import math
@@ -22,8 +23,12 @@ from ..histories.operation import Outcome, Value
 if TYPE_CHECKING:
     from ssl import SSLContext
 
+    from .system import Tolerance
+
 READS: Final = frozenset({"read", "get"})
 """Operations that change nothing: whether they have happened does not matter."""
+SERVER: Final = "server"
+"""The one group of a database that declares none."""
 Dial = Callable[[str, int, float], socket.socket]
 """Connect to an address and a port within that many seconds. Raises OSError if nobody is there."""
 
@@ -50,6 +55,9 @@ class Site:
     programs to run by name. `dial` connects from where the client is, or the server itself. `timeout` is how long an
     operation may take, in seconds. `keys` are the keys that the run has used, when its data is compared or removed.
 
+    `groups` has the group of each server, and `group_ports` the port of each group. `joins` says that the server was
+    removed from the cluster and added again, so that it must join the others and not found a cluster.
+
     The other fields are for a cluster that already runs. `ports` has the port of each server. `prefix` is new in each
     run, and begins the names of all its data. `settings` has `user`, `password`, `database` and the like, where they
     were given. `tls` is None unless connections are encrypted.
@@ -67,10 +75,29 @@ class Site:
     prefix: str = ""
     settings: Mapping[str, str] = field(default_factory=dict, repr=False)
     tls: "SSLContext | None" = None
+    groups: Mapping[str, str] = field(default_factory=dict)
+    group_ports: Mapping[str, int] = field(default_factory=dict)
+    joins: bool = False
 
     @property
     def address(self) -> str:
         return self.addresses[self.name]
+
+    @property
+    def group(self) -> str:
+        return self.groups.get(self.name, SERVER)
+
+    @property
+    def port(self) -> int:
+        """The port for clients. Raises ContractError if the database has declared none."""
+        if port := self.ports.get(self.name) or self.group_ports.get(self.group):
+            return port
+        raise ContractError(f"{self.name} has no port: set `ports = (7000,)` in the database, or `port` in its Group")
+
+    @property
+    def endpoint(self) -> str:
+        """The address and the port, as in `198.18.0.1:7000`."""
+        return f"[{self.address}]:{self.port}" if ":" in self.address else f"{self.address}:{self.port}"
 
     @property
     def number(self) -> int:
@@ -87,6 +114,14 @@ class Site:
         """The other servers, as this one may ask them."""
         return [replace(self, name=name) for name in self.addresses if name != self.name]
 
+    def servers(self, group: str = "") -> "Sequence[Site]":
+        """All servers, or those of one group, as this one may ask them. Raises ContractError for an unknown group."""
+        everyone = [replace(self, name=name) for name in self.addresses]
+        if chosen := [each for each in everyone if group in ("", each.group)]:
+            return chosen
+        known = ", ".join(dict.fromkeys(each.group for each in everyone))
+        raise ContractError(f"site.servers({group!r}): there is no such group: choose among {known}")
+
     def binary(self, name: str) -> str:
         """The program of that name, one of those that the database needs. Raises ContractError if it is not."""
         if name not in self.binaries:
@@ -96,14 +131,15 @@ class Site:
         return self.binaries[name]
 
     def connect(self, port: int = 0, *, plain: bool = False) -> socket.socket:
-        """A connection to a port of the server. Each read and write on it may take as long as an operation.
+        """A connection to the server, by default to its `port`. Each read and write may take as long as an operation.
 
         In a cluster that already runs, the port that the user gave for the server replaces `port`, and the connection
         is encrypted if the user asked for TLS. A protocol that begins TLS later passes `plain`, and calls `secure`.
 
         Raises OSError if the server cannot be reached.
         """
-        end = self.dial(self.address, self.ports.get(self.name, port), self.timeout)
+        port = self.ports.get(self.name) or port or self.group_ports.get(self.group, 0)
+        end = self.dial(self.address, port, self.timeout)
         end.settimeout(self.timeout)
         return end if plain else self.secure(end)
 
@@ -119,16 +155,20 @@ class Site:
 
 
 class Connection(Protocol):
-    """A client's connection to one server, used by one thread. Made when it is needed, and again after an error.
+    """A client's connection, or its driver. Made when it is needed, and again after an unknown outcome.
 
-    If it leads to another server than that of its site, an attribute `answered_by` names this server for the report.
+    It may have two attributes. `reconnects = True` says that the driver connects again or fails over by itself: then
+    it is kept after errors, as an application would keep it, and only the timeout of an operation ends it.
+
+    `answered_by` is the server of the last operation: its name, its address, `address:port`, or (address, port). A
+    report names a server only if this is set, or if `site.connect` has made the connection to the client's own server.
     """
 
     def invoke(self, op: Invocation) -> Value:
         """Carry out the operation, and give its output. No retries: they hide what happened.
 
         Raises Refused if it certainly did not happen, Unknown or OSError if nobody knows. After Unknown and OSError
-        the connection is closed and another one is made.
+        the connection is closed and another one is made, unless it `reconnects`.
         """
         ...
 
@@ -175,6 +215,21 @@ class Program:
     version: Sequence[str] = ("--version",)
 
 
+@dataclass(frozen=True)
+class Group:
+    """Servers of one kind. They are named after the group: gateway1, gateway2, …
+
+    `servers` is their number; without it `--servers` decides. `port` is where they listen. `tolerance` replaces that of
+    the system for them. `clients` says whether clients ask them. With `one_by_one` each is ready before the next starts.
+    """
+
+    servers: int | None = None
+    port: int = 0
+    tolerance: "Tolerance | None" = None
+    clients: bool = True
+    one_by_one: bool = False
+
+
 class Database:
     """How servers of a database are started and asked. One object serves all runs, so it keeps nothing of any.
 
@@ -182,12 +237,24 @@ class Database:
     killed, stopped and started together. `starts_within` is how long servers have to become ready, in seconds.
     `longest_silence` is for how many seconds a client may ask nothing on its connection, which servers may end then:
     after that it gets another one. `ports` must be free on a remote host; the first is the one for clients.
+
+    `groups` are for servers of several kinds. They start in this order, each when the group before it is ready.
+
+    `refused` and `unknown` are the driver's exceptions that mean Refused and Unknown; the nearest base class of an
+    error decides. In `ready`, `role` and `set_up` both mean "not yet", and the method is called again.
+
+    With `shares_memory`, clients and methods run in threads of the bench and see its variables. Then a timeout cannot
+    end a driver that hangs, and the network must be loopback or proxies.
     """
 
     programs: Mapping[str, Program] | Sequence[str] = {}
     ports: Sequence[int] = ()
     starts_within: float = 120.0
     longest_silence: float = math.inf
+    groups: Mapping[str, Group] = {}
+    refused: Sequence[type[Exception]] = ()
+    unknown: Sequence[type[Exception]] = ()
+    shares_memory = False
 
     def prepare(self, site: Site) -> None:
         """Make what the server needs in its directory before it is started for the first time."""
@@ -205,11 +272,14 @@ class Database:
 
         Unless a database says more: whether a client can connect, and the server listens.
         """
-        end(self.connect(site))
+        if site.group not in self.groups or self.groups[site.group].clients:
+            end(self.connect(site))
+        elif self.groups[site.group].port:
+            site.connect().close()
         return True
 
     def set_up(self, site: Site) -> None:
-        """Make what clients need in the database. Called once, for the first server, when all are ready."""
+        """Make what clients need in the database. Called when all are ready, for the first server that they ask."""
 
     def role(self, site: Site) -> str:
         """What the server believes to be: `leader`, or anything else. Raises OSError if it cannot be reached."""
@@ -229,6 +299,23 @@ class Database:
         Raises OSError, Refused or Unknown if one of them cannot tell: then the run has a warning.
         """
         return ""
+
+    def remove_member(self, site: Site, member: Site) -> None:
+        """Ask the server `site` to remove `member` from the cluster. Called again after an error."""
+        raise NotImplementedError
+
+    def add_member(self, site: Site, member: Site) -> None:
+        """Ask the server `site` to add `member`, which then starts without data. Called again after an error."""
+        raise NotImplementedError
+
+    def translated(self, error: Exception) -> Exception:
+        """Refused or Unknown for an exception that is declared so; any other as it is."""
+        if not isinstance(error, Refused | Unknown):
+            for kind in type(error).__mro__:
+                if kind in self.unknown or kind in self.refused:
+                    words = " ".join(f"{type(error).__name__}: {error}".split()).removesuffix(":")[:200]
+                    return Unknown(words) if kind in self.unknown else Refused(words)
+        return error
 
 
 def programs_of(database: Database) -> Mapping[str, Program]:
