@@ -157,7 +157,7 @@ def _top(run: JudgedRun) -> dict[str, object]:
             if shown is None and violation is not None and evidence.culprit == violation.operation:
                 (shown,) = explanations(replace(verdict, evidence=(evidence,)), run.history, origin)
                 nearby = _around(run, evidence)
-    picture = picture_of(story, violation, spans(run.history.nemesis))
+    picture = picture_of(story, violation, spans(run.history.nemesis), names_in_file(run.history.labels).values())
     values = {"violation": violation, "story": story, "picture": picture, "shown": shown, "around": nearby}
     return {
         **values,

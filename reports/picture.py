@@ -1,7 +1,7 @@
 """Lays out the picture of a story: clients and servers as lanes, a row for each mark, and the sentences beside them."""
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 from textwrap import wrap
 from typing import Final
@@ -77,21 +77,24 @@ class Picture:
         return any(css_class in cell for row in self.rows for cell in row.cells)
 
 
-def picture_of(story: Story | None, violation: Violation | None, faults: Sequence[Span] = ()) -> Picture | None:
-    """The picture; None if the story has nothing to draw."""
+def picture_of(
+    story: Story | None, violation: Violation | None, faults: Sequence[Span] = (), clients: Collection[str] = ()
+) -> Picture | None:
+    """The picture; None if the story has nothing to draw. `clients` are the names that a file has for its clients."""
     if story is None or violation is None or not any(each.marks for each in story.sentences):
         return None
     sentences = _fitted(dict(enumerate(story.sentences, 1)), violation)
     placed = _in_order(sentences)
     marks = [mark for _, mark in placed]
     events = [mark for mark in marks if mark.kind != "fault"]
-    names = sorted({name for mark in events for name in (mark.node, mark.sender) if name}, key=_lane_order)
+    named = {name for mark in events for name in (mark.node, mark.sender) if name}
+    lanes = tuple(sorted((Lane(name, name in clients or bool(_CLIENT.fullmatch(name))) for name in named), key=_order))
+    names = [lane.name for lane in lanes]
     rows = list(_rows(marks, names, violation, faults))
     blocks = (
         Block(number, sentence, tuple(row for (at, _), row in zip(placed, rows, strict=True) if at == number))
         for number, sentence in sentences.items()
     )
-    lanes = tuple(Lane(name, bool(_CLIENT.fullmatch(name))) for name in names)
     return Picture(lanes, tuple(blocks), len(story.sentences) - len(sentences))
 
 
@@ -195,5 +198,5 @@ def _zones(faults: Sequence[Span], time: int) -> dict[str, str]:
     return sides | stopped
 
 
-def _lane_order(name: str) -> tuple[bool, int, str]:
-    return not _CLIENT.fullmatch(name), len(name), name
+def _order(lane: Lane) -> tuple[bool, int, str]:
+    return not lane.is_client, len(lane.name), lane.name

@@ -62,7 +62,9 @@ def jepsen(times):
     ],
 )
 def test_clients_have_the_names_of_the_file(said, clients, writer, reader):
-    for text in said(stale(clients)):
+    texts = said(stale(clients))
+    assert re.search(rf"{reader}\s+client\b", texts[1])  # its lane in the picture is not that of a server
+    for text in texts:
         assert f"{reader} read 1 at time 6, although the write of 2 by {writer} had" in text
         assert not re.search(r"(?i)process [018]\b", text)
 
