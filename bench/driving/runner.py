@@ -3,8 +3,8 @@
     faults ──▶ heal ──▶ probes ──▶ final ──▶ done
 
 The fault phase lasts until the workload is exhausted or its time is over, and no operation is open. Then everything
-is healed, each client proves that it is served again, and the workload's final operations follow. In real time faults
-wait, and end early, where clients would hardly be served otherwise (nemesis/pacing.py). A driver hands the
+is healed, each client proves that it is served again, and the workload's final operations follow. The times of the
+faults are decided in fault_phase.py. A driver hands the
 actions to a world, and the world's reports back:
 
     while not runner.done:
@@ -14,11 +14,10 @@ actions to a world, and the world's reports back:
             runner.handle(report, world.now)
 """
 
-import heapq
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Final, TypeVar
+from typing import TypeVar
 
 from msgspec import Struct
 
@@ -53,30 +52,25 @@ from ..definition.test import Test
 from ..definition.workload import Calls, Workload
 from ..worlds.actions import (
     Action,
-    Arm,
     Completed,
     Crashed,
     Discard,
     FaultsOver,
     Heal,
     Healed,
-    Inject,
     Injected,
     InvariantBroken,
     Invoke,
     Lost,
     Report,
-    Undo,
     Undone,
 )
 from ..worlds.choice import kind_of
+from .fault_phase import NEVER, FaultPhase
 from .liveness import Probes
 
 T = TypeVar("T")
 R = TypeVar("R")
-
-_NEVER: Final = 1 << 200
-"""Later than any deadline (nanoseconds)."""
 
 
 class Phase(Struct, frozen=True):
@@ -122,10 +116,10 @@ class Runner:
     """
 
     __slots__ = (
-        "_answered", "_armed", "_begun", "_bound", "_clients", "_count", "_crashes", "_drawn", "_due", "_findings",
-        "_free", "_healed_at", "_healing", "_journal", "_late", "_left", "_lost", "_next_deadline", "_now", "_open",
-        "_outbox", "_phases", "_probed", "_probes", "_process", "_promised", "_respite", "_threads", "_timeouts",
-        "_undo", "_units", "_wait", "_waited", "_workload", "script",
+        "_answered", "_begun", "_bound", "_clients", "_count", "_crashes", "_drawn", "_faults", "_findings",
+        "_free", "_healed_at", "_healing", "_journal", "_lost", "_next_deadline", "_now", "_open",
+        "_outbox", "_phases", "_probed", "_probes", "_process", "_promised", "_threads", "_timeouts",
+        "_wait", "_workload", "script",
     )  # fmt: skip
 
     def __init__(self, test: Test, system: System, workload: Workload, plan: Sequence[Fault], journal: Journal) -> None:
@@ -148,26 +142,19 @@ class Runner:
         self._process = list(range(test.clients))
         self._free = list(range(test.clients))
         self._open: dict[int, Open] = {}
-        self._next_deadline = _NEVER
+        self._next_deadline = NEVER
         self._answered: set[str] = set()
         self._count = 0
-        self._due = [(fault.begins, fault.unit, fault) for fault in plan]
-        heapq.heapify(self._due)
-        self._armed: dict[int, Fault] = {}
         drawn_for_real_time = not kind_of(system, test).repeatable and not test.schedule
         respites = drawn_for_real_time and not system.fault_model.interval
-        self._respite = FaultPacer(workload.lasts(test), workload.pace(test)) if respites else None
-        self._waited = 0
-        self._late = 0
+        pacer = FaultPacer(workload.lasts(test), workload.pace(test)) if respites else None
+        self._faults = FaultPhase(plan, pacer)
         self._begun = 0
-        self._left: set[int] = set()
-        self._undo: list[tuple[int, int]] = []
         self._outbox: list[Action] = []
         self._healing = False
         self._healed_at: int | None = None
         self._wait: int | None = None
         self._now = 0
-        self._units: dict[int, Unit] = {}
         self._timeouts: dict[int, int] = {}  # of the faults `clients.timeout` in force, by unit
         self._findings: list[Finding] = []
         self._lost: list[str] = []
@@ -175,12 +162,12 @@ class Runner:
 
     def begin(self, now: int) -> None:
         """The run begins at this time of the world's clock, in place of 0: its nodes were not ready before."""
-        self._begun = self._now = self._late = now
+        self._begun = self._now = now
+        self._faults.begin(now)
 
     def expect(self, recovery: int) -> None:
         """Faults leave time for a system that may take this long to serve again (nanoseconds)."""
-        if self._respite is not None:
-            self._respite.expect(recovery)
+        self._faults.expect(recovery)
 
     @property
     def done(self) -> bool:
@@ -201,16 +188,10 @@ class Runner:
         """When to call `next` again at the latest, if nothing is reported before (nanoseconds)."""
         if not self._phases:
             return self._now
-        wake = self._next_deadline
+        wake = min(self._next_deadline, self._faults.wake)
         if self._wait is not None and self._wait < wake:
             wake = self._wait
-        if self._undo and self._undo[0][0] < wake:
-            wake = self._undo[0][0]
-        if self._due and self._due[0][0] + self._late < wake and not self._waiting:
-            wake = self._due[0][0] + self._late
-        if self._respite is not None and not self._waiting and (self._undo or self._armed):
-            wake = min(wake, self._respite.until)
-        return None if wake == _NEVER else wake
+        return None if wake == NEVER else wake
 
     @property
     def summary(self) -> Summary:
@@ -219,14 +200,14 @@ class Runner:
             operations=self._count,
             healed_at=self._healed_at,
             ended_at=self._now,
-            units=tuple(self._units.values()),
+            units=tuple(self._faults.units.values()),
             findings=tuple(self._findings),
             liveness=self._liveness(),
             lost=tuple(self._lost),
             crashes=tuple(self._crashes),
-            waited=self._waited,
+            waited=self._faults.waited,
             started_at=self._begun,
-            left=frozenset({*self._left, *(unit for _, unit, _ in self._due)} - self._units.keys()),
+            left=self._faults.left,
         )
 
     def next(self, now: int) -> list[Action]:
@@ -235,7 +216,7 @@ class Runner:
         if self._next_deadline <= now:
             self._expire(now)
         if not self._healing and self._healed_at is None:
-            self._schedule_faults(now)
+            self._outbox += self._faults.next(now)
         if not self._healing:
             self._invoke(now)
         actions, self._outbox = self._outbox, []
@@ -261,12 +242,7 @@ class Runner:
                     said = None if report.error is None else encodable(report.error)
                     self._complete(operation, report.outcome, self._value(operation, report.output), said, now)
             case Injected(unit, since):
-                self._units[unit.fault.unit] = unit
-                self._armed.pop(unit.fault.unit, None)
-                if self._healed_at is None and not self._waiting:
-                    heapq.heappush(self._undo, (now + unit.fault.lasts, unit.fault.unit))
-                else:  # It has begun too late to be healed with the others.
-                    self._outbox.append(Undo(unit.fault.unit))
+                self._outbox += self._faults.began(unit, now)
                 if unit.fault.family == "clients.timeout":
                     self._timeouts[unit.fault.unit] = unit.fault.delay
                     self._find_next_deadline()
@@ -284,7 +260,7 @@ class Runner:
             case Undone(unit, since):
                 if self._timeouts.pop(unit, None) is not None:
                     self._find_next_deadline()
-                family = self._units[unit].fault.family
+                family = self._faults.units[unit].fault.family
                 self._journal.write(NemesisEvent(what="stop", time=since or now, unit=unit, fault=family))
             case FaultsOver() if self.phase == "faults":
                 self._phases[0] = Phase("faults", Each(()), self._phases[0].deadline)
@@ -293,7 +269,7 @@ class Runner:
                 self._healed_at = now
                 self._timeouts.clear()
                 self._find_next_deadline()
-                self._undo.clear()
+                self._faults.healed()
                 self._journal.write(NemesisEvent(what="heal", time=now))
             case Lost(server, reason):
                 reason = encodable(reason)
@@ -325,22 +301,14 @@ class Runner:
         ]
 
     def _pass(self, now: int) -> None:
-        """Time has passed: the plan's stands still while faults wait."""
-        if self._respite is not None and self._waiting and self._healed_at is None:
-            self._waited += now - self._now
-            self._late += now - self._now
+        self._faults.pass_time(now)
         self._now = now
-
-    def _catch_up(self, now: int) -> None:
-        """Faults have waited: the next one comes at once, as far as the plan is late."""
-        if self._due:
-            self._late -= max(0, min(self._late, self._due[0][0] + self._late - now))
 
     def _deadline(self, one: Open) -> int:
         return min(one.deadline, one.op.time + min(self._timeouts.values())) if self._timeouts else one.deadline
 
     def _find_next_deadline(self) -> None:
-        self._next_deadline = _NEVER
+        self._next_deadline = NEVER
         for one in self._open.values():
             if (deadline := self._deadline(one)) < self._next_deadline:
                 self._next_deadline = deadline
@@ -350,41 +318,6 @@ class Runner:
             if self._deadline(one) <= now:
                 waited = (now - one.op.time) / SECOND
                 self._complete(operation, "info", None, f"no answer within {waited:g} s", now)
-
-    @property
-    def _waiting(self) -> bool:
-        """Whether faults wait until clients are served again."""
-        return self._respite is not None and self._respite.waiting
-
-    def _end_faults(self, now: int) -> None:
-        """End what is in force, and have what waits for its trigger begin to do so again when faults go on."""
-        self._outbox += map(Undo, dict.fromkeys((*(unit for _, unit in self._undo), *self._armed)))
-        self._undo.clear()
-        for fault in self._armed.values():
-            heapq.heappush(self._due, (now - self._late, fault.unit, fault))
-        self._armed.clear()
-
-    def _schedule_faults(self, now: int) -> None:
-        active = self._undo or self._armed
-        if self._respite is not None and not self._waiting and active and now >= self._respite.until:
-            self._respite.end(now)
-            self._end_faults(now)
-        while self._undo and self._undo[0][0] <= now:
-            unit = heapq.heappop(self._undo)[1]
-            if self._armed.pop(unit, None):
-                self._left.add(unit)
-            self._outbox.append(Undo(unit))
-        while self._due and self._due[0][0] + self._late <= now and not self._waiting:
-            fault = heapq.heappop(self._due)[2]
-            if fault.unit in self._units:
-                continue  # Its trigger came while it was being disarmed.
-            if isinstance(fault.at, int):
-                self._outbox.append(Inject(fault))
-            else:
-                self._armed[fault.unit] = fault
-                self._outbox.append(Arm(fault))
-                if fault.by:
-                    heapq.heappush(self._undo, (fault.by + self._late, fault.unit))
 
     def _invoke(self, now: int) -> None:
         self._wait = None
@@ -408,9 +341,7 @@ class Runner:
     def _end_phase(self) -> None:
         if self._phases.pop(0).name == "faults":
             self._healing = True
-            self._left.update(self._armed, (unit for _, unit, _ in self._due))
-            self._due.clear()
-            self._undo.clear()
+            self._faults.end()
             self._outbox.append(Heal())
 
     def _begin(self, request: Request, phase: Phase, now: int) -> None:
@@ -453,11 +384,7 @@ class Runner:
             raise _answered(one.op, problem) from None
         if outcome == "ok":
             self._answered.add(one.op.f)
-            if self._respite is not None:
-                waiting = self._waiting
-                self._respite.success(now)
-                if waiting and not self._waiting:
-                    self._catch_up(now)
+            self._faults.succeeded(now)
         if outcome == "info":
             # The operation may still take effect: neither its process nor its client may be used again. The fresh
             # number is one that no other thread comes to: process p is always of thread p % clients.

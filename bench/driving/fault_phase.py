@@ -1,0 +1,144 @@
+"""The timeline of the fault phase: when each fault of the plan begins and ends.
+
+In real time faults wait, and end early, where clients would hardly be served otherwise (nemesis/pacing.py). The time of
+the plan stands still meanwhile.
+"""
+
+import heapq
+from collections.abc import Sequence
+from typing import Final
+
+from ...nemesis.fault import Fault, Unit
+from ...nemesis.pacing import FaultPacer
+from ..worlds.actions import Action, Arm, Inject, Undo
+
+NEVER: Final = 1 << 200
+"""Later than any deadline (nanoseconds)."""
+
+
+class FaultPhase:
+    """Decides when to begin and end the faults of a plan. Times are nanoseconds of the world's clock.
+
+    `units` are the faults that have begun, and `waited` is how long faults waited until clients were served again.
+    """
+
+    __slots__ = ("_armed", "_due", "_late", "_left", "_now", "_over", "_pacer", "_undo", "units", "waited")
+
+    def __init__(self, plan: Sequence[Fault], pacer: FaultPacer | None) -> None:
+        self.units: dict[int, Unit] = {}
+        self.waited = 0
+        self._due = [(fault.begins, fault.unit, fault) for fault in plan]
+        heapq.heapify(self._due)
+        self._armed: dict[int, Fault] = {}
+        self._undo: list[tuple[int, int]] = []
+        self._left: set[int] = set()
+        self._pacer = pacer
+        self._late = 0
+        """How much later than planned the faults come."""
+        self._now = 0
+        self._over = False
+
+    def begin(self, now: int) -> None:
+        """The time 0 of the plan is now."""
+        self._now = self._late = now
+
+    def expect(self, recovery: int) -> None:
+        """Leave time for a system that may take this long to serve again."""
+        if self._pacer is not None:
+            self._pacer.expect(recovery)
+
+    @property
+    def wake(self) -> int:
+        """When to call `next` again at the latest, or NEVER."""
+        wake = self._undo[0][0] if self._undo else NEVER
+        if self._pacer is None:
+            return min(wake, self._due[0][0] + self._late) if self._due else wake
+        if self._waiting:
+            return wake
+        if self._due:
+            wake = min(wake, self._due[0][0] + self._late)
+        return min(wake, self._pacer.until) if self._undo or self._armed else wake
+
+    @property
+    def left(self) -> frozenset[int]:
+        """The units that the run did not come to, or whose moment never came."""
+        return frozenset({*self._left, *(unit for _, unit, _ in self._due)} - self.units.keys())
+
+    def pass_time(self, now: int) -> None:
+        """Time has passed."""
+        if self._pacer is not None and self._waiting and not self._over:
+            self.waited += now - self._now
+            self._late += now - self._now
+        self._now = now
+
+    def next(self, now: int) -> list[Action]:
+        """The actions that are due."""
+        actions: list[Action] = []
+        if self._pacer is not None and not self._waiting and (self._undo or self._armed) and now >= self._pacer.until:
+            self._pacer.end(now)
+            actions += self._interrupt(now)
+        while self._undo and self._undo[0][0] <= now:
+            unit = heapq.heappop(self._undo)[1]
+            if self._armed.pop(unit, None):
+                self._left.add(unit)
+            actions.append(Undo(unit))
+        while self._due and self._due[0][0] + self._late <= now and not self._waiting:
+            fault = heapq.heappop(self._due)[2]
+            if fault.unit in self.units:
+                continue  # Its trigger came while it was being disarmed.
+            if isinstance(fault.at, int):
+                actions.append(Inject(fault))
+            else:
+                self._armed[fault.unit] = fault
+                actions.append(Arm(fault))
+                if fault.by:
+                    heapq.heappush(self._undo, (fault.by + self._late, fault.unit))
+        return actions
+
+    def began(self, unit: Unit, now: int) -> list[Action]:
+        """A fault has begun. It is undone at once if it came too late to end with the others."""
+        fault = unit.fault
+        self.units[fault.unit] = unit
+        self._armed.pop(fault.unit, None)
+        if self._over or self._waiting:
+            return [Undo(fault.unit)]
+        heapq.heappush(self._undo, (now + fault.lasts, fault.unit))
+        return []
+
+    def succeeded(self, now: int) -> None:
+        """An operation has succeeded."""
+        if self._pacer is not None:
+            waiting = self._waiting
+            self._pacer.success(now)
+            if waiting and not self._waiting:
+                self._catch_up(now)
+
+    def end(self) -> None:
+        """The heal begins: no further fault is due."""
+        self._left.update(self._armed, (unit for _, unit, _ in self._due))
+        self._due.clear()
+        self._undo.clear()
+
+    def healed(self) -> None:
+        """All faults are over."""
+        self._over = True
+        self._undo.clear()
+
+    @property
+    def _waiting(self) -> bool:
+        """Whether faults wait until clients are served again."""
+        return self._pacer is not None and self._pacer.waiting
+
+    def _catch_up(self, now: int) -> None:
+        """Faults have waited: the next one comes at once, as far as the plan is late."""
+        if self._due:
+            self._late -= max(0, min(self._late, self._due[0][0] + self._late - now))
+
+    def _interrupt(self, now: int) -> list[Action]:
+        """End the active faults. Those with a trigger are armed again when faults go on."""
+        actions: list[Action] = [*map(Undo, dict.fromkeys((*(unit for _, unit in self._undo), *self._armed)))]
+        self._undo.clear()
+        for fault in self._armed.values():
+            heapq.heappush(self._due, (now - self._late, fault.unit, fault))
+        self._armed.clear()
+        return actions
