@@ -220,7 +220,7 @@ class Group:
     """Servers of one kind. They are named after the group: gateway1, gateway2, …
 
     `servers` is their number; without it `--servers` decides. `port` is where they listen. `tolerance` replaces that of
-    the system for them. `clients` says whether clients ask them. With `one_by_one` each is ready before the next starts.
+    the system for them. `clients` says whether clients ask them. With `one_by_one` each waits for the one before.
     """
 
     servers: int | None = None
