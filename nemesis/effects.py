@@ -5,8 +5,8 @@ from functools import lru_cache
 
 from ..histories.operation import Value
 from ..support.units import MILLISECOND, SECOND
-from .family import PROCESSES, Family
-from .fault import NO_TARGET, Effect, Fault, Unit
+from .family import KILLS, PROCESSES, Family
+from .fault import BETWEEN_WRITES, NO_TARGET, Effect, Fault, Unit
 from .topology import Grudge, sides
 
 
@@ -20,12 +20,20 @@ def begin(unit: Unit, now: int) -> Effect:
         count=0 if unit.fault.family in PROCESSES else len(unit.nodes),
         downgraded=unit.downgraded,
         detail=detail(unit),
+        writes=unit.writes,
     )
+
+
+def disturbing(faults: Iterable[Fault]) -> list[Fault]:
+    """The faults that disturb the system in the fault phase. The others test whether it serves after the heal."""
+    return [fault for fault in faults if not fault.after_heal and fault.family != "patient-clients"]
 
 
 def inert(faults: Sequence[Fault], effects: Iterable[Effect]) -> bool:
     """Whether faults were planned and not one had an effect, although it could have. Without plan no run is inert."""
-    return bool(faults) and not any(effect.count or effect.moot for effect in effects)
+    counted = {fault.unit for fault in disturbing(faults)}
+    others = {fault.unit for fault in faults} - counted
+    return bool(counted) and not any(effect.count or effect.moot for effect in effects if effect.unit not in others)
 
 
 def detail(unit: Unit) -> str:
@@ -36,6 +44,10 @@ def detail(unit: Unit) -> str:
     if unit.amounts:
         shown = [by(amount, fault.family) for amount in unit.amounts]
         return ", ".join(f"{name} {amount}" for name, amount in zip(unit.nodes, shown, strict=True))
+    if unit.nodes and unit.writes and fault.family in KILLS:
+        return f"{' '.join(unit.nodes)} {BETWEEN_WRITES} ({unit.writes})"
+    if fault.family == "patient-clients":
+        return "without a timeout"
     if unit.nodes:
         return " ".join(unit.nodes) + (f" for {fault.rate:.0%} of the time" if fault.family == "cpu.slow" else "")
     if fault.family == "clients.timeout":

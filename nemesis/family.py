@@ -35,6 +35,8 @@ Family = Literal[
     "clients.timeout",
     "power",
     "upgrade",
+    "old-messages",
+    "patient-clients",
 ]
 
 
@@ -194,6 +196,14 @@ FAMILIES: Final[Mapping[Family, About]] = {
         "one server after the other is shut down and started in a new version (databases only, by --upgrade)",
         ("node upgraded", "nodes upgraded"),
         kills=True,
+    ),
+    "old-messages": About(
+        "when a server sends a rare message, messages that it got earlier reach it again (simulated only)",
+        ("old message repeated", "old messages repeated"),
+    ),
+    "patient-clients": About(
+        "clients never give up, and each of their operations must be answered after the heal",
+        ("operation awaited beyond its timeout", "operations awaited beyond their timeouts"),
     ),
 }
 """Every family. Seeds depend on their order: add new ones at the end of their kind."""

@@ -8,8 +8,9 @@ from ..histories.operation import Value
 from .family import FAMILIES, Family
 
 Moment = Literal[
-    "invoke", "complete", "role", "before_send", "after_send", "deliver", "sync_start", "sync_done", "start", "stop"
-]
+    "invoke", "complete", "role", "before_send", "after_send", "deliver", "sync_start", "sync_done", "start", "stop",
+    "writes", "served",
+]  # fmt: skip
 
 
 class Trigger(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_fields=True):
@@ -26,6 +27,13 @@ class Trigger(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknow
     Steps follow each other by `follows`: only what happens after that unit of the plan has begun counts. The moments
     `start` and `stop` are when the unit `follows` begins and ends. `wait` is how long after the moment the fault
     begins, in nanoseconds.
+
+    The moment `writes` is in a simulated handler that writes more than once; a kill then falls between two of the
+    writes. `type` names the sequence of writes, as `Effect.writes` does. Without a `type`, the trigger fires at the
+    first sequence that came at most `n` times so far.
+
+    The moment `served` is after the heal, when clients were served again. Such a kill or pause takes away as many of
+    the servers `on` as the system promises to serve without, leaders first, until a client was served once more.
     """
 
     moment: Moment
@@ -81,6 +89,11 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
         return self.at if isinstance(self.at, int) else self.at.after
 
     @property
+    def after_heal(self) -> bool:
+        """Whether it takes servers away after the heal."""
+        return isinstance(self.at, Trigger) and self.at.moment == "served"
+
+    @property
     def ends(self) -> tuple[str, ...]:
         """The selectors in `on`: one, or those of the senders and of the receivers."""
         return tuple(selector.strip() for selector in self.on.split(">", 1))
@@ -113,6 +126,8 @@ class Unit(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     amounts: tuple[int, ...] = ()
     operation: str = ""
     input: Value = None
+    writes: str = ""
+    """The sequence of writes in which the fault's trigger fired."""
 
 
 class Effect(msgspec.Struct, kw_only=True, gc=False):
@@ -124,6 +139,7 @@ class Effect(msgspec.Struct, kw_only=True, gc=False):
     count 0 had no effect. `detail` names the targets in one phrase. `packets` says that packets were counted instead of
     messages. `moot` says that there was nothing that it could have had an effect on. `seen` has the symptoms in
     words, where a fault is known only by them; `count` is then the number of servers that showed one.
+    `writes` names the sequence of writes that a kill has cut short.
     """
 
     unit: int
@@ -137,6 +153,7 @@ class Effect(msgspec.Struct, kw_only=True, gc=False):
     packets: bool = False
     moot: bool = False
     seen: str = ""
+    writes: str = ""
 
     @property
     def done(self) -> str:
@@ -151,3 +168,5 @@ class Effect(msgspec.Struct, kw_only=True, gc=False):
 
 NO_TARGET: Final = "no target"
 """How the detail of a fault begins that found nobody to hit."""
+BETWEEN_WRITES: Final = "between two writes"
+"""The words after the name of the server in the detail of such a kill."""

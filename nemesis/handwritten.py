@@ -19,6 +19,7 @@ RATED: Sequence[Family] = (
     *(family for family in FAMILIES if family.startswith("messages.")),
     *(family for family in PACKETS if family not in ("packets.delay", "packets.bandwidth")),
     *DISKS,
+    "old-messages",
 )
 """Families with a probability for each message, packet or call."""
 SHARES: Sequence[Family] = ("clock.drift", "cpu.slow")
@@ -39,7 +40,7 @@ AMOUNTS: Mapping[str, Sequence[Family]] = {
     "bandwidth": ("packets.bandwidth", "links.hold"),
 }
 """Which families may have which amounts."""
-ON_LINKS = ("messages.", "packets.", "links.")
+ON_LINKS = ("messages.", "packets.", "links.", "old-messages")
 REFERRING = ("role", "unit", "others", "rest")
 """Selectors that go on with a colon and the name of a role or the number of a unit."""
 
@@ -98,13 +99,17 @@ def _complaints(fault: Fault, nodes: Collection[str] | None, units: Collection[i
             yield from _moment(moment, nodes, units)
         elif moment is not None and moment < 0:
             yield "begins before time 0"
+    if fault.after_heal and fault.family not in ("kill", "pause"):
+        yield "only a kill or a pause can wait for the moment `served`"
+    if fault.until is not None and fault.until.moment in ("served", "writes"):
+        yield f"a fault cannot end at the moment `{fault.until.moment}`: leave out `until`"
     if fault.lasts <= 0:
         yield "`lasts` must be a positive number of nanoseconds"
     if fault.by and fault.by <= fault.begins:
         yield "`by` must be a time after its beginning, or left out"
     yield from _shape(fault)
     yield from _amounts(fault)
-    if fault.type and not fault.family.startswith("messages.") and fault.family != "admin":
+    if fault.type and not fault.family.startswith("messages.") and fault.family not in ("admin", "old-messages"):
         yield f"a {fault.family} has no `type`"
 
 

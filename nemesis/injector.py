@@ -8,11 +8,14 @@ from collections.abc import Callable, Mapping, Sequence
 from random import Random
 from typing import Any, Protocol, TypeVar
 
+from msgspec.structs import replace
+
 from ..errors import UsageError
 from ..histories.event import Invocation
 from ..histories.operation import Outcome, Value
 from ..systems.random_streams import stream
 from ..systems.system import FaultModel
+from .armed import Armed
 from .cluster import PRIMARY_ROLES, Cluster
 from .effects import begin
 from .family import CLOCKS, KILLS, PROCESSES, Family
@@ -63,16 +66,6 @@ class Injector(Protocol):
 class Named(Protocol):
     @property
     def name(self) -> str: ...
-
-
-class Armed:
-    """A fault that waits for its trigger, to begin or to end, and how often the trigger's moment came so far."""
-
-    def __init__(self, fault: Fault, trigger: Trigger, ends: bool) -> None:
-        self.fault = fault
-        self.trigger = trigger
-        self.ends = ends
-        self.seen = 0
 
 
 class LeverInjector:
@@ -131,11 +124,12 @@ class LeverInjector:
         self._beyond = beyond_tolerance
         self._by_hand = by_hand
 
-    def inject(self, fault: Fault, trigger: str | None = None) -> None:
+    def inject(self, fault: Fault, trigger: str | None = None, writes: str = "") -> None:
         """Choose the fault's targets, and begin it. `trigger` is the node at which its trigger fired."""
         with self._time.standstill():
             random = stream(self._seed, "nemesis", str(fault.unit))
-            self.begin(resolve(fault, self._cluster(trigger), self._model, random, beyond_tolerance=self._beyond))
+            unit = resolve(fault, self._cluster(trigger), self._model, random, beyond_tolerance=self._beyond)
+            self.begin(replace(unit, writes=writes) if writes and unit.nodes == (trigger,) else unit)
 
     def begin(self, unit: Unit) -> None:
         """Begin a fault whose targets are chosen."""
@@ -210,17 +204,24 @@ class LeverInjector:
             self._see(node.name, type_)
         for one in tuple(self.armed):
             trigger = one.trigger
-            if trigger.moment != moment or trigger.type not in ("", type_) or self._time.now < trigger.after:
-                continue
-            if trigger.follows is not None and trigger.follows not in self.effects:
-                continue
-            if trigger.node and not self._is_at(trigger.node, node.name):
+            if trigger.moment != moment or not self._matches(trigger, type_, node.name):
                 continue
             if one.fault.family == "upgrade" and not one.ends and not self._all_serve():
                 continue
             one.seen += 1
             if one.seen == trigger.n:
                 self._go(one, node.name)
+
+    def fire_in_writes(self, writes: str, seen: int, node: Named) -> None:
+        """A handler has written a sequence that came `seen` times so far: begin the first fault that waits for it."""
+        for one in self.armed:
+            trigger = one.trigger
+            if trigger.moment != "writes" or not self._matches(trigger, writes, node.name):
+                continue
+            one.seen += 1
+            if one.seen >= trigger.n if trigger.type else seen <= trigger.n:
+                self._go(one, node.name, writes)
+                return
 
     def administered(self, op: Invocation, outcome: Outcome, output: Value, error: str | None) -> None:
         """An administrative operation was answered."""
@@ -240,6 +241,14 @@ class LeverInjector:
         self.moments.clear()
         self.moments.update([one.trigger.moment for one in armed])
 
+    def _matches(self, trigger: Trigger, type_: str, node: str) -> bool:
+        """Whether a moment of the trigger's kind counts for it."""
+        if trigger.type not in ("", type_) or self._time.now < trigger.after:
+            return False
+        if trigger.follows is not None and trigger.follows not in self.effects:
+            return False
+        return not trigger.node or self._is_at(trigger.node, node)
+
     def _await(self, one: Armed) -> None:
         if one.trigger.moment == "role":
             for server in self._up().values():
@@ -255,7 +264,7 @@ class LeverInjector:
             if one.trigger.moment == moment and one.trigger.follows == unit:
                 self._go(one, None)
 
-    def _go(self, one: Armed, node: str | None) -> None:
+    def _go(self, one: Armed, node: str | None, writes: str = "") -> None:
         if one not in self.armed:
             return  # what another one did was its end
         self._keep_armed([other for other in self.armed if other is not one])
@@ -264,7 +273,7 @@ class LeverInjector:
             self._waiting.add(one.fault.unit)
             self._time.call(one.trigger.wait, self._go_later, one, node)
         else:
-            self.inject(one.fault, node)
+            self.inject(one.fault, node, writes)
 
     def _go_later(self, one: Armed, node: str | None) -> None:
         number = one.fault.unit

@@ -1,5 +1,6 @@
 """Chooses the targets of a fault at the moment when it fires, from selectors, shapes and the fault model."""
 
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from functools import lru_cache
 from itertools import permutations
@@ -8,12 +9,12 @@ from random import Random
 from msgspec.structs import replace
 
 from ..systems.system import FaultModel
-from .admission import admit
+from .admission import admit, after, objection_to
 from .cluster import PRIMARY_ROLES, Cluster
 from .family import CLOCKS, FAMILIES, LOSSY, PROCESSES, STOPS, Family
 from .fault import Fault, Unit
 from .partitions import SHAPES, Nodes
-from .selection import limit, tolerates
+from .selection import away, limit, tolerates
 
 PER_BILLION = 1_000_000_000
 BY_SUCCESSION = ("leader", "ex-leader", "followers")
@@ -38,6 +39,8 @@ def resolve(
     All randomness comes from `random`: equal arguments give equal units.
     """
     limits = None if beyond_tolerance else model
+    if fault.after_heal:
+        return _send_away(fault, cluster, model, random)
     if fault.family in STOPS:
         return _stop(fault, cluster, limits, random)
     if fault.family in CLOCKS:
@@ -46,9 +49,11 @@ def resolve(
         return _hamper(fault, cluster, limits, random)
     if fault.family == "admin":
         return _administer(fault, cluster, model, random)
-    if fault.family == "clients.timeout":
+    if fault.family in ("clients.timeout", "patient-clients"):
         return Unit(fault=fault)
     unit = _disturb(fault, cluster, limits, random)
+    if fault.family == "old-messages" and (model.reliable or model.fifo):
+        return replace(unit, grudge=(), downgraded="links keep the order of messages here")
     if model.reliable and fault.family in LOSSY:
         return replace(unit, grudge=(), downgraded="links lose and repeat nothing here")
     return unit
@@ -67,6 +72,25 @@ def _stop(fault: Fault, cluster: Cluster, model: FaultModel | None, random: Rand
             downgraded = f"instead of {wanted}, since {objection}"
             return Unit(fault=replace(fault, family=weaker), nodes=nodes, chosen=nodes, downgraded=downgraded)
     return Unit(fault=fault, downgraded=objection)
+
+
+def _send_away(fault: Fault, cluster: Cluster, model: FaultModel, random: Random) -> Unit:
+    """As many of the selected servers as the system promises to serve without, leaders first.
+
+    Servers that have stopped for good or lost a disk count as away already.
+    """
+    present = sorted(cluster.up - cluster.starting - cluster.paused - cluster.lost)
+    missing = Counter(group for name, group in cluster.groups.items() if name not in present)
+    selected = _select(fault.on, present, cluster, random)
+    nodes = []
+    for name in sorted(selected, key=lambda name: cluster.roles.get(name) not in PRIMARY_ROLES):
+        group = cluster.groups.get(name, "")
+        if missing[group] < away(model.tolerance(group)) and not objection_to(fault.family, name, cluster, model):
+            missing[group] += 1
+            nodes.append(name)
+            cluster = after(fault.family, name, cluster)
+    chosen = tuple(sorted(nodes))
+    return Unit(fault=fault, nodes=chosen, chosen=chosen, downgraded="" if nodes else "no further server may be away")
 
 
 def _disturb_clocks(fault: Fault, cluster: Cluster, model: FaultModel | None, random: Random) -> Unit:

@@ -25,7 +25,7 @@ from .fault import Fault, Moment, Trigger
 from .late_answers import PACE, late_answers
 from .partitions import SHAPES
 from .patterns import DRAW, STOPPING, Stage
-from .selection import PATTERNS, PLANNER, SWARM, limit, parse
+from .selection import DEMANDS, PATTERNS, PLANNER, SWARM, limit, parse
 
 SECTION = 10_000 * MILLISECOND
 """About how long a schedule is: a longer run has several, each with parameters, families and patterns of its own."""
@@ -146,6 +146,7 @@ def plan(
     """
     model = model.among(groups)
     names = parse(faults, model, beyond_tolerance=beyond_tolerance)
+    names = tuple(name for name in names if name not in DEMANDS)
     if not names:
         return ()
     if faults != SWARM and "late-answers" in names and len(groups) < 2:

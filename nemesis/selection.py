@@ -13,10 +13,17 @@ PATTERNS: Mapping[str, str] = {
     "late": "messages are kept back until a server was away and is back, past a restart or a change of leader",
     "kinds": "messages of a few classes are kept back, late, doubled or lost, however rare they are",
     "late-answers": "a leader is paused until another one leads, and then receives the answers that were on their way",
+    "between-writes": "servers are killed between two writes of a handler, rare handlers first (simulated only)",
+    "away": "after the heal the leaders go away, then other servers, and clients must still be served",
 }
 """Faults of several families put together."""
 
 SWARM, NONE = "swarm", "none"
+
+DEMANDS = ("old-messages", "patient-clients", "between-writes", "away")
+"""The families and patterns that are added to a schedule (demands.py). The first planner does not draw them."""
+SIMULATED = ("old-messages", "between-writes")
+"""The families and patterns that need the simulator."""
 
 PLANNER = 2
 """The version of the planner. Raise it when a seed draws other faults, and keep what the earlier versions draw."""
@@ -35,6 +42,8 @@ def allowed(model: FaultModel) -> tuple[str, ...]:
         "late": messages,
         "kinds": messages,
         "late-answers": model.leaders and "links.hold" in families and "pause" in families,
+        "between-writes": "kill" in families and not model.foreign,
+        "away": model.liveness is not None and not model.foreign and any(map(away, groups)),
     }
     return (*families, *(name for name in PATTERNS if patterns[name]))
 
@@ -45,6 +54,10 @@ def tolerates(tolerance: Tolerance, family: Family, model: FaultModel) -> bool:
         return bool(model.admin)
     if family == "clients.timeout":
         return tolerance.cut
+    if family == "patient-clients":
+        return model.retries and model.liveness is not None
+    if family == "old-messages":
+        return tolerance.cut and not (model.foreign or model.reliable or model.fifo)
     if family == "links.hold":
         return tolerance.cut and model.holds
     if family in ("power", "upgrade") and not model.foreign:
@@ -84,6 +97,11 @@ def limit(family: Family, tolerance: Tolerance) -> int:
     }.get(family, 0)
 
 
+def away(tolerance: Tolerance) -> int:
+    """The number of servers of a group without which the system promises to serve."""
+    return max(_number(tolerance.away), limit("crash", tolerance))
+
+
 def _number(share: Share) -> int:
     assert isinstance(share, int), "the tolerated faults depend on the number of servers: call FaultModel.among"
     return share
@@ -103,7 +121,7 @@ def parse(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) -> 
     if faults == NONE:
         return ()
     if faults == SWARM:
-        left_out = (*BY_NAME, *(() if model.leaders and model.holds else ("late-answers",)))
+        left_out = (*BY_NAME, *DEMANDS, *(() if model.leaders and model.holds else ("late-answers",)))
         drawn = tuple(name for name in within if name in model.swarm or not (model.swarm or name in left_out))
         if not drawn:
             raise UsageError("faults: the system's fault model allows no faults; use --faults none")
@@ -124,6 +142,9 @@ def parse(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) -> 
         )
     if not beyond_tolerance and "power" in within and asked & {"disk.reorder", "disk.torn"}:
         raise UsageError("faults: disk.reorder and disk.torn are for simulated disks: use power for a database")
+    for name, promise in _PROMISES.items():
+        if name in asked and (beyond_tolerance or name not in within):
+            raise UsageError(f"faults: {name} tests {promise}: leave it out")
     beyond = [name for name in names if name in asked and name not in within]
     if beyond:
         raise UsageError(
@@ -131,6 +152,21 @@ def parse(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) -> 
             f"{', '.join(within) or 'none'}; use one of these, or --beyond-tolerance to judge safety only"
         )
     return tuple(name for name in names if name in asked)
+
+
+def demanded(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) -> tuple[str, ...]:
+    """The DEMANDS that are meant by `swarm`, `none`, or names joined by commas. Raises as `parse` does."""
+    if faults != SWARM:
+        return tuple(name for name in parse(faults, model, beyond_tolerance=beyond_tolerance) if name in DEMANDS)
+    names = (name for name in allowed(model) if name in DEMANDS and (name in model.swarm or not model.swarm))
+    return tuple(name for name in names if not (beyond_tolerance and name in _PROMISES))
+
+
+_PROMISES: Mapping[str, str] = {
+    "away": "the promise of `liveness` with `away` or `crash`, which nodes and simulated services make within their "
+    "fault model only",
+    "patient-clients": "the promise of `liveness` with `retries`, which a system makes within its fault model only",
+}
 
 
 def _named(name: str) -> Sequence[str]:

@@ -45,7 +45,8 @@ def over(history: History, healed_at: int) -> int:
 
 def served(history: History, effects: Iterable[Effect], healed_at: int | None) -> Served | None:
     """How clients were served under faults; None if no fault began, or nothing was healed."""
-    first = min((effect.started for effect in effects if effect.started is not None), default=None)
+    disturbing = (effect for effect in effects if effect.family != "patient-clients")
+    first = min((effect.started for effect in disturbing if effect.started is not None), default=None)
     if first is None or healed_at is None or first >= healed_at:
         return None
     asked = [operation for operation in history.operations if operation.invoked < healed_at]

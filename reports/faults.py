@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from ..histories.event import NemesisEvent
-from ..nemesis.fault import NO_TARGET
+from ..nemesis.fault import BETWEEN_WRITES, NO_TARGET
 from .times import TimeFormat
 from .words import plain
 
@@ -31,6 +31,8 @@ _BEGINS: Final = {
     "clock.drift": "Clocks begin to drift",
     "clock.jump": "Clocks jump",
     "clients.timeout": "Clients begin to give up early",
+    "old-messages": "The network begins to repeat old messages",
+    "patient-clients": "Clients begin to wait for each answer",
     "admin": "An administrative operation begins",
 }
 
@@ -84,6 +86,9 @@ def fault_sentence(family: str, targets: str) -> str:
     if family in _DONE and re.fullmatch(r"\w[\w ./-]*", targets):
         *most, last = targets.split()
         return f"{', '.join(most)} and {last} are {_DONE[family]}" if most else f"{last} is {_DONE[family]}"
+    server, between, writes = targets.partition(f" {BETWEEN_WRITES}")
+    if family in _DONE and between:
+        return f"{plain(server)} is {_DONE[family]}{between}{plain(writes)}"
     if family == "admin":
         targets = re.sub(r": (ok|fail|info)$", "", targets)  # The outcome comes later.
     begins = _BEGINS.get(family, f"The fault {plain(family)} begins")

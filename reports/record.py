@@ -36,12 +36,14 @@ class Crash(msgspec.Struct, frozen=True, kw_only=True):
 class Liveness(msgspec.Struct, frozen=True, kw_only=True):
     """Whether operations invoked after heal were answered in time.
 
-    `promised` is False where nobody said they would be, and where the run ended before they could.
+    `promised` is False where nobody said they would be, and where the run ended before they could. `since` is when
+    the first request that was not served began (nanoseconds).
     """
 
     promised: bool
     met: bool
     sentence: str
+    since: int | None = None
 
 
 class RunRecord(msgspec.Struct, frozen=True, kw_only=True):

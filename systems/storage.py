@@ -1,11 +1,13 @@
 """A node's durable store as a pure data structure, which separates synced from unsynced writes."""
 
+import re
 from collections.abc import Callable, Collection, Iterable, Sequence
 
 from .codec import check_value
 from .node import Message
 
 _DELETED = object()
+_NUMBER = re.compile(r"\d+")
 
 
 class Disk:
@@ -63,6 +65,10 @@ class Disk:
     def written_after(self, mark: int) -> tuple[str, ...]:
         """The keys that were written after a sync began, so that it does not make their last values durable."""
         return tuple(key for number, (key, _) in self._unsynced.items() if number > mark)
+
+    def changes_after(self, write: int) -> list[tuple[str, object]]:
+        """The unsynced writes after the one with this number, in order, as `kind_of_write` takes them."""
+        return [change for number, change in self._unsynced.items() if number > write]
 
     def finish(self, mark: int) -> None:
         """A sync is done: the writes before its mark are durable."""
@@ -141,3 +147,13 @@ class NodeStorage:
         whole = self._prefix + prefix
         start = len(self._prefix)
         return sorted(key[start:] for key in self._disk.visible if key.startswith(whole))
+
+
+def kind_of_write(key: str, value: object) -> str:
+    """A write in words that similar writes share, such as `put log/#` or `delete log/#`."""
+    return f"{'delete' if value is _DELETED else 'put'} {without_numbers(key)}"
+
+
+def without_numbers(name: str) -> str:
+    """The name of a key or a file, with `#` for each number in it."""
+    return _NUMBER.sub("#", name)

@@ -64,6 +64,9 @@ class Tolerance:
     and be wrong for a while, in nanoseconds.
 
     `power`: how many servers of a database may be without power at once. This may be more than `kill`.
+
+    `away`: how many may stay away while the others go on serving, once the system had `FaultModel.repair` after the
+    heal. A system that declares `crash` makes this promise already.
     """
 
     kill: Share = 0
@@ -76,6 +79,7 @@ class Tolerance:
     drift: float = 0.0
     jump: int = 0
     power: Share = 0
+    away: Share = 0
 
     def among(self, servers: int) -> "Tolerance":
         """This tolerance for a group of so many servers, with numbers in place of functions such as `minority`."""
@@ -90,6 +94,7 @@ class Tolerance:
             crash=number(self.crash),
             lose=number(self.lose),
             power=number(self.power),
+            away=number(self.away),
         )
 
 
@@ -126,6 +131,10 @@ class FaultModel:
     (nanoseconds), anything from nothing to twice that, whether or not clients are served; 0 lets each run draw it.
     `rest` is the part of the time that faults leave out, for systems that refuse everybody while one server is away:
     others keep clients waiting, who then ask later. `holds` is cleared by the bench where links cannot hold data.
+
+    `retries` says that clients repeat a request until it is answered. Then `liveness` also holds for the operations
+    that began before the heal. `repair` is the time that a system which serves needs to restore its redundancy, before
+    `Tolerance.away` holds (nanoseconds).
     """
 
     groups: Mapping[str, Tolerance]
@@ -145,6 +154,8 @@ class FaultModel:
     interval: int = 0
     rest: float = 0.0
     holds: bool = True
+    retries: bool = False
+    repair: int = 0
 
     def __post_init__(self) -> None:
         """Raises UsageError for groups that tolerate nothing that is known, and for a `liveness` in seconds."""
@@ -198,6 +209,10 @@ class Platform(Protocol):
 
     def memory(self, node: Node) -> Mapping[str, object]:
         """What a node remembers, by name, for reports: changes of it are told."""
+        ...
+
+    def kind_of_write(self, key: str, value: object) -> str:
+        """A write to a node's storage, in words that similar writes share."""
         ...
 
     def unheard(self, message: Message) -> Message | None:

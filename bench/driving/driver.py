@@ -4,6 +4,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ...errors import ContractError, WorldError
 from ...histories.event import Event
@@ -46,6 +47,7 @@ class Played:
     def effects(self) -> tuple[Effect, ...]:
         """What each fault of the plan did, those that never fired included."""
         by_unit = {effect.unit: effect for effect in self.world.effects}
+        by_unit |= {unit: replace(by_unit[unit], count=count) for unit, count in self.summary.awaited.items()}
         return tuple(by_unit.get(fault.unit) or Effect(unit=fault.unit, family=fault.family) for fault in self.faults)
 
 

@@ -27,11 +27,11 @@ class FaultPhase:
     def __init__(self, plan: Sequence[Fault], pacer: FaultPacer | None) -> None:
         self.units: dict[int, Unit] = {}
         self.waited = 0
-        self._due = [(fault.begins, fault.unit, fault) for fault in plan]
+        self._due = [(fault.begins, fault.unit, fault) for fault in plan if not fault.after_heal]
         heapq.heapify(self._due)
         self._armed: dict[int, Fault] = {}
         self._undo: list[tuple[int, int]] = []
-        self._left: set[int] = set()
+        self._left = {fault.unit for fault in plan if fault.after_heal}
         self._pacer = pacer
         self._late = 0
         """How much later than planned the faults come."""
@@ -100,6 +100,8 @@ class FaultPhase:
         fault = unit.fault
         self.units[fault.unit] = unit
         self._armed.pop(fault.unit, None)
+        if fault.after_heal:
+            return []  # It ends with its phase.
         if self._over or self._waiting:
             return [Undo(fault.unit)]
         heapq.heappush(self._undo, (now + fault.lasts, fault.unit))

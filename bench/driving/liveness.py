@@ -26,6 +26,8 @@ class Probes:
         """When each thread first tried its current probe: its time counts from there, however often it is repeated."""
         self._again: dict[int, int] = {}
         """When each thread may try again."""
+        self.since: int | None = None
+        """When the first probe of `missed` was first tried."""
 
     @property
     def missed(self) -> tuple[str, ...]:
@@ -79,5 +81,6 @@ class Probes:
 
     def _give_up(self, thread: int) -> None:
         del self._left[thread][0]
-        del self._tried[thread]
+        tried = self._tried.pop(thread)
+        self.since = tried if self.since is None else self.since
         self._missed.setdefault((self._f[thread], self._refused.get(thread, "")), []).append(thread)

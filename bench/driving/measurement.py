@@ -4,10 +4,12 @@ from bisect import bisect_left
 from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass
+from math import inf
 from textwrap import shorten
 
 from ...checkers.stats import LONGEST
 from ...histories.operation import Operation
+from ...nemesis.effects import disturbing
 from ...nemesis.family import KILLS
 from ...nemesis.fault import Effect
 from ...reports.record import Grade
@@ -33,12 +35,15 @@ def measure(prepared: Prepared, played: Played) -> Measured:
     """Count what the run has tested. Operations that a user or a script chose are not expected to test much."""
     summary, operations = played.summary, played.history.operations
     end = summary.ended_at if summary.healed_at is None else summary.healed_at
-    effective = [effect for effect in played.effects if effect.count and effect.started is not None]
+    disturbed = {fault.unit for fault in disturbing(played.faults)}
+    effective = [each for each in played.effects if each.count and each.started is not None and each.unit in disturbed]
     active = _Active(effective, end)
     succeeded = [each for each in operations if each.outcome == "ok"]
     writes = acknowledged_writes(operations, prepared.workload.checkers)
     servers = played.world.servers
-    leaders = Leaders(played.world.roles if servers is None else servers.roles, prepared.deployment.groups)
+    roles = played.world.roles if servers is None else servers.roles
+    away = min((each.started for each in played.effects if each.started and each.started > end), default=inf)
+    leaders = Leaders((span for span in roles if span.start <= away), prepared.deployment.groups)
     units = {unit.fault.unit: unit for unit in summary.units}
     on_leaders = [each for each in effective if each.unit in units and leaders.taken_away(units[each.unit], each)]
     tested = Tested(

@@ -8,11 +8,12 @@ from pathlib import Path
 import msgspec
 
 from ...errors import ContractError, UsageError
+from ...nemesis.demands import demands
 from ...nemesis.fault import Fault
 from ...nemesis.handwritten import is_plan, load_schedule, require_sense
 from ...nemesis.schedule import plan, upgrades
-from ...nemesis.selection import SWARM, parse
-from ...systems.random_streams import stream
+from ...nemesis.selection import SIMULATED, SWARM, demanded, parse
+from ...systems.random_streams import derive, stream
 from ...systems.system import Deployment, System
 from ..definition import catalogue
 from ..definition.test import TASK_ORDERS, Test
@@ -125,6 +126,8 @@ def families(test: Test, system: System, deployment: Deployment) -> Collection[s
     model = system.fault_model.among(deployment.groups)
     chosen = {fault.family for fault in test.schedule}
     names = chosen or parse(test.faults, model, beyond_tolerance=test.beyond_tolerance)
+    if kind.inspect is None and (simulated := [name for name in SIMULATED if name in names]):
+        raise UsageError(f"faults: {', '.join(simulated)} needs the simulator: use --world simulated, or leave it out")
     if chosen or test.faults != SWARM:
         require_not_lacking(kind.abilities(test), names)
     return names
@@ -155,7 +158,25 @@ def _plan(test: Test, system: System, workload: Workload, deployment: Deployment
         beyond_tolerance=test.beyond_tolerance,
         version=test.planner,
     )
+    if not test.schedule:
+        faults += demands(
+            _demanded(test, system, deployment),
+            faults,
+            model=system.fault_model,
+            groups=deployment.groups,
+            duration=workload.lasts(test),
+            root=derive(test.seed, "nemesis", "demands"),
+            swarm=test.faults == SWARM,
+        )
     if not test.upgrade or any(fault.family == "upgrade" for fault in faults):
         return faults
     first = 1 + max((fault.unit for fault in faults), default=-1)
     return faults + upgrades(tuple(deployment.servers), workload.lasts(test), first, system.fault_model.tempo)
+
+
+def _demanded(test: Test, system: System, deployment: Deployment) -> Collection[str]:
+    """The families and patterns that may be added to the test's schedule, in its world."""
+    if test.faults == SWARM and test.planner == 1:
+        return ()
+    names = demanded(test.faults, system.fault_model.among(deployment.groups), beyond_tolerance=test.beyond_tolerance)
+    return [name for name in names if name not in SIMULATED or kind_of(system, test).inspect is not None]

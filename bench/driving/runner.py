@@ -1,11 +1,11 @@
 """A run as a state machine without I/O: it decides what happens next and records what came of it.
 
-    faults ──▶ heal ──▶ probes ──▶ final ──▶ done
+    faults ──▶ heal ──▶ probes ──▶ away ──▶ final ──▶ done
 
 The fault phase lasts until the workload is exhausted or its time is over, and no operation is open. Then everything
-is healed, each client proves that it is served again, and the workload's final operations follow. The times of the
-faults are decided in fault_phase.py. A driver hands the
-actions to a world, and the world's reports back:
+is healed, each client proves that it is served again, servers go away (absences.py), and the workload's final
+operations follow. The times of the faults are decided in fault_phase.py. A driver hands the actions to a world, and the
+world's reports back:
 
     while not runner.done:
         for action in runner.next(world.now):
@@ -14,12 +14,12 @@ actions to a world, and the world's reports back:
             runner.handle(report, world.now)
 """
 
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
-from functools import partial
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import TypeVar
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ...errors import ContractError, HistoryError, SplitbrainError
 from ...histories.event import Completion, Invocation, NemesisEvent
@@ -58,27 +58,32 @@ from ..worlds.actions import (
     FaultsOver,
     Heal,
     Healed,
+    Inject,
     Injected,
     InvariantBroken,
     Invoke,
     Lost,
     Report,
+    Undo,
     Undone,
 )
 from ..worlds.choice import kind_of
+from .absences import after_heal
 from .fault_phase import NEVER, FaultPhase
 from .liveness import Probes
+from .patience import Patience
 
 T = TypeVar("T")
 R = TypeVar("R")
 
 
 class Phase(Struct, frozen=True):
-    """A generator, and until when an operation has time that a thread invokes now."""
+    """A generator, and until when an operation has time that a thread invokes now. `away` is in force."""
 
     name: str
     generator: Generator
     deadline: Callable[[int, int], int]
+    away: Fault | None = None
 
 
 class Open(Struct, frozen=True):
@@ -107,6 +112,8 @@ class Summary:
     started_at: int = 0
     left: frozenset[int] = frozenset()
     """The units that it did not come to, or whose moment never came."""
+    awaited: Mapping[int, int] = field(default_factory=dict)
+    """For each unit of `patient-clients`, the number of operations that outlasted their timeout."""
 
 
 class Runner:
@@ -116,10 +123,10 @@ class Runner:
     """
 
     __slots__ = (
-        "_answered", "_begun", "_bound", "_clients", "_count", "_crashes", "_drawn", "_faults", "_findings",
-        "_free", "_healed_at", "_healing", "_journal", "_lost", "_next_deadline", "_now", "_open",
-        "_outbox", "_phases", "_probed", "_probes", "_process", "_promised", "_threads", "_timeouts",
-        "_wait", "_workload", "script",
+        "_absences", "_answered", "_begun", "_bound", "_clients", "_count", "_crashes", "_drawn", "_faults",
+        "_findings", "_free", "_healed_at", "_healing", "_journal", "_lost", "_next_deadline", "_now", "_open",
+        "_outbox", "_patience", "_phases", "_probed", "_probes", "_process", "_promised", "_threads", "_time",
+        "_timeouts", "_wait", "_workload", "script",
     )  # fmt: skip
 
     def __init__(self, test: Test, system: System, workload: Workload, plan: Sequence[Fault], journal: Journal) -> None:
@@ -135,7 +142,9 @@ class Runner:
         if not isinstance(calls, Calls):
             raise ContractError(f"the `calls` of workload {test.workload} gave {calls!r:.80}, not a splitbrain.Calls")
         self._drawn = not test.requests
-        probes = _probes(test, calls)
+        probes, self._absences = after_heal(test, calls, plan, self._bound)
+        self._patience = Patience()
+        self._time = test.time
         self._probed = self._drawn or any(probes.values())
         self._probes = Probes(probes, self._bound)
         self._phases = self._plan_phases(test, calls, workload.pace(test))
@@ -175,7 +184,7 @@ class Runner:
 
     @property
     def phase(self) -> str:
-        """`faults`, `probes`, `final`, or `done`."""
+        """`faults`, `probes`, `away`, `final`, or `done`."""
         return self._phases[0].name if self._phases else "done"
 
     @property
@@ -208,6 +217,7 @@ class Runner:
             waited=self._faults.waited,
             started_at=self._begun,
             left=self._faults.left,
+            awaited=self._patience.counts,
         )
 
     def next(self, now: int) -> list[Action]:
@@ -246,6 +256,8 @@ class Runner:
                 if unit.fault.family == "clients.timeout":
                     self._timeouts[unit.fault.unit] = unit.fault.delay
                     self._find_next_deadline()
+                if unit.fault.family == "patient-clients":
+                    self._patience.units.add(unit.fault.unit)
                 effect = begin(unit, now)
                 self._journal.write(
                     NemesisEvent(
@@ -260,14 +272,20 @@ class Runner:
             case Undone(unit, since):
                 if self._timeouts.pop(unit, None) is not None:
                     self._find_next_deadline()
+                self._patience.units.discard(unit)
                 family = self._faults.units[unit].fault.family
                 self._journal.write(NemesisEvent(what="stop", time=since or now, unit=unit, fault=family))
             case FaultsOver() if self.phase == "faults":
                 self._phases[0] = Phase("faults", Each(()), self._phases[0].deadline)
+            case Healed() if self._healed_at is not None:
+                self._healing = False
             case Healed():
                 self._healing = False
                 self._healed_at = now
                 self._timeouts.clear()
+                self._patience.units.clear()
+                for operation, one in self._open.items():
+                    self._open[operation] = replace(one, deadline=now + self._bound)
                 self._find_next_deadline()
                 self._faults.healed()
                 self._journal.write(NemesisEvent(what="heal", time=now))
@@ -290,15 +308,25 @@ class Runner:
             return [
                 Phase("faults", TimeLimit(test.time, timed), lambda thread, now: now + test.timeout),
                 Phase("probes", After(calls.settle, self._probes), self._probes.deadline),
+                *self._phases_away(),
             ]
         paced = Stagger(interval, stream(test.seed, "workload", "pace"), Limit(test.operations, calls.faults))
         patience = max(test.timeout, self._bound)
+        # The final requests are tried only once, so each client first finds the servers that have come back.
+        back = Probes(dict.fromkeys(self._threads, calls.probes[:1]), self._bound)
         final = Each(calls.final) if isinstance(calls.final, tuple) else calls.final
         return [
             Phase("faults", TimeLimit(test.time, paced), lambda thread, now: now + test.timeout),
             Phase("probes", self._probes, self._probes.deadline),
+            *self._phases_away(),
+            *([Phase("away", back, back.deadline)] if self._absences and calls.final else []),
             Phase("final", After(calls.settle, final), lambda thread, now: now + patience),
         ]
+
+    def _phases_away(self) -> Iterator[Phase]:
+        for each in self._absences:
+            yield Phase("away", After(each.wait, Each(())), each.probes.deadline)
+            yield Phase("away", TimeLimit(each.fault.lasts, each.probes), each.probes.deadline, each.fault)
 
     def _pass(self, now: int) -> None:
         self._faults.pass_time(now)
@@ -315,12 +343,24 @@ class Runner:
 
     def _expire(self, now: int) -> None:
         for operation, one in list(self._open.items()):
-            if self._deadline(one) <= now:
+            if self._deadline(one) > now:
+                continue
+            if not self._timeouts and self._patience.waits_for(operation):
+                self._open[operation] = replace(one, deadline=NEVER)
+                self._find_next_deadline()
+            else:
+                if self._healed_at is not None:
+                    self._patience.given_up(one.op)
                 waited = (now - one.op.time) / SECOND
                 self._complete(operation, "info", None, f"no answer within {waited:g} s", now)
 
     def _invoke(self, now: int) -> None:
         self._wait = None
+        if not self._free and self._only_overdue():  # No client is left who could ask the generator for the time.
+            if now < self._begun + self._time:
+                self._wait = self._begun + self._time
+            else:
+                self._end_phase()
         while self._phases and self._free:
             phase = self._phases[0]
             step = self._ask(phase.generator.next, Context(now, tuple(self._free), self._threads))
@@ -331,15 +371,27 @@ class Runner:
                 return
             elif not isinstance(step, Done):
                 raise ContractError(f"workload {self._workload} gave {step!r:.80}, not a splitbrain.Request")
-            elif self._open:
+            elif self._open and not self._only_overdue():
                 return
             else:
                 self._end_phase()
                 if self._healing:
                     return
 
+    def _only_overdue(self) -> bool:
+        """Whether all open operations of the fault phase wait for the heal."""
+        return self.phase == "faults" and self._patience.overdue.issuperset(self._open)
+
     def _end_phase(self) -> None:
-        if self._phases.pop(0).name == "faults":
+        ended = self._phases.pop(0)
+        if ended.away is not None:
+            self._healing = True
+            self._outbox += (Undo(ended.away.unit), Heal())
+        if self._lost or self._unserved() is not None:
+            self._phases = [phase for phase in self._phases if phase.name != "away"]
+        if self._phases and self._phases[0].away is not None:
+            self._outbox.append(Inject(self._phases[0].away))
+        if ended.name == "faults":
             self._healing = True
             self._faults.end()
             self._outbox.append(Heal())
@@ -415,31 +467,32 @@ class Runner:
             return Liveness(promised=False, met=False, sentence="servers were lost, so that liveness was not judged")
         if not self._promised:
             return Liveness(promised=False, met=False, sentence="liveness after heal is not promised")
+        if (unserved := self._unserved()) is not None:
+            return unserved
         if not self._probed:
             return Liveness(
                 promised=False, met=False, sentence="the workload has no requests that test liveness after heal"
             )
-        if self._probes.missed:
-            never = sorted(self._probes.kinds - self._answered) if self._drawn else []
-            hint = f"; {' and '.join(never)} never was: is there a workload without it? (--workload)" if never else ""
-            return Liveness(promised=True, met=False, sentence="; ".join(self._probes.missed) + hint)
         if self._phases and self.phase != "final":
             return Liveness(promised=False, met=False, sentence="the run ended before liveness was tried")
-        return Liveness(promised=True, met=True, sentence=f"every client was served again within {bound} of heal")
+        away = [" ".join(unit.nodes) for unit in self._faults.units.values() if unit.fault.after_heal and unit.nodes]
+        also = f", and one without {', then without '.join(away)}" if away else ""
+        return Liveness(promised=True, met=True, sentence=f"every client was served again within {bound} of heal{also}")
 
-
-def _probes(test: Test, calls: Calls) -> Mapping[int, Sequence[Callable[[], Request]]]:
-    """What each thread must get an answer to after heal: the workload's probes, or requests that were chosen for then.
-
-    Those of no thread go round.
-    """
-    if not test.requests:
-        return dict.fromkeys(range(test.clients), calls.probes)
-    probes: dict[int, list[Callable[[], Request]]] = {thread: [] for thread in range(test.clients)}
-    for number, request in enumerate(request for request in test.requests if request.at is None):
-        thread = number % test.clients if request.thread is None else request.thread
-        probes[thread].append(partial(replace, request, thread=thread))
-    return probes
+    def _unserved(self) -> Liveness | None:
+        """The first failure to serve clients after the heal, if there was one."""
+        since: int | None
+        if self._patience.unanswered is not None:
+            sentence, since = self._patience.sentence(self._bound), self._patience.unanswered.time
+        elif self._probes.missed:
+            never = sorted(self._probes.kinds - self._answered) if self._drawn else []
+            hint = f"; {' and '.join(never)} never was: is there a workload without it? (--workload)" if never else ""
+            sentence, since = "; ".join(self._probes.missed) + hint, self._probes.since
+        elif failed := next((each for each in self._absences if each.probes.missed), None):
+            sentence, since = failed.sentence(self._faults.units[failed.fault.unit].nodes), failed.probes.since
+        else:
+            return None
+        return Liveness(promised=True, met=False, sentence=sentence, since=since)
 
 
 def _answered(op: Invocation, problem: HistoryError) -> ContractError:

@@ -178,13 +178,11 @@ class Inquiry:
         return Story(sentences=in_vain(trace, waiting))
 
     def _unserved(self) -> Operation | None:
-        """If the system did not recover, the first request after the faults of a kind that never succeeded again."""
-        if not self._record.liveness.promised or self._record.liveness.met:
+        """If the system did not recover, the first request that it did not serve in time."""
+        since = self._record.liveness.since
+        if since is None:
             return None
-        later = [each for each in self._history.operations if each.invoked >= (self._record.healed_at or 0)]
-        served = {(each.node, each.f) for each in later if each.outcome == "ok"}
-        failed = (each for each in later if each.outcome != "ok")
-        return min(failed, key=lambda each: (each.node, each.f) in served, default=None)
+        return next((each for each in self._history.operations if each.invoked >= since and each.outcome != "ok"), None)
 
     def _with_invariant(self, told: tuple[Sentence, ...], narrator: Narrator) -> tuple[Sentence, ...]:
         """The sentences, with the first invariant that was broken before clients could see anything."""

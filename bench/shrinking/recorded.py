@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from msgspec.structs import replace
 
 from ...histories.operation import Operation
-from ...nemesis.fault import Effect, Fault
+from ...nemesis.fault import Effect, Fault, Trigger
 from ...support.units import MILLISECOND
 from ...systems.random_streams import stream
 from ..definition.generators import Request
@@ -29,7 +29,8 @@ def chosen(result: RunResult, plan: Sequence[Fault]) -> Iterator[Test]:
     probes = after[: len(after) - min(len(after), _last(test))]
     last = [_request(test, each) for each in after[len(probes) :]]
     effects = {effect.unit: effect for effect in record.effects if effect.started is not None}
-    faults = tuple(_begun(plan, effects, began))
+    faults = tuple(_begun([fault for fault in plan if not fault.after_heal], effects, began))
+    absences = [fault for fault in plan if fault.after_heal and fault.unit in effects]
     under_faults = [_request(test, each, each.invoked - began) for each in before]
 
     def until(time: int, requests: list[Request], schedule: tuple[Fault, ...] = faults) -> Iterator[Test]:
@@ -38,12 +39,17 @@ def chosen(result: RunResult, plan: Sequence[Fault]) -> Iterator[Test]:
             yield replace(test, requests=tuple(requests), schedule=schedule, time=whole, faults="none")
 
     yield from until(healed, under_faults)
-    if record.liveness.promised and not record.liveness.met:
+    if absences and record.liveness.since is not None:
+        starts = [healed, *(effects[fault.unit].started or 0 for fault in absences[:-1]), record.liveness.since]
+        asked = [next(_request(test, each) for each in after if each.invoked >= start) for start in starts]
+        yield from until(healed, under_faults + asked, (*faults, *absences))
+    elif record.liveness.promised and not record.liveness.met:
         served = {(each.node, each.f) for each in probes if each.outcome == "ok"}
         missed = {(each.node, each.f): _request(test, each) for each in probes}
         yield from until(healed, under_faults + [request for who, request in missed.items() if who not in served])
     yield from until(healed, under_faults + last)
-    ended = tuple(replace(fault, lasts=_lasted(effects[fault.unit], record.ended_at)) for fault in faults)
+    timed = (*faults, *(_timed(fault, effects[fault.unit], began) for fault in absences if effects[fault.unit].count))
+    ended = tuple(replace(fault, lasts=_lasted(effects[fault.unit], record.ended_at)) for fault in timed)
     more = [_request(test, each, each.invoked - began) for each in probes]
     begun = min((each.invoked for each in after[len(probes) :]), default=record.ended_at)
     yield from until(begun, under_faults + more + last, ended)
@@ -59,7 +65,18 @@ def _begun(plan: Sequence[Fault], effects: Mapping[int, Effect], began: int) -> 
             continue
         most = fault.by + began - (effects[fault.unit].started or 0) if fault.by else fault.lasts
         ends = fault.until is None or fault.until.follows is None or fault.until.follows in effects
-        yield replace(fault, lasts=max(1, min(fault.lasts, most)), by=0, until=fault.until if ends else None)
+        at, effect = fault.at, effects[fault.unit]
+        if isinstance(at, Trigger) and at.moment == "writes" and not at.type:
+            if not effect.writes:
+                continue
+            # Which sequence is rare changes with the requests, so the trigger names the one that it has hit.
+            at = replace(at, type=effect.writes, n=1, after=(effect.started or 0) - began, node=effect.targets[0])
+        yield replace(fault, at=at, lasts=max(1, min(fault.lasts, most)), by=0, until=fault.until if ends else None)
+
+
+def _timed(absence: Fault, effect: Effect, began: int) -> Fault:
+    """A fault that took servers away after the heal, as a fault of the fault phase with the same time and targets."""
+    return replace(absence, at=(effect.started or 0) - began, on=",".join(effect.targets))
 
 
 def _lasted(effect: Effect, end: int) -> int:

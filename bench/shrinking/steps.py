@@ -23,6 +23,7 @@ from ...support.units import MILLISECOND
 from ..definition.generators import Request
 from ..definition.test import Test
 from ..driving.preparation import deploy, resolve
+from ..worlds.nodes.host import messages_of
 
 T = TypeVar("T")
 Proposals: TypeAlias = Generator[Test, bool, None]
@@ -181,6 +182,20 @@ def simpler_faults(test: Test) -> Proposals:
                 test = proposal
 
 
+def fewer_old_messages(test: Test) -> Proposals:
+    """Old messages of one class are repeated instead of all, and on the links of one server."""
+    for place, fault in enumerate(test.schedule):
+        if fault.family != "old-messages":
+            continue
+        servers = deploy(resolve(test)[0], test).servers
+        for field, choices in (("type", messages_of(servers)), ("on", tuple(servers))):
+            for choice in choices if getattr(test.schedule[place], field) in ("", "all") else ():
+                proposal = _with_fault(test, place, replace(test.schedule[place], **{field: choice}))
+                if (yield proposal):
+                    test = proposal
+                    break
+
+
 def rounder_times(test: Test) -> Proposals:
     """Times are whole tens or hundreds of milliseconds: all of them, or those of one fault or request."""
     rounded = tuple(each if each.at is None else changed(each, at=_round(each.at)) for each in test.requests)
@@ -212,7 +227,9 @@ LARGE: Final[Sequence[Step]] = (much_fewer_faults, much_fewer_requests)
 """What makes a test cheap to run."""
 SMALL: Final[Sequence[Step]] = (earlier_end, fewer_servers, fewer_faults, fewer_requests, fewer_clients, shorter_waits)
 """What leaves little of it."""
-FINE: Final[Sequence[Step]] = (fewer_keys, shorter_faults, simpler_faults, simpler_values, shorter_texts, rounder_times)
+FINE: Final[Sequence[Step]] = (
+    fewer_keys, shorter_faults, fewer_old_messages, simpler_faults, simpler_values, shorter_texts, rounder_times
+)  # fmt: skip
 """What makes the rest easy to read."""
 
 
@@ -270,9 +287,9 @@ def _with_fault(test: Test, place: int, fault: Fault) -> Test:
 
 
 def _timed(fault: Fault, effects: Sequence[Effect]) -> list[Fault]:
-    """The fault at its time, aimed in one way or another; none if it has one, or did not come."""
+    """The fault at its time, aimed in one way or another; none if it has one, did not come, or needs its moment."""
     begun = next((effect.started for effect in effects if effect.unit == fault.unit), None)
-    if begun is None or not isinstance(fault.at, Trigger):
+    if begun is None or not isinstance(fault.at, Trigger) or fault.at.moment in ("writes", "served"):
         return []
     return [replace(fault, at=begun, on=on) for on in (("primaries", "one") if fault.on == "trigger" else (fault.on,))]
 

@@ -32,6 +32,7 @@ system = System(
             "resource": Tolerance(kill=1, pause=1, cut=True, drift=0.2),
         },
         liveness=5 * SECOND,
+        retries=True,
         note="both servers may be killed and paused as often as you like, but their disks must not be lost; a holder "
         "whose lease runs out loses its turn, never the count",
     ),

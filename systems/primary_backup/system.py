@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from ...errors import UsageError
 from ...support.units import SECOND
 from ..node import Message, Node
-from ..system import Deployment, FaultModel, System, Tolerance, one_or_minority
+from ..system import Deployment, FaultModel, System, Tolerance, one_of_many, one_or_minority
 from .bugs import PLANTED, Nodes
 from .invariants import MONITORS
 from .messages import VIEW_SERVICE, Incarnation, View
@@ -82,7 +82,7 @@ system = System(
     deploy=deploy,
     fault_model=FaultModel(
         groups={
-            "server": Tolerance(kill=one_or_minority, pause=one_or_minority, cut=True, drift=0.2),
+            "server": Tolerance(kill=one_or_minority, pause=one_or_minority, cut=True, drift=0.2, away=one_of_many),
             "view-service": Tolerance(kill=0, pause=0, cut=True, drift=0.2),
         },
         liveness=5 * SECOND,
@@ -91,6 +91,8 @@ system = System(
         spare=spare,
         excerpt=excerpt,
         leaders=True,
+        retries=True,
+        repair=SECOND // 2,
     ),
     workloads=("register", "kv"),
     servers=3,

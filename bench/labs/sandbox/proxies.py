@@ -16,6 +16,7 @@ from ....errors import ContractError, WorldError
 from ....histories.event import Invocation
 from ....support.units import SECOND
 from ....systems.node import ClientNode, Context, Message, Node
+from ....systems.storage import kind_of_write
 from ....systems.system import Remarks
 from ...worlds.nodes.host import HandlerError, NodeContext, functions_of
 from . import confinement, wire
@@ -55,6 +56,9 @@ class Sandbox:
 
     def fix_task_order(self) -> None:
         pass
+
+    def kind_of_write(self, key: str, value: object) -> str:
+        return kind_of_write(key, value)
 
     def unheard(self, message: Message) -> None:
         pass

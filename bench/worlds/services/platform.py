@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from ....systems.node import Context, Message, Node
 from ....systems.services.segments import refusal
+from ....systems.storage import without_numbers
 from ....systems.system import Remarks
 from .cluster import Cluster
 from .loop import first_task
@@ -16,6 +17,7 @@ from .machine.interpreter import bench
 from .machine.machine import Machine, here, outside
 from .machine.memory import data_of
 from .machine.native_code import unseeded
+from .machine.tree import GONE, Names
 from .network.network import Network
 from .nodes import Service
 from .scheduler import Scheduler
@@ -68,6 +70,15 @@ class ServicePlatform:
         """The data that its program has."""
         assert isinstance(node, Service)
         return data_of(node.machine.interpreter.modules(), first_task(node.machine))
+
+    def kind_of_write(self, key: str, value: object) -> str:
+        """The file operation that a note in a node's storage stands for, such as `rename log.tmp to log`."""
+        if not isinstance(value, Names):
+            return "write"
+        first, *others = (without_numbers(entry.name) for entry in value.entries)
+        if others:
+            return f"rename {first} to {others[0]}"
+        return f"{'remove' if value.entries[0].number == GONE else 'create'} {first}"
 
     def unheard(self, message: Message) -> Message | None:
         """What is answered to a message that comes for a node that is down."""

@@ -55,8 +55,8 @@ class Loop:
     """
 
     __slots__ = (
-        "__dict__", "_armed", "_delays", "_heap", "_hosts", "_moments", "_monitors", "_pending", "_pickle_nodes",
-        "_root", "_sequence", "_syncs", "codec", "now", "reports",
+        "__dict__", "_aims", "_armed", "_delays", "_heap", "_hosts", "_moments", "_monitors", "_pending",
+        "_pickle_nodes", "_root", "_sequence", "_syncs", "codec", "now", "reports",
     )  # fmt: skip
 
     _native = NATIVE
@@ -92,6 +92,8 @@ class Loop:
         self._pickle_nodes = pickle_nodes
         self._watched = pickle_nodes or bool(monitors)
         self._platform = platform
+        self._aims: list[Callable[[Host, object], None]] = []
+        """The functions that look at each handler of a server to aim a fault, before its outputs leave."""
 
     def attach(self, faults: LeverInjector) -> None:
         """Tell the injector of the moments that triggers wait for."""
@@ -192,7 +194,7 @@ class Loop:
         if self._native:
             _loop.settle(self, host, event)
             return
-        if self._watched or self._armed:
+        if self._watched or self._armed or self._aims:
             self._watch(host, event)
         if host.mark is not None or host.held or host.blocked:
             self._hold(host, event)
@@ -209,7 +211,9 @@ class Loop:
         if host.is_client:
             return
         self._monitors.look(host, event)
-        if self._armed and (role := host.believes()) != host.role:
+        for aim in self._aims:
+            aim(host, event)
+        if self._armed and host.parts and (role := host.believes()) != host.role:
             host.role = role
             self._faults.fire("role", role, host)
 

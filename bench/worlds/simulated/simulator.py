@@ -4,16 +4,19 @@ from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
 from functools import partial
+from typing import Any
 
 from ....histories.event import Invocation
 from ....nemesis.disk_after_kill import after_kill
 from ....nemesis.family import Family
 from ....nemesis.fault import Effect, Fault
-from ....systems.node import ClientNode
-from ....systems.storage import Disk
+from ....systems.node import ClientNode, Message
+from ....systems.storage import Disk, kind_of_write
 from ..nodes.host import Host
 from ..nodes.links import chance, pick
 from .loop import CALL, TIMER, Loop
+from .old_messages import OldMessages, Received
+from .write_watch import Writes, WriteWatch
 
 
 class Simulator(Loop):
@@ -21,6 +24,22 @@ class Simulator(Loop):
 
     It is the levers `Time`, `Servers`, `Links` and `Clocks` (nemesis/levers.py).
     """
+
+    _write_watch: WriteWatch | None = None
+    _writes: Writes | None = None
+    """The writes of the handler that is ending, while a trigger may fire in them."""
+    _letting_go = False
+
+    def __init__(self, *arguments: Any, **options: Any) -> None:
+        super().__init__(*arguments, **options)
+        self._old: dict[int, OldMessages] = {}
+
+    def watch_writes(self) -> None:
+        """Report the moment `writes` from now on."""
+        if self._write_watch is None:
+            describe = kind_of_write if self._platform is None else self._platform.kind_of_write
+            self._write_watch = WriteWatch(self._hosts.values(), describe)
+            self._aims.append(self._aim_at_writes)
 
     @property
     def seen(self) -> Mapping[str, Host]:
@@ -91,10 +110,19 @@ class Simulator(Loop):
         self._hosts[src].links[dst].cut(effect)
 
     def disturb(self, src: str, dst: str, fault: Fault, effect: Effect) -> None:
-        self._hosts[src].links[dst].disturb(fault, effect)
+        if fault.family != "old-messages":
+            self._hosts[src].links[dst].disturb(fault, effect)
+            return
+        if not self._old:
+            self._aims.insert(0, self._repeat_old)
+        if fault.unit not in self._old:
+            self._old[fault.unit] = OldMessages(fault, effect)
+        self._old[fault.unit].links.add((src, dst))
 
     def mend(self, src: str, dst: str, unit: int) -> None:
         """Send what the unit kept back on its way. A link that was held releases one message after the other."""
+        if self._old.pop(unit, None) and not self._old:
+            self._aims.remove(self._repeat_old)
         link = self._hosts[src].links[dst]
         if not (parcels := link.mend(unit)):
             return
@@ -117,7 +145,11 @@ class Simulator(Loop):
 
     def let_go(self, host: Host) -> None:
         """Deal with what the present handler has asked for so far, as if it had ended here."""
-        self._settle(host, "write")
+        self._letting_go = True
+        try:
+            self._settle(host, "write")
+        finally:
+            self._letting_go = False
 
     def pause(self, name: str) -> None:
         """Stop a node; what comes for it waits."""
@@ -139,7 +171,28 @@ class Simulator(Loop):
                 host.backlog.rotate(1)  # Paused again before it was handled: it is still the first.
 
     def _damage(self, host: Host, family: Family) -> None:
-        host.disk = after_kill(host.disk, family, partial(chance, host.key, host.epoch, self._root))
+        draw = partial(chance, host.key, host.epoch, self._root)
+        if self._writes is not None and self._writes.host is host and family == "kill":
+            host.disk.crash(host.disk.unsynced - self._writes.lost(draw))
+        else:
+            host.disk = after_kill(host.disk, family, draw)
+
+    def _aim_at_writes(self, host: Host, event: object) -> None:
+        """Let a kill fall between two writes of a handler. A service's handler goes on after each of its syncs."""
+        if self._write_watch is None or self._letting_go:
+            return
+        writes = self._write_watch.written(host)
+        if writes is not None and "writes" in self._moments:
+            self._writes = writes
+            self._faults.fire_in_writes(writes.name, writes.seen, host)
+            self._writes = None
+
+    def _repeat_old(self, host: Host, event: object) -> None:
+        _, _, _, src, subject, sent = self._pending[-1]
+        received = Received(src, event, sent) if subject is event and src and isinstance(event, Message) else None
+        for fault in self._old.values():
+            for old, path, delay in fault.repeats(host, received, self._root):
+                self._push(self._hosts[old.src].links[host.name], old.message, path, self.now + delay, old.sent)
 
     def _stop(self, host: Host, family: Family) -> None:
         """Take a node's memory. If it was a program, its machine says so to those who have asked it."""

@@ -7,7 +7,7 @@ from math import inf
 from typing import Any, Self
 
 from ....errors import ContractError
-from ....nemesis.fault import Unit
+from ....nemesis.fault import Trigger, Unit
 from ....nemesis.injector import ADMIN, LeverInjector
 from ....nemesis.levers import Levers
 from ....reports.record import Finding
@@ -20,7 +20,7 @@ from ....systems.node import Node
 from ....systems.random_streams import derive
 from ....systems.system import Deployment, FaultModel, Monitor, Remarks
 from ...definition.moves import parse
-from ..actions import Action, Healed, Report
+from ..actions import Action, Arm, Healed, Report
 from ..base import BaseWorld
 from ..nodes.guard import Guard, hold, release
 from ..nodes.host import Host, nested
@@ -154,6 +154,8 @@ class Simulation(BaseWorld[LeverInjector]):
 
     def perform(self, action: Action) -> None:
         """Do what the runner decided, now; whatever there is to report comes with the next `advance`."""
+        if isinstance(action, Arm) and isinstance(action.fault.at, Trigger) and action.fault.at.moment == "writes":
+            self._simulator.watch_writes()
         with self._guard:
             super().perform(action)
 

@@ -19,7 +19,7 @@ struct Names {
         NAME(links), NAME(mark), NAME(name), NAME(now), NAME(observe), NAME(ordered), NAME(outputs), NAME(parts),
         NAME(popleft), NAME(rate), NAME(reports), NAME(role), NAME(rules), NAME(setdefault), NAME(src), NAME(state),
         NAME(sync), NAME(sync_done), NAME(sync_start), NAME(syncs), NAME(takes), NAME(tickets), NAME(timer),
-        NAME(timers), NAME(type), NAME(update), NAME(waiting), NAME(wrong);
+        NAME(timers), NAME(type), NAME(_aims), NAME(update), NAME(waiting), NAME(wrong);
 #undef NAME
     // A name remembers one class only, so these are apart from those of Host.
     Name timers_of_part{"timers"}, outputs_held{"outputs"};
@@ -69,7 +69,7 @@ public:
           pending_(get(self, names->_pending)), now_(get(self, names->now)), root_(get(self, names->_root)),
           delays_(get(self, names->_delays)), codec_(get(self, names->codec)), moments_(get(self, names->_moments)),
           monitors_(get(self, names->_monitors)), watches_(get(monitors_, names->_watches)),
-          pickles_(has(self, names->_pickle_nodes)) {}
+          aims_(get(self, names->_aims)), pickles_(has(self, names->_pickle_nodes)) {}
 
     void run(PyObject* until) {
         const long long end = moment(until);
@@ -287,7 +287,11 @@ private:
         if (has(host, names->is_client) || !is_up(host)) return;
         PyObject* const watches = found(watches_, reinterpret_cast<PyObject*>(Py_TYPE(event)));
         if (watches) look(Ref::to(watches), host, event);
-        if (!PyList_Size(armed_)) return;
+        for (Py_ssize_t place = 0; place < PyList_Size(aims_); ++place) {
+            const Ref aim = Ref::to(PyList_GetItem(aims_, place));
+            const Ref done(PyObject_CallFunctionObjArgs(aim, host, event, nullptr));
+        }
+        if (!PyList_Size(armed_) || !is_up(host)) return;
         const Ref role = call(host, names->believes);
         if (equal(role, get(host, names->role))) return;
         set(host, names->role, role);
@@ -410,7 +414,7 @@ private:
     PyObject* self_;
     Ref events_;
     Heap& heap_;
-    Ref armed_, pending_, now_, root_, delays_, codec_, moments_, monitors_, watches_;
+    Ref armed_, pending_, now_, root_, delays_, codec_, moments_, monitors_, watches_, aims_;
     bool pickles_;
 };
 
