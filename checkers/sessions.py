@@ -101,6 +101,10 @@ def find_broken(
     orders: tuple[tuple[Order, int], ...] = (("any", ALWAYS), ("real-time", ALWAYS | REAL_TIME))
     for order, always in orders:
         found += [guarantees.value for guarantees, of in known if of == order]
+        is_new = {0, Guarantee.READ_YOUR_WRITES.value}.isdisjoint(found)
+        if order in missed and is_new and not graph.cycles(always, everywhere):
+            found.append(Guarantee.READ_YOUR_WRITES.value)
+            yield Broken(register.key, Guarantee.READ_YOUR_WRITES, order, missed[order])
         nodes = everywhere
         for sets in _SETS_BY_SIZE:
             alone = sum(guarantee.value for guarantee in SINGLE if guarantee.value in found)
@@ -114,9 +118,6 @@ def find_broken(
                 if cyclic:
                     found.append(guarantees)
                     yield Broken(register.key, Guarantee(guarantees), order, _cycle(graph, cyclic, always | guarantees))
-        if 0 not in found and Guarantee.READ_YOUR_WRITES not in found and order in missed:
-            found.append(Guarantee.READ_YOUR_WRITES.value)
-            yield Broken(register.key, Guarantee.READ_YOUR_WRITES, order, missed[order])
 
 
 def _missed_own_writes(register: Versions) -> dict[Order, tuple[Step, ...]]:

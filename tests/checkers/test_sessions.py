@@ -142,7 +142,9 @@ def test_exactly_what_no_order_keeps_is_broken() -> None:
             found = broken(cas_register(), history)
             assert {(b.guarantees, b.order) for b in found} == set(minimal(each)), (found, history.operations)
             for b in found:
-                assert_is_cycle(each, b)
+                own = b.cycle[0].older, b.cycle[0].newer
+                if b.guarantees != RYW or own not in missed_own_writes(each, b.order):
+                    assert_is_cycle(each, b)
                 seen[b.guarantees, b.order] = seen.get((b.guarantees, b.order), 0) + 1
     assert len(seen) >= 6, seen
 
@@ -158,6 +160,8 @@ def minimal(register: Versions) -> list[tuple[Guarantee, str]]:
 
 
 def can_hold(register: Versions, guarantees: Guarantee, order: str) -> bool:
+    if guarantees & RYW and missed_own_writes(register, order):
+        return False
     asked = set()
     for one in register.operations:
         found, left = register.found(one), register.left(one)
@@ -174,6 +178,26 @@ def can_hold(register: Versions, guarantees: Guarantee, order: str) -> bool:
     return any(
         all(arranged.index(a) < arranged.index(b) for a, b in pairs) for arranged in permutations(register.writers)
     )
+
+
+def missed_own_writes(register: Versions, order: str) -> list[tuple[Operation, Operation]]:
+    """Pairs of a write and a later read of its process, where every source of the value read is older than the write.
+
+    Only pairs with a value that is not traceable, and with no other write of the process between them.
+    """
+    access, pairs = register.access, []
+    writes = [each for each in register.operations if access[each.index].writes is not ANY]
+    for read in register.operations:
+        own = [each for each in writes if each.process == read.process and each.outcome == "ok" and each.precedes(read)]
+        value = access[read.index].reads
+        if read.outcome != "ok" or value is ANY or not own or ANY not in (register.left(own[-1]), register.found(read)):
+            continue
+        sources = [each for each in writes if access[each.index].writes == value]
+        possible = [each for each in sources if order == "any" or not read.precedes(each)]
+        are_older = all(order == "real-time" and each.precedes(own[-1]) for each in possible)
+        if are_older and (possible or value == register.initial):
+            pairs.append((own[-1], read))
+    return pairs
 
 
 def between(register: Versions, guarantees: Guarantee, one: Operation, two: Operation) -> set[tuple[object, object]]:
