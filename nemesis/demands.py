@@ -13,16 +13,18 @@ from .draws import log_uniform
 from .fault import Fault, Trigger
 from .selection import limit
 
-SHARES: Mapping[str, float] = {"between-writes": 1 / 3, "old-messages": 1 / 3, "patient-clients": 1 / 2, "away": 1}
+SHARES: Mapping[str, float] = {"between-writes": 1 / 2, "old-messages": 1 / 3, "patient-clients": 1 / 2, "away": 1}
 """The share of runs of the swarm in which each takes part."""
 
-KILLS = 10
-"""The number of kills between writes in a run, at most."""
+RARE_KILLS = 8
+"""The number of kills in rare handlers in a run, at most."""
+FOLLOWERS = 1 / 2
+"""The share of runs with such kills in which they spare the leaders."""
 DOWN = (5 * MILLISECOND, 300 * MILLISECOND)
 """How long a server is down after such a kill. The test is its recovery, so a long absence adds nothing."""
-RARE = (2, 4)
+RARE = (1, 2)
 """A sequence of writes is rare until it came this often for each server."""
-COMMON = 1000
+COMMON = 1_000_000
 OLD_RATE = (0.2, 1.0)
 
 
@@ -59,26 +61,35 @@ def demands(
 
 
 def _between_writes(draw: Draw) -> list[Fault]:
-    """Kills in handlers that write several times. All but two wait for a rare handler, such as a compaction.
+    """Kills in handlers that write several times: a few in any such handler, the others in rare ones.
 
-    The first waits from the start, so that the handlers are counted from then on. When the others begin to wait, the
-    common handlers are known.
+    The first kill waits from the start, so that handlers are counted from then on. When the later ones begin to wait,
+    the common handlers are known. Some runs spare the leaders, since a new leader may repair the damage.
+
+    Clients hardly see the state of a follower, or of a disk. So after a kill in a rare handler all servers restart once
+    more after the heal, and clients ask again.
     """
     random = draw.random
-    since = int(draw.duration * random.uniform(0.1, 0.5))
-    rare = random.randint(*RARE) * draw.servers
-    common = [(0, COMMON), (int(draw.duration * random.uniform(0.5, 1)), COMMON)]
     down = log_uniform(random, *DOWN) * draw.model.tempo
-    return [
-        Fault(
-            unit=unit,
-            family="kill",
-            at=Trigger(moment="writes", n=n, after=after),
-            lasts=int(down * random.uniform(0.5, 1.5)),
-            on="trigger",
-        )
-        for unit, (after, n) in enumerate([*[(since, rare)] * (KILLS - len(common)), *common], draw.first)
-    ]
+    faults: list[Fault] = []
+
+    def kill(at: Trigger, on: str) -> int:
+        lasts = int(down * random.uniform(0.5, 1.5))
+        faults.append(Fault(unit=draw.first + len(faults), family="kill", at=at, lasts=lasts, on=on))
+        return faults[-1].unit
+
+    for after in (0, int(draw.duration * random.uniform(0.3, 1))):
+        kill(Trigger(moment="writes", n=COMMON, after=after), "trigger")
+    followers = draw.servers > 1 and random.random() < FOLLOWERS
+    rare = Trigger(
+        moment="writes",
+        n=random.randint(*RARE) * draw.servers,
+        after=int(draw.duration * random.uniform(0.1, 0.5)),
+        node="followers" if followers else "",
+    )
+    first, *_ = (kill(rare, "trigger") for _ in range(RARE_KILLS))
+    kill(Trigger(moment="served", follows=first), "all")
+    return faults
 
 
 def _old_messages(draw: Draw) -> list[Fault]:
@@ -104,6 +115,7 @@ def _away(draw: Draw) -> list[Fault]:
             at=Trigger(moment="served", wait=model.repair),
             lasts=2 * model.liveness,
             on=on,
+            until=Trigger(moment="served"),
         )
         for turn, on in enumerate(("all", f"others:{draw.first}"))
     ]

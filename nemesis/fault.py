@@ -22,7 +22,8 @@ class Trigger(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknow
     time that counts, in nanoseconds.
 
     `node` restricts this to a moment at certain nodes: node names joined by commas, `primaries` (a node that leads at
-    that moment), `unit:3` (those that unit 3 hit) or `others:3` (all but those); empty means any.
+    that moment), `followers` (any other server), `unit:3` (those that unit 3 hit) or `others:3` (all but those); empty
+    means any.
 
     Steps follow each other by `follows`: only what happens after that unit of the plan has begun counts. The moments
     `start` and `stop` are when the unit `follows` begins and ends. `wait` is how long after the moment the fault
@@ -32,8 +33,9 @@ class Trigger(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknow
     writes. `type` names the sequence of writes, as `Effect.writes` does. Without a `type`, the trigger fires at the
     first sequence that came at most `n` times so far.
 
-    The moment `served` is after the heal, when clients were served again. Such a kill or pause takes away as many of
-    the servers `on` as the system promises to serve without, leaders first, until a client was served once more.
+    The moment `served` is after the heal, when clients were served again. After a kill or pause at this moment they
+    ask once more. If its `until` is `served` too, a client asks while it is in force. It then takes away only as many
+    of the servers `on` as the system promises to serve without, leaders first.
     """
 
     moment: Moment
@@ -90,8 +92,13 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
 
     @property
     def after_heal(self) -> bool:
-        """Whether it takes servers away after the heal."""
+        """Whether it stops servers after the heal."""
         return isinstance(self.at, Trigger) and self.at.moment == "served"
+
+    @property
+    def until_served(self) -> bool:
+        """Whether clients must be served while it is in force."""
+        return self.until is not None and self.until.moment == "served"
 
     @property
     def ends(self) -> tuple[str, ...]:

@@ -101,8 +101,10 @@ def _complaints(fault: Fault, nodes: Collection[str] | None, units: Collection[i
             yield "begins before time 0"
     if fault.after_heal and fault.family not in ("kill", "pause"):
         yield "only a kill or a pause can wait for the moment `served`"
-    if fault.until is not None and fault.until.moment in ("served", "writes"):
-        yield f"a fault cannot end at the moment `{fault.until.moment}`: leave out `until`"
+    if fault.until_served and not fault.after_heal:
+        yield "only a fault that begins at the moment `served` can end at it"
+    if fault.until is not None and fault.until.moment == "writes":
+        yield "a fault cannot end at the moment `writes`: choose another `until`"
     if fault.lasts <= 0:
         yield "`lasts` must be a positive number of nanoseconds"
     if fault.by and fault.by <= fault.begins:
@@ -144,8 +146,8 @@ def _moment(trigger: Trigger, nodes: Collection[str] | None, units: Collection[i
         yield "begins before time 0"
     if trigger.n < 1:
         yield "`n` counts from 1"
-    if trigger.node not in ("", "primaries"):
-        yield from _names(trigger.node, nodes, units, ("primaries",))
+    if trigger.node not in ("", "primaries", "followers"):
+        yield from _names(trigger.node, nodes, units, ("primaries", "followers"))
     if trigger.follows is not None and trigger.follows not in units:
         yield f"follows unit {trigger.follows}, which does not exist"
     if trigger.moment in ("start", "stop") and trigger.follows is None:

@@ -138,7 +138,7 @@ class LeverInjector:
         self._active[fault.unit] = unit
         self._hit[fault.unit] = unit.chosen
         self._carry_out(unit, effect)
-        if fault.until is not None:
+        if fault.until is not None and not fault.until_served:
             self._await(Armed(fault, fault.until, ends=True))
         self._step("start", fault.unit)
         self._listener.began(unit)
@@ -286,9 +286,10 @@ class LeverInjector:
             self.inject(one.fault, node)
 
     def _is_at(self, selector: str, name: str) -> bool:
-        if selector == "primaries":
+        if selector in ("primaries", "followers") and selector not in self._seen:
             server = self._seen.get(name)
-            return server is not None and server.up and server.believes() in PRIMARY_ROLES
+            leads = selector == "primaries"
+            return server is not None and server.up and (server.believes() in PRIMARY_ROLES) == leads
         kind, _, number = selector.partition(":")
         if number:
             return (name in self._hit.get(int(number), ())) == (kind == "unit")

@@ -39,7 +39,7 @@ def resolve(
     All randomness comes from `random`: equal arguments give equal units.
     """
     limits = None if beyond_tolerance else model
-    if fault.after_heal:
+    if fault.until_served:
         return _send_away(fault, cluster, model, random)
     if fault.family in STOPS:
         return _stop(fault, cluster, limits, random)

@@ -1,18 +1,20 @@
-"""Asks for service after the heal while servers are away, once for each fault with the moment `served`.
+"""Asks for service again after the heal, once for each fault with the moment `served`: during it, or after it.
 
-With every server back, a replica that is stuck for good or a store that never fails over still serves.
+With every server back, a replica that is stuck for good or a store that never fails over still serves. And a damaged
+disk shows only when its server starts again.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import TypeAlias
 
 from ...nemesis.fault import Fault, Trigger
-from ..definition.generators import Request
+from ..definition.generators import After, Each, Request, TimeLimit
 from ..definition.test import Test
 from ..definition.workload import Calls
 from .liveness import Probes
+from .phase import Phase
 
 Asked: TypeAlias = Mapping[int, Sequence[Callable[[], Request]]]
 """The requests that each thread must get an answer to."""
@@ -20,22 +22,37 @@ Asked: TypeAlias = Mapping[int, Sequence[Callable[[], Request]]]
 
 @dataclass(frozen=True)
 class Absence:
-    """A fault that takes servers away `wait` nanoseconds after clients were served, and the probes meanwhile."""
+    """A fault that takes servers away when clients were served, its trigger, and the probes during or after it."""
 
     fault: Fault
-    wait: int
+    trigger: Trigger
     probes: Probes
 
+    def phases(self) -> Iterator[Phase]:
+        """The wait before the fault, the fault, and the probes after it."""
+        fault, probes = self.fault, self.probes
+        phase = partial(Phase, "away", deadline=probes.deadline, follows=self.trigger.follows)
+        yield phase(After(self.trigger.wait, Each(())))
+        if fault.until_served:
+            yield phase(TimeLimit(fault.lasts, probes), away=fault)
+        else:
+            yield phase(After(fault.lasts, Each(())), away=fault)
+            yield phase(probes)
+
     def sentence(self, away: Sequence[str]) -> str:
-        """The first probe that was missed while these servers were away, in words."""
-        when = f"while {' and '.join(away)} {'was' if len(away) == 1 else 'were'} away" if away else "later"
-        return f"{self.probes.missed[0]}, {when}"
+        """The first probe that was missed, in words. The fault has hit the servers `away`."""
+        missed, names = self.probes.missed[0], " and ".join(away)
+        if not away:
+            return missed
+        if not self.fault.until_served:
+            return f"{missed}, after a further {self.fault.family} of {names}"
+        return f"{missed}, while {names} {'was' if len(away) == 1 else 'were'} away"
 
 
 def after_heal(test: Test, calls: Calls, plan: Sequence[Fault], bound: int) -> tuple[Asked, list[Absence]]:
     """The probes for right after the heal, and the absences that follow them.
 
-    The workload's probes are asked by every client, and then by one client in each absence. Requests that the test has
+    The workload's probes are asked by every client, but by only one while servers are away. Requests that the test has
     chosen are asked once: each absence takes one of the last, and there is no absence before one of them was answered.
     """
     faults = [fault for fault in plan if fault.after_heal]
@@ -47,9 +64,12 @@ def after_heal(test: Test, calls: Calls, plan: Sequence[Fault], bound: int) -> t
         later = [_dealt([request], threads) for request in chosen[first:]]
     else:
         probes = dict.fromkeys(threads, calls.probes)
-        later = [{**dict.fromkeys(threads, ()), turn % test.clients: calls.probes} for turn in range(len(faults))]
+        later = [
+            {**dict.fromkeys(threads, ()), turn % test.clients: calls.probes} if fault.until_served else probes
+            for turn, fault in enumerate(faults)
+        ]
     return probes, [
-        Absence(fault, fault.at.wait, Probes(asked, bound))
+        Absence(fault, fault.at, Probes(asked, bound))
         for fault, asked in zip(faults, later, strict=False)
         if isinstance(fault.at, Trigger)
     ]

@@ -14,7 +14,7 @@ world's reports back:
             runner.handle(report, world.now)
 """
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TypeVar
 
@@ -72,18 +72,10 @@ from .absences import after_heal
 from .fault_phase import NEVER, FaultPhase
 from .liveness import Probes
 from .patience import Patience
+from .phase import Phase
 
 T = TypeVar("T")
 R = TypeVar("R")
-
-
-class Phase(Struct, frozen=True):
-    """A generator, and until when an operation has time that a thread invokes now. `away` is in force."""
-
-    name: str
-    generator: Generator
-    deadline: Callable[[int, int], int]
-    away: Fault | None = None
 
 
 class Open(Struct, frozen=True):
@@ -303,30 +295,27 @@ class Runner:
                 self._findings.append(Finding(monitor=monitor, sentence=sentence, node=node, time=now))
 
     def _plan_phases(self, test: Test, calls: Calls, interval: int) -> list[Phase]:
+        away = [phase for each in self._absences for phase in each.phases()]
         if test.requests:
             timed = Timetable(request for request in test.requests if request.at is not None)
             return [
                 Phase("faults", TimeLimit(test.time, timed), lambda thread, now: now + test.timeout),
                 Phase("probes", After(calls.settle, self._probes), self._probes.deadline),
-                *self._phases_away(),
+                *away,
             ]
         paced = Stagger(interval, stream(test.seed, "workload", "pace"), Limit(test.operations, calls.faults))
         patience = max(test.timeout, self._bound)
-        # The final requests are tried only once, so each client first finds the servers that have come back.
-        back = Probes(dict.fromkeys(self._threads, calls.probes[:1]), self._bound)
+        if calls.final and any(each.fault.until_served for each in self._absences):
+            # The final requests are tried only once, so each client first finds the servers that have come back.
+            back = Probes(dict.fromkeys(self._threads, calls.probes[:1]), self._bound)
+            away.append(Phase("away", back, back.deadline))
         final = Each(calls.final) if isinstance(calls.final, tuple) else calls.final
         return [
             Phase("faults", TimeLimit(test.time, paced), lambda thread, now: now + test.timeout),
             Phase("probes", self._probes, self._probes.deadline),
-            *self._phases_away(),
-            *([Phase("away", back, back.deadline)] if self._absences and calls.final else []),
+            *away,
             Phase("final", After(calls.settle, final), lambda thread, now: now + patience),
         ]
-
-    def _phases_away(self) -> Iterator[Phase]:
-        for each in self._absences:
-            yield Phase("away", After(each.wait, Each(())), each.probes.deadline)
-            yield Phase("away", TimeLimit(each.fault.lasts, each.probes), each.probes.deadline, each.fault)
 
     def _pass(self, now: int) -> None:
         self._faults.pass_time(now)
@@ -389,6 +378,8 @@ class Runner:
             self._outbox += (Undo(ended.away.unit), Heal())
         if self._lost or self._unserved() is not None:
             self._phases = [phase for phase in self._phases if phase.name != "away"]
+        while self._phases and self._phases[0].follows not in (None, *self._faults.units):
+            del self._phases[0]
         if self._phases and self._phases[0].away is not None:
             self._outbox.append(Inject(self._phases[0].away))
         if ended.name == "faults":
@@ -475,7 +466,7 @@ class Runner:
             )
         if self._phases and self.phase != "final":
             return Liveness(promised=False, met=False, sentence="the run ended before liveness was tried")
-        away = [" ".join(unit.nodes) for unit in self._faults.units.values() if unit.fault.after_heal and unit.nodes]
+        away = [" ".join(unit.nodes) for unit in self._faults.units.values() if unit.fault.until_served and unit.nodes]
         also = f", and one without {', then without '.join(away)}" if away else ""
         return Liveness(promised=True, met=True, sentence=f"every client was served again within {bound} of heal{also}")
 

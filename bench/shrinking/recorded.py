@@ -30,7 +30,7 @@ def chosen(result: RunResult, plan: Sequence[Fault]) -> Iterator[Test]:
     last = [_request(test, each) for each in after[len(probes) :]]
     effects = {effect.unit: effect for effect in record.effects if effect.started is not None}
     faults = tuple(_begun([fault for fault in plan if not fault.after_heal], effects, began))
-    absences = [fault for fault in plan if fault.after_heal and fault.unit in effects]
+    absences = [_unconditional(fault) for fault in plan if fault.after_heal and fault.unit in effects]
     under_faults = [_request(test, each, each.invoked - began) for each in before]
 
     def until(time: int, requests: list[Request], schedule: tuple[Fault, ...] = faults) -> Iterator[Test]:
@@ -74,9 +74,14 @@ def _begun(plan: Sequence[Fault], effects: Mapping[int, Effect], began: int) -> 
         yield replace(fault, at=at, lasts=max(1, min(fault.lasts, most)), by=0, until=fault.until if ends else None)
 
 
+def _unconditional(absence: Fault) -> Fault:
+    """A fault after the heal that has begun, without the unit that it follows. So shrinking can remove that unit."""
+    return replace(absence, at=replace(absence.at, follows=None)) if isinstance(absence.at, Trigger) else absence
+
+
 def _timed(absence: Fault, effect: Effect, began: int) -> Fault:
     """A fault that took servers away after the heal, as a fault of the fault phase with the same time and targets."""
-    return replace(absence, at=(effect.started or 0) - began, on=",".join(effect.targets))
+    return replace(absence, at=(effect.started or 0) - began, on=",".join(effect.targets), until=None)
 
 
 def _lasted(effect: Effect, end: int) -> int:

@@ -191,8 +191,15 @@ class Simulator(Loop):
         _, _, _, src, subject, sent = self._pending[-1]
         received = Received(src, event, sent) if subject is event and src and isinstance(event, Message) else None
         for fault in self._old.values():
-            for old, path, delay in fault.repeats(host, received, self._root):
-                self._push(self._hosts[old.src].links[host.name], old.message, path, self.now + delay, old.sent)
+            if (repeat := fault.after(host, received, self._root)) is None:
+                continue
+            for old, delay in repeat.messages:
+                self._push(self._hosts[old.src].links[host.name], old.message, repeat.path, self.now + delay, old.sent)
+            if repeat.lost is not None:
+                _, link, message, _, key = repeat.lost
+                host.outputs.remove(repeat.lost)
+                key[1] += 1
+                self._pending.append((self.now, "drop", link.dst, link.src, message, self.now))
 
     def _stop(self, host: Host, family: Family) -> None:
         """Take a node's memory. If it was a program, its machine says so to those who have asked it."""

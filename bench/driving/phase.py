@@ -1,0 +1,20 @@
+"""One phase of a run, such as the fault phase or the final requests."""
+
+from collections.abc import Callable
+
+from msgspec import Struct
+
+from ...nemesis.fault import Fault
+from ..definition.generators import Generator
+
+
+class Phase(Struct, frozen=True):
+    """A generator, and until when an operation has time that a thread invokes now."""
+
+    name: str
+    generator: Generator
+    deadline: Callable[[int, int], int]
+    away: Fault | None = None
+    """A fault that begins and ends with the phase."""
+    follows: int | None = None
+    """A unit of the plan. The phase is left out unless that unit has begun."""
