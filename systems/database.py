@@ -318,6 +318,13 @@ class Database:
         return error
 
 
+def ports_of(database: Database) -> dict[str, int]:
+    """The port of each group, where it has one."""
+    usual = next(iter(database.ports), 0)
+    groups = database.groups or {SERVER: Group()}
+    return {name: group.port or usual for name, group in groups.items() if group.port or usual}
+
+
 def programs_of(database: Database) -> Mapping[str, Program]:
     """The programs that a database needs, by name. Raises ContractError, with what to write, if it does not say so."""
     given: object = database.programs

@@ -8,6 +8,7 @@ from typing import Final
 from ...errors import SplitbrainError
 from ...support.loading import resolve
 from ...support.units import SECOND
+from ...systems.database import Database
 from ...systems.maelstrom import impatient, speaks
 from . import catalogue
 from .network_names import AUTO
@@ -44,13 +45,19 @@ def defaults_of(system: str, workload: str | None = None, world: str | None = No
             **GENERAL,
             "workload": tested.workloads[0] if tested.workloads else None,
             "world": RUNNING if tested.cluster else "local" if foreign else GENERAL["world"],
-            "network": ("nftables" if world == "remote" else AUTO) if tested.database else GENERAL["network"],
+            "network": _network(tested.database, world) if tested.database else GENERAL["network"],
             "servers": tested.servers,
             **(REAL_TIME if world not in (None, "simulated") else {}),
             **tested.defaults,
             **(impatient(workload) if speaks(system) else {}),
         }
     return {**GENERAL, "workload": None}
+
+
+def _network(database: Database, world: str | None) -> str:
+    if world == "remote":
+        return "nftables"
+    return "proxies" if database.shares_memory else AUTO
 
 
 def best_network(world: str) -> str:

@@ -1,12 +1,14 @@
-"""Declares a database as a system under test: servers that are all alike, and faults that last long enough."""
+"""Declares a database as a system under test: its servers, and faults that last long enough."""
 
+import re
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from types import MappingProxyType
 
+from ...errors import UsageError
 from ...support.units import SECOND
-from ..database import Database, Site
+from ..database import SERVER, Database, Group, Site
 from ..node import ClientNode, Node
 from ..system import Deployment, FaultModel, System, Tolerance, everyone, one_or_minority
 
@@ -27,7 +29,7 @@ def external(
     summary: str,
     database: Database,
     *,
-    note: str,
+    note: str = "",
     workloads: tuple[str, ...],
     options: Mapping[str, tuple[str, ...]] = MappingProxyType({}),
     tolerance: Tolerance = MINORITY,
@@ -37,14 +39,17 @@ def external(
     defaults: Mapping[str, int] = MappingProxyType({}),
     isolation: str | Mapping[str, str] = System.isolation,
 ) -> System:
-    """A database as a system: servers n1, n2, … that are all alike. See `System` and `FaultModel` for the arguments."""
+    """A database as a system: servers n1, n2, …, or those of its `groups`.
+
+    See `System` and `FaultModel` for the arguments. Raises UsageError for groups or exceptions that make no sense.
+    """
+    _require_sense(database)
+    groups = {name: group.tolerance or tolerance for name, group in database.groups.items()} or {SERVER: tolerance}
     return System(
         name=name,
         summary=summary,
-        deploy=deploy,
-        fault_model=FaultModel(
-            groups={"server": tolerance}, liveness=liveness, note=note, leaders=True, foreign=True, tempo=tempo
-        ),
+        deploy=lambda servers, bug: deploy(servers, bug, database.groups),
+        fault_model=FaultModel(groups=groups, liveness=liveness, note=note, leaders=True, foreign=True, tempo=tempo),
         workloads=workloads,
         servers=servers,
         database=database,
@@ -54,10 +59,39 @@ def external(
     )
 
 
-def deploy(servers: int, bug: str | None) -> Deployment:
-    """Servers n1, n2, …, into which the bench cannot look."""
-    names = [f"n{number}" for number in range(1, servers + 1)]
-    return Deployment(servers=dict.fromkeys(names, Node), groups=dict.fromkeys(names, "server"), client=ClientNode)
+def deploy(servers: int, bug: str | None, groups: Mapping[str, Group] = MappingProxyType({})) -> Deployment:
+    """Servers into which the bench cannot look, in the order of their groups."""
+    names = {
+        f"{'n' if name == SERVER else name}{number}": name
+        for name, group in (groups or {SERVER: Group()}).items()
+        for number in range(1, (group.servers or servers) + 1)
+    }
+    return Deployment(servers=dict.fromkeys(names, Node), groups=names, client=ClientNode)
+
+
+def _require_sense(database: Database) -> None:
+    given: object = database
+    if not isinstance(given, Database):
+        raise UsageError(f"external() was given {given!r:.80}: give an object of a subclass of splitbrain.Database")
+    whose = type(database).__name__
+    for field in ("refused", "unknown"):
+        kinds = getattr(database, field)
+        if not isinstance(kinds, tuple | list) or not all(
+            isinstance(k, type) and issubclass(k, Exception) for k in kinds
+        ):
+            raise UsageError(
+                f"{whose}.{field} is {kinds!r:.80}: give a tuple of exception classes, as in (DriverError,)"
+            )
+    groups: object = database.groups
+    if not isinstance(groups, Mapping) or not all(isinstance(each, Group) for each in groups.values()):
+        raise UsageError(f"{whose}.groups is {groups!r:.80}: give groups by name, as in {{'gateway': Group(2)}}")
+    for name, group in groups.items():
+        if not re.fullmatch(r"[a-z][a-z_]+", str(name)):
+            raise UsageError(f"{whose}.groups: {name!r} cannot name servers: use two or more small letters")
+        if group.servers is not None and (type(group.servers) is not int or group.servers < 1):
+            raise UsageError(f"{whose}.groups: {name} has {group.servers!r} servers: give 1 or more")
+    if groups and not any(group.clients for group in groups.values()):
+        raise UsageError(f"{whose}.groups: clients have no server to ask: set clients=True in one group")
 
 
 def writable(site: Site, takes_writes: Callable[[Site], bool]) -> Site:

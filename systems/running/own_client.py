@@ -1,7 +1,7 @@
 """A user's class as the client of a cluster that already runs. The bench adds the run's prefix to every key."""
 
 import sys
-from contextlib import closing, suppress
+from contextlib import closing
 from dataclasses import replace
 from pkgutil import resolve_name
 
@@ -34,15 +34,26 @@ class OwnClient(ClusterClient):
         if not hasattr(self._own, "connect"):
             raise UsageError(f"client {name} has no method connect(site): see docs/your-cluster.md")
         self.removes = hasattr(self._own, "remove")
-        self.system = external(name, name, Database(), note="", workloads=("register",))
+        self._made_from = name, directory
+        database = Database()
+        for declared in ("refused", "unknown", "shares_memory"):
+            setattr(database, declared, getattr(self._own, declared, getattr(database, declared)))
+        self.system = external(name, name, database, workloads=("register",))
+
+    def __reduce__(self) -> tuple[type["OwnClient"], tuple[str, str]]:
+        """Workers make their own object of the class."""
+        return OwnClient, self._made_from
 
     def watch(self, site: Site) -> Statuses:
         """A read shows whether the server answers, because a paused server still accepts connections."""
         read = Invocation(operation=0, process=0, f="read", key="watched", time=0)
         with closing(self.connect(site)) as connection:
             while True:
-                with suppress(Refused):
+                try:
                     connection.invoke(read)
+                except Exception as error:
+                    if not isinstance(self.database.translated(error), Refused):
+                        raise
                 yield Status(self._own.role(site) if hasattr(self._own, "role") else "")
 
     def connect(self, site: Site) -> Connection:
@@ -57,6 +68,7 @@ class _Prefixed:
     def __init__(self, connection: Connection, prefix: str) -> None:
         self._connection = connection
         self._prefix = prefix
+        self.reconnects = getattr(connection, "reconnects", False)
 
     @property
     def answered_by(self) -> str:

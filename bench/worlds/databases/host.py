@@ -8,6 +8,7 @@ Requests and answers are JSON Lines. When the line ends, the server's processes 
 import socket
 import sys
 from collections.abc import Iterator
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Final, Literal
@@ -16,10 +17,9 @@ import msgspec
 
 from ....errors import UsageError
 from ....nemesis.fault import Fault
-from ....systems.database import Site, dial, programs_of
+from ....systems.database import Site, dial, ports_of, programs_of
 from ...definition import catalogue
 from ..machine.launch import dying_with_us
-from ..machine.namespace_sockets import Inside
 from ..machine.networks.network import Loopback, Network, Proxies
 from ..machine.shims.interceptor import Interceptor
 from .programs import find, versions
@@ -37,6 +37,7 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
     options: dict[str, str]
     binaries: dict[str, str]
     workload: str = ""
+    groups: dict[str, str] = {}
     proxies: int | None = None
     """The seed of the proxies, if the server's connections go through proxies."""
 
@@ -101,10 +102,10 @@ def _server(setup: Setup) -> tuple[Server, Answer]:
     directory = Path(setup.name).absolute()
     directory.mkdir()
     site = Site(setup.name, setup.addresses, directory, setup.options, binaries, dial, 1.0)
-    if taken := ", ".join(_taken(site.address, tuple(database.ports))):
+    site = replace(site, groups=setup.groups, group_ports=ports_of(database))
+    if taken := ", ".join(_taken(site.address, {*database.ports, site.group_ports.get(site.group, 0)} - {0})):
         problems.append(f"port {taken} is in use: stop that server, or test it as a cluster that already runs")
-    here = Inside(partial(socket.socket, socket.AF_INET), ())
-    server = Server(database, site, f"{directory}/", Path(f"{directory}.log"), dying_with_us(), here)
+    server = Server(database, site, f"{directory}/", Path(f"{directory}.log"), dying_with_us())
     return server, Answer(problems=problems, words=said)
 
 
@@ -128,9 +129,9 @@ def _obey(server: Server, network: Network, verb: LinkRequest | str) -> Answer:
     return Answer(words=[str(each) for each in result or ()])
 
 
-def _taken(address: str, ports: tuple[int, ...]) -> Iterator[str]:
+def _taken(address: str, ports: set[int]) -> Iterator[str]:
     """The ports of other servers. Clients would take such a server for the run's own, and overwrite its data."""
-    for port in ports:
+    for port in sorted(ports):
         try:
             socket.create_server((address, port)).close()
         except OSError:

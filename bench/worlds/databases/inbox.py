@@ -1,15 +1,13 @@
-"""Receives the events of a database's servers and clients from their threads, and reports them to the runner."""
-
-from collections.abc import Mapping
-from queue import Empty, Queue
+"""Receives the events of a database's servers and clients, and reports them to the runner."""
 
 from ....histories.event import Invocation
 from ....nemesis.injector import LeverInjector
 from ....systems.database import READS
 from ..actions import Completed, Reports
+from ..machine.clients.client import Client
+from ..machine.clients.mailbox import Mailbox
 from ..machine.networks.round_trips import RoundTrips
 from ..machine.recorder import Recorder
-from ..machine.thread_client import Client
 from ..machine.timers import Timers
 from .server import Server
 
@@ -17,7 +15,7 @@ from .server import Server
 class Inbox:
     """Other threads call `tell`. The thread that calls `wait` passes their events to the injector and to `reports`.
 
-    `quorum_readers` has the server of each client whose reads need a quorum.
+    Clients answer to `mailbox`. `by_quorum` says that reads need a quorum.
     """
 
     def __init__(
@@ -27,7 +25,7 @@ class Inbox:
         reports: Reports,
         recorder: Recorder,
         trips: RoundTrips,
-        quorum_readers: Mapping[str, str],
+        by_quorum: bool,
     ) -> None:
         self.keys: set[str] = set()
         """The keys of all operations so far."""
@@ -36,9 +34,8 @@ class Inbox:
         self._reports = reports
         self._recorder = recorder
         self._trips = trips
-        self._quorum_readers = quorum_readers
-        # not a SimpleQueue: its `get` with a timeout may wait for ever, if the time is up just when something was taken
-        self._queue: Queue[Completed | Server | BaseException] = Queue()
+        self._by_quorum = by_quorum
+        self.mailbox: Mailbox[Completed | Server | BaseException] = Mailbox()
         self._open: dict[int, tuple[Client, Invocation]] = {}
 
     def invoked(self, client: Client, op: Invocation) -> None:
@@ -52,20 +49,17 @@ class Inbox:
         """Pass on an answer, a server whose state has changed, or an error. Any thread may call this."""
         if isinstance(event, Server):
             self._recorder.role(event.name, event.role)
-        self._queue.put(event)
+        self.mailbox.put(event)
 
     def wait(self, until: int | None) -> None:
         """Take in events, up to that time, or until there is something to be reported."""
         while not self._reports:
             if self._timers.run_next():
                 continue
-            try:
-                event = self._queue.get(timeout=self._timers.seconds_left(until))
-            except Empty:
-                if until is not None and self._timers.now >= until:
-                    return
-            else:
+            if (event := self.mailbox.get(self._timers.seconds_left(until))) is not None:
                 self._take_in(event)
+            elif until is not None and self._timers.now >= until:
+                return
 
     def _take_in(self, event: Completed | Server | BaseException) -> None:
         if isinstance(event, BaseException):
@@ -78,6 +72,7 @@ class Inbox:
         self._reports.append(event)
         if event.operation in self._open:
             client, op = self._open.pop(event.operation)
-            if op.f in READS and event.outcome == "ok" and client.name in self._quorum_readers:
-                self._trips.read(op.operation, self._quorum_readers[client.name], op.time, self._timers.now)
+            server = self._recorder.server_of(op.operation)
+            if self._by_quorum and server and op.f in READS and event.outcome == "ok":
+                self._trips.read(op.operation, server, op.time, self._timers.now)
             self._injector.fire("complete", op.f, client)

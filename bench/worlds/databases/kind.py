@@ -42,6 +42,11 @@ def _fit(system: System, test: Test) -> System:
         raise UsageError(f"{system.name} is made of programs: it runs in --world local")
     if test.network not in NETWORKS:
         raise UsageError(f"{system.name} runs in --network {' or '.join(NETWORKS)}, not {test.network}")
+    if system.database is not None and system.database.shares_memory and test.network not in ("loopback", "proxies"):
+        raise UsageError(
+            f"{system.name} shares memory with the bench, so its clients cannot enter the network {test.network}: "
+            "use --network proxies or loopback"
+        )
     return replace(system, fault_model=_here(system.fault_model, test))
 
 

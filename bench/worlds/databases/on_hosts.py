@@ -1,25 +1,25 @@
 """The world of a database whose servers the bench starts on remote hosts, one on each."""
 
+import errno
 import socket
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 
 from ....errors import UsageError
 from ....support.interrupts import PRESSES
-from ....systems.database import Site, programs_of
+from ....systems.database import Site, ports_of, programs_of
 from ....systems.system import Deployment, System
 from ...definition.hosts import parse_host
 from ...definition.test import Test
-from ..machine.namespace_sockets import Inside
 from ..machine.networks.network import Network
-from ..ssh.agent_connection import RemoteAgent
+from ..machine.networks.wires import Place
 from ..ssh.firewalls import Between, Firewalls, firewall_problems
 from ..ssh.reach import reach, require_none
 from ..ssh.ssh import CONNECT
+from ..ssh.tunnel import entrance
 from ..ssh.upload import archive
 from .host import Answer, LinkRequest, Setup
 from .host_proxies import HostProxies
@@ -51,7 +51,7 @@ class RemoteDatabaseWorld(ExternalWorld):
                 stack.callback(line.agent.close)
             self._versions: dict[str, str] = {}
             with ThreadPoolExecutor() as pool:
-                for found in pool.map(lambda name: list(self._inspect(name, test, system)), self._agents):
+                for found in pool.map(lambda name: list(self._inspect(name, test, deployment, system)), self._agents):
                     problems += found
             if test.network == "nftables":
                 problems += firewall_problems(agents, "use --network loopback to test without partitions")
@@ -66,7 +66,7 @@ class RemoteDatabaseWorld(ExternalWorld):
         with self._stack:
             super().close()
 
-    def _inspect(self, name: str, test: Test, system: System) -> Iterator[str]:
+    def _inspect(self, name: str, test: Test, deployment: Deployment, system: System) -> Iterator[str]:
         """Tell a host which server it runs. Yields the reasons why it cannot."""
         assert system.database is not None
         agent, line = self._agents[name], self._lines[name]
@@ -80,6 +80,7 @@ class RemoteDatabaseWorld(ExternalWorld):
                 options=options,
                 binaries=dict(test.binaries),
                 workload=test.workload,
+                groups=dict(deployment.groups),
                 proxies=test.seed if test.network == "proxies" else None,
             )
         )
@@ -87,7 +88,7 @@ class RemoteDatabaseWorld(ExternalWorld):
         yield from [line.lost] if line.lost else (f"{agent.host}: {problem}" for problem in answer.problems)
         if [*addresses.values()].count(agent.listens) > 1 or ":" in agent.listens:
             yield f"{agent.host}: its address is {agent.listens}: each host needs an IPv4 address of its own"
-        for port in system.database.ports[:1]:
+        if port := ports_of(system.database).get(deployment.groups[name]):
             try:
                 agent.dial(port, CONNECT).close()
             except ConnectionRefusedError:
@@ -110,15 +111,24 @@ class RemoteDatabaseWorld(ExternalWorld):
         counts = {unit: count for unit, count in answer.counts.items() if unit in self._injector.effects}
         return Answer(counts=counts)
 
-    def _inside(self, node: str) -> Inside:
-        return Inside(partial(self._network.new_socket, node), ())
+    def _router(self, node: str) -> Callable[[Place], Place] | None:
+        """Workers reach hosts behind a jump host or a translated address through SSH, with any driver."""
+        hidden = {agent.listens: agent for agent in self._agents.values() if agent.address != agent.listens}
+
+        def route(place: Place) -> Place:
+            try:
+                return entrance(hidden[place[0]].dial(place[1], CONNECT)) if place[0] in hidden else place
+            except OSError as error:
+                raise OSError(error.errno or errno.ECONNREFUSED, str(error)) from None
+
+        return route if hidden else None
 
     def _dial(self, node: str, address: str, port: int, timeout: float) -> socket.socket:
-        agent: RemoteAgent | None = next((each for each in self._agents.values() if each.listens == address), None)
+        agent = next((each for each in self._agents.values() if each.listens == address), None)
         if agent is None:
             raise ConnectionRefusedError(f"{address} is not the address of a host of this run")
         return agent.dial(port, timeout)
 
     def _server(self, site: Site, name: str, logs: Path) -> Server:
         site = replace(site, name=name, directory=self._workspace.path / name)
-        return RemoteServer(self._database, site, logs / f"{name}.log", self._inside(name), self._lines[name])
+        return RemoteServer(self._database, site, logs / f"{name}.log", self._lines[name])

@@ -11,7 +11,7 @@ import msgspec
 from ....errors import ContractError
 from ....nemesis.family import Family
 from ....systems.database import Database, Site
-from ..machine.namespace_sockets import Inside
+from ..machine.clients.launcher import Caller
 from ..machine.workspace import Process
 from ..ssh.agent_connection import LONGEST, RemoteAgent
 from . import host
@@ -58,8 +58,8 @@ class HostLine:
 class RemoteServer(Server):
     """A server whose processes are on a host. Its output is copied to `log` while it runs."""
 
-    def __init__(self, database: Database, site: Site, log: Path, inside: Inside, line: HostLine) -> None:
-        super().__init__(database, site, f"{site.directory}/", log, (), inside)
+    def __init__(self, database: Database, site: Site, log: Path, line: HostLine) -> None:
+        super().__init__(database, site, f"{site.directory}/", log, ())
         self._line = line
         self._code: int | None = None
         self._lock = threading.Lock()
@@ -104,8 +104,8 @@ class RemoteServer(Server):
         self.ask("resume")
         self.blocked = False
 
-    def watch(self, changed: Callable[[Server], None], failed: Callable[[BaseException], None]) -> None:
-        super().watch(changed, failed)
+    def watch(self, call: Caller, tell: Callable[[Server | BaseException], None]) -> None:
+        super().watch(call, tell)
         threading.Thread(target=self._follow, daemon=True).start()
 
     def close(self) -> None:

@@ -4,7 +4,7 @@ import os
 import signal
 import threading
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
@@ -14,13 +14,14 @@ from ....nemesis.family import Family
 from ....systems.database import Database, Refused, Site, Unknown
 from ....systems.node import Node
 from ..crash import out_of_files
-from ..machine.namespace_sockets import Inside, being
+from ..machine.clients.launcher import Caller
 from ..machine.server_processes import Processes
 from ..machine.shims.clock import ClockShim
 from ..machine.shims.disk import DiskShim
 from ..machine.shims.interceptor import Interceptor
 from ..machine.shims.preload import together
 from ..machine.workspace import Process
+from . import adapter_calls
 from .commands import commands_of
 from .listening import listening, reaches
 from .programs import misplaced
@@ -41,9 +42,7 @@ class Server:
 
     node = Node()
 
-    def __init__(
-        self, database: Database, site: Site, mark: str, log: Path, prefix: Sequence[str], inside: Inside
-    ) -> None:
+    def __init__(self, database: Database, site: Site, mark: str, log: Path, prefix: Sequence[str]) -> None:
         self.name = site.name
         self.site = replace(site, timeout=SHORT)
         self.log = log
@@ -64,7 +63,6 @@ class Server:
         """The processes on this machine that its commands have started."""
         self._database = database
         self._prefix = prefix
-        self._inside = inside
         self._processes = Processes(mark, log)
         self._closed = threading.Event()
         self._starts = 0
@@ -143,9 +141,14 @@ class Server:
         """The exit code of a process that has ended by itself, None while all run that must."""
         return self._processes.ended if self.up else None
 
-    def watch(self, changed: Callable[["Server"], None], failed: Callable[[BaseException], None]) -> None:
-        """From now on look at it again and again, and tell of changes."""
-        threading.Thread(target=self._watch, args=(changed, failed), daemon=True).start()
+    def watch(self, call: Caller, tell: Callable[["Server | BaseException"], None]) -> None:
+        """From now on look at it again and again through `call`, and tell of changes and errors."""
+
+        def look() -> None:
+            with closing(call):
+                self._watch(call, tell)
+
+        threading.Thread(target=look, daemon=True).start()
 
     def close(self) -> None:
         """Look no more, and end its processes."""
@@ -155,36 +158,35 @@ class Server:
             if shim is not None:
                 shim.close()
 
-    def _watch(self, changed: Callable[["Server"], None], failed: Callable[[BaseException], None]) -> None:
+    def _watch(self, call: Caller, tell: Callable[["Server | BaseException"], None]) -> None:
         while not self._closed.wait(LOOK):
             if not self.up or self.blocked:
                 continue
             starts = self._starts
             try:
-                ready, role = self._seen()
+                ready, role = self._seen(call)
             except Exception as error:
                 if out_of_files(error):
                     self.error = error
                 else:
                     self.error = ContractError(f"looking at {self.name}: {type(error).__name__}: {error}")
                     self.error.__cause__ = error
-                failed(self.error)
+                tell(self.error)
                 return
             seen = self.up and not self.blocked and starts == self._starts
             if seen and (ready, role) != (self.ready, self.role):
                 self.ready, self.role = ready, role
                 self.tries = 0 if ready else self.tries
-                changed(self)
+                tell(self)
 
-    def _seen(self) -> tuple[bool, str]:
+    def _seen(self, call: Caller) -> tuple[bool, str]:
         """Whether it is ready, and its role."""
         try:
-            with being(self._inside):
-                ready = self._database.ready(self.site)
-                self.waits = "" if ready else "it says that it is not ready"
-                if ready and not self.ready and not self._listens():
-                    ready, self.waits = False, f"nothing listens at {self.site.address} yet"
-                return ready, self._database.role(self.site) if ready else ""
+            ready = call(adapter_calls.ready, self.site)
+            self.waits = "" if ready else "it says that it is not ready"
+            if ready and not self.ready and not self._listens():
+                ready, self.waits = False, f"nothing listens at {self.site.address} yet"
+            return ready, call(adapter_calls.role, self.site) if ready else ""
         except (OSError, Refused, Unknown) as error:
             if out_of_files(error):
                 raise

@@ -3,11 +3,12 @@
 import os
 import socket
 import time
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import closing
 from dataclasses import replace
 from errno import ETIMEDOUT
 from functools import partial
-from itertools import cycle
+from itertools import cycle, groupby
 from pathlib import Path
 from types import TracebackType
 from urllib.parse import quote
@@ -19,28 +20,30 @@ from ....nemesis.levers import Levers
 from ....reports.record import Finding
 from ....support.interrupts import PRESSES
 from ....support.units import SECOND
-from ....systems.database import Connection, Refused, Site, Unknown, programs_of
+from ....systems.database import Group, Refused, Site, Unknown, ports_of, programs_of
 from ....systems.random_streams import derive
 from ....systems.system import Deployment, System
 from ...definition.test import Test
 from ..actions import Action, Crashed, Healed, Invoke, Lost, Report, Reports
 from ..base import BaseWorld
 from ..crash import ending, tail_of
+from ..machine.clients.client import Client
+from ..machine.clients.launcher import Caller, Launcher, launcher_of
+from ..machine.clients.worker import Adapter, Place
 from ..machine.facts import settings_and_limits
 from ..machine.launch import dying_with_us
-from ..machine.namespace_sockets import Inside, being, dialling
-from ..machine.networks.network import Loopback, Network, Proxies, network_of
+from ..machine.networks.network import Loopback, Namespaces, Network, Proxies, network_of
 from ..machine.networks.round_trips import RoundTrips
 from ..machine.recorder import Recorder
 from ..machine.shims.clock import ClockShim
 from ..machine.shims.disk import DiskShim
 from ..machine.shims.interceptor import Interceptor
 from ..machine.shims.preload import objection
-from ..machine.thread_client import Client
 from ..machine.timers import Timers
 from ..machine.workspace import Workspace, clean, start_of
 from ..nodes.clock import MonotonicClock
 from ..world import WorldRecord
+from . import adapter_calls
 from .commands import commands_of
 from .inbox import Inbox
 from .levers import DatabaseSupervisor, PacketLinks
@@ -54,7 +57,7 @@ ANSWER = 30.0
 
 
 class ExternalWorld(BaseWorld[LeverInjector]):
-    """The servers of a database on this machine, and clients c0, c1, …, each of which asks one server, in real time.
+    """The servers of a database on this machine, and clients c0, c1, …, each in a process of its own, in real time.
 
     The fault model of `system` bounds the faults. Servers log to `logs` while they run, a directory that exists;
     without it their logs are not kept. What is in their directories in the end is copied to `data`. Packets are written
@@ -92,8 +95,10 @@ class ExternalWorld(BaseWorld[LeverInjector]):
         self._names = tuple(deployment.servers)
         clients = [f"c{thread}" for thread in range(test.clients)]
         self._network = self._connect(test, (*self._names, *clients), capture)
+        self._launcher: Launcher | None = None
+        self._by_name = partial(adapter_calls.named, test.system, test.workload)
+        self._interceptors: dict[str, Interceptor] = {}
         self._addresses = addresses = {name: self._address(number, name) for number, name in enumerate(self._names, 1)}
-        self._unknown_elsewhere = () if isinstance(self._network, Loopback | Proxies) else tuple(addresses.values())
         site = Site(
             name="",
             addresses=addresses,
@@ -102,11 +107,20 @@ class ExternalWorld(BaseWorld[LeverInjector]):
             binaries=binaries,
             dial=partial(self._dial, ""),
             timeout=test.timeout / SECOND,
+            groups=dict(deployment.groups),
+            group_ports=ports_of(database),
         )
         self._servers = {name: self._server(site, name, logs or self._workspace.path) for name in self._names}
-        self._contacts = dict(zip(clients, cycle(self._names)))
-        """The server that each client asks."""
-        self._clients: Sequence[Client] = [self._client(site, name) for name in clients]
+        self._groups = {name: database.groups.get(group, Group()) for name, group in deployment.groups.items()}
+        self._sites = {
+            name: replace(site, name=name, directory=self._workspace.path / name)
+            for name in self._names
+            if self._groups[name].clients
+        }
+        """The servers that clients ask."""
+        self._contacts = dict(zip(clients, cycle(self._sites)))
+        """The server that each client is given."""
+        self._clients: Sequence[Client] = ()
         self._reports, self._recorder, self._trips = Reports(), Recorder(self._clock), RoundTrips(self._names)
         self._supervisor = supervisor = DatabaseSupervisor(self._servers, self._workspace, self._recorder)
         timers, links = Timers(self._clock), PacketLinks(self._network, self._trips, self._clock)
@@ -121,8 +135,8 @@ class ExternalWorld(BaseWorld[LeverInjector]):
             beyond_tolerance=test.beyond_tolerance,
             by_hand=bool(test.schedule),
         )
-        readers = self._contacts if database.reads_by_quorum(site) else {}
-        self._inbox = Inbox(timers, self._injector, self._reports, self._recorder, self._trips, readers)
+        by_quorum = database.reads_by_quorum(site)
+        self._inbox = Inbox(timers, self._injector, self._reports, self._recorder, self._trips, by_quorum)
         self._notes: list[str] = []
         self._beyond_tolerance = test.beyond_tolerance
         self._healing = False
@@ -161,7 +175,7 @@ class ExternalWorld(BaseWorld[LeverInjector]):
         self._look()
         super()._heal()
         self._healing = True
-        up = [name for name, server in self._servers.items() if server.up]
+        up = [name for name in self._sites if self._servers[name].up]
         if not self._beyond_tolerance:
             stranded = [client for client, server in self._contacts.items() if server not in up]
             self._contacts.update(zip(stranded, cycle(up)))
@@ -201,8 +215,8 @@ class ExternalWorld(BaseWorld[LeverInjector]):
         if not sites:
             return ()
         try:
-            with being(self._inside(sites[0].name)):
-                sentence = self._database.differences(sites)
+            with closing(self._caller(sites[0].name)) as call:
+                sentence = call(adapter_calls.differences, sites)
         except Exception as error:  # whatever it is, the run is done, and worth more than this question
             reason = f"{type(error).__name__}: {error}".removesuffix(": ")
             self._notes.append(f"whether the servers are equal could not be seen: {reason}")
@@ -219,6 +233,11 @@ class ExternalWorld(BaseWorld[LeverInjector]):
         self._supervisor.close()
         for server in self._servers.values():
             server.close()
+        if self._launcher is not None:
+            self._launcher.close()
+        for interceptor in self._interceptors.values():
+            interceptor.close()
+        self._inbox.mailbox.close()
         self._network.close()
         self._workspace.close()
 
@@ -241,16 +260,31 @@ class ExternalWorld(BaseWorld[LeverInjector]):
         high, low = divmod(os.getpid() % 0x4000, 256)
         return f"127.{64 + high}.{low}.{number}"
 
-    def _inside(self, node: str) -> Inside:
-        return Inside(partial(self._network.new_socket, node), self._unknown_elsewhere)
+    def _place(self, node: str) -> Place:
+        """Where the workers of a node are."""
+        if isinstance(self._network, Namespaces):
+            return Place(namespaces=self._network.files(node))
+        if (route := self._router(node)) is None:
+            return Place()
+        if node not in self._interceptors:
+            self._interceptors[node] = Interceptor(self._workspace.path / f"{node}.connects", route=route)
+        return Place(interceptor=self._interceptors[node].path)
+
+    def _caller(self, node: str) -> Caller:
+        assert self._launcher is not None
+        return Caller(self._launcher, self._place(node))
+
+    def _router(self, node: str) -> Callable[[tuple[str, int]], tuple[str, int]] | None:
+        """Gives the place to which a node connects instead of the one that it names; None if it is always that one."""
+        return partial(self._route, node) if isinstance(self._network, Proxies) else None
 
     def _dial(self, node: str, address: str, port: int, timeout: float) -> socket.socket:
+        """Connect from the node's network, for the methods of the database that run in the bench."""
         end = self._network.new_socket(node)
         try:
             end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             end.settimeout(timeout)
-            with dialling():
-                end.connect(self._route(node, (address, port)))
+            end.connect(self._route(node, (address, port)))
         except OSError as error:
             end.close()
             raise type(error)(error.errno or ETIMEDOUT, error.strerror or str(error), f"{address}:{port}") from None
@@ -278,23 +312,13 @@ class ExternalWorld(BaseWorld[LeverInjector]):
             f"{directory}/",
             logs / f"{quote(name, safe='')}.log",
             (*self._network.prefix(name), *dying_with_us()),
-            self._inside(name),
         )
 
-    def _client(self, site: Site, name: str) -> Client:
-        def connect() -> Connection:
-            server = self._contacts[name]
-            asked = replace(site, name=server, directory=self._workspace.path / server, dial=partial(self._dial, name))
-            return self._database.connect(asked)
+    def _client(self, launcher: Launcher, name: str) -> Client:
+        def contact() -> Site:
+            return self._sites[self._contacts[name]]
 
-        return Client(
-            name,
-            connect,
-            lambda event: self._inbox.tell(event),
-            self._inside(name),
-            self._database.longest_silence,
-            lambda operation, other: self._recorder.sent(self._contacts[name], operation, other),
-        )
+        return Client(name, launcher, self._place(name), contact, self._inbox.mailbox, self._recorder)
 
     def _deceive(self, families: Collection[Family], seed: int) -> None:
         """Prepare servers for faults of clocks and files. Raises UsageError if their program does not ask libc."""
@@ -310,20 +334,42 @@ class ExternalWorld(BaseWorld[LeverInjector]):
                 server.disk = DiskShim(self._workspace.path / f"{server.name}.disk", server.site.directory, seed)
 
     def _start(self) -> None:
-        """Start the servers, and begin when all are ready."""
+        """Start the servers in the order of their groups, and begin when all are ready and set up."""
         for server in self._servers.values():
             server.prepare()
-        for name in self._servers:
-            self._supervisor.start(name)
-        for server in self._servers.values():
-            server.watch(self._inbox.tell, self._inbox.tell)
-        self._wait_until_ready()
-        try:
-            with being(self._inside(self._names[0])):
-                self._database.set_up(replace(self._servers[self._names[0]].site, timeout=PATIENCE))
-        except (OSError, Refused, Unknown) as error:
-            raise ContractError(f"{self._names[0]} could not be set up: {error}") from None
+        for turn in self._turns():
+            for name in turn:
+                self._supervisor.start(name)
+            if self._launcher is None:  # it loads the driver while the first servers start
+                self._launcher = launcher_of(Adapter(self._database, self._database), self._by_name)
+            for name in turn:
+                self._servers[name].watch(self._caller(name), self._inbox.tell)
+            self._wait_until_ready()
+        self._set_up(replace(self._servers[next(iter(self._sites))].site, timeout=PATIENCE))
+        assert self._launcher is not None
+        self._clients = [self._client(self._launcher, name) for name in self._contacts]
         self._clock.origin = time.monotonic_ns()
+
+    def _turns(self) -> Iterator[list[str]]:
+        """The servers that start together."""
+        groups = self._servers[self._names[0]].site.groups if self._database.groups else {}
+        for _, names in groupby(self._names, lambda name: name if self._groups[name].one_by_one else groups.get(name)):
+            yield list(names)
+
+    def _set_up(self, site: Site) -> None:
+        limit = self._database.starts_within
+        end, reasons = time.monotonic() + limit, []
+        try:
+            with closing(self._caller(site.name)) as call:
+                while reason := call(adapter_calls.set_up, site):
+                    reasons.append(reason)
+                    self._say(f"{site.name} cannot be set up yet: {reason}")
+                    if time.monotonic() > end:
+                        both = "; later ".join(dict.fromkeys((reasons[0], reason)))
+                        raise ContractError(f"{site.name} could not be set up within {limit:g} s: {both}")
+                    time.sleep(2 * LOOK)
+        except (OSError, Refused, Unknown) as error:
+            raise ContractError(f"{site.name} could not be set up: {error}") from None
 
     def _look(self) -> None:
         """Report servers that have ended by themselves, or whose hosts cannot be reached."""

@@ -24,20 +24,26 @@ _STAMP: Final = re.compile(
 
 
 class Recorder:
-    """Clients call `sent`, and observers call `role`, each from its own thread."""
+    """Clients call `sent` and `timed`. Observers call `role`, each from its own thread."""
 
     def __init__(self, clock: MonotonicClock) -> None:
+        self.spans: dict[int, tuple[int, int]] = {}
+        """When the adapter was called for each operation that was answered, and when it returned."""
         self._asked: dict[int, str] = {}
         self._clock = clock
         self._changes: dict[str, list[tuple[int, str]]] = {}
         self._lock = threading.Lock()
 
-    def sent(self, own: str, operation: int, other: str) -> None:
-        """Note that a client sent an operation to its `own` server, or to an `other` one if one is named."""
-        self._asked[operation] = other or own
+    def sent(self, operation: int, server: str) -> None:
+        """Note the server of an operation; "" if the client has not said which it is."""
+        self._asked[operation] = server
+
+    def timed(self, operation: int, started: int, ended: int) -> None:
+        """Note a worker's times for an operation, by the machine's monotonic clock."""
+        self.spans[operation] = started - self._clock.origin, ended - self._clock.origin
 
     def server_of(self, operation: int) -> str:
-        """The server to which an operation was sent; "" if it was not sent yet."""
+        """The server of an operation; "" if it is not known."""
         return self._asked.get(operation, "")
 
     def role(self, server: str, role: str) -> None:
@@ -57,7 +63,7 @@ class Recorder:
                     lines += islice(lines_of(server, file, began, end), MOST_LINES)
         return ServerRecord(
             names=tuple(logs),
-            asked=dict(self._asked),
+            asked={operation: server for operation, server in self._asked.items() if server},
             roles=tuple(span for server in logs for span in self._spans(server, end)),
             logs=tuple(sorted(lines, key=lambda line: line.time)),
         )

@@ -1,14 +1,12 @@
 """A cluster that already runs, as the runner drives it (bench/worlds/actions.py)."""
 
 import secrets
-import socket
 import time
 from collections.abc import Callable, Sequence
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, closing, suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from queue import Empty, Queue
 from typing import Final
 from urllib.parse import quote
 
@@ -21,17 +19,19 @@ from ....reports.record import Finding
 from ....reports.words import printable
 from ....support.interrupts import PRESSES
 from ....support.units import SECOND
-from ....systems.database import Connection, Site
+from ....systems.database import Site
 from ....systems.running.clients import client_of, sites_of
 from ....systems.running.names import secrets_of
 from ....systems.system import System
 from ...definition.test import Test
 from ..actions import Action, Completed, Discard, Heal, Healed, Invoke, Lost, Report, Undone
 from ..base import BaseWorld
+from ..machine.clients.client import Client
+from ..machine.clients.launcher import launcher_of
+from ..machine.clients.mailbox import Mailbox
+from ..machine.clients.worker import Adapter, Place
 from ..machine.facts import settings_and_limits
-from ..machine.namespace_sockets import Inside
 from ..machine.recorder import Recorder
-from ..machine.thread_client import Client
 from ..nodes.clock import MonotonicClock
 from ..world import WorldRecord
 from .guardian import Guardian
@@ -48,7 +48,6 @@ PATIENCE: Final = 30.0
 RECONNECT: Final = 2 * SECOND
 """During a fault, half of the clients connect anew this often. New connections find a new primary, and the old ones
 show what the former primary still answers."""
-HERE: Final = Inside(partial(socket.socket, socket.AF_INET), ())
 
 
 class RunningWorld(BaseWorld[CommandInjector]):
@@ -77,7 +76,6 @@ class RunningWorld(BaseWorld[CommandInjector]):
         self._clock = MonotonicClock(time.monotonic_ns())
         self._recorder = Recorder(self._clock)
         self._observers = Observers(self._survey.statuses, lambda: self.now, self._recorder.role)
-        self._inbox: Queue[Report | BaseException] = Queue()
         self._open: dict[int, tuple[int, Invocation]] = {}
         self._keys: set[str] = set()
         self._healing = self._removed = False
@@ -85,6 +83,8 @@ class RunningWorld(BaseWorld[CommandInjector]):
 
     def __enter__(self) -> "RunningWorld":
         with ExitStack() as stack:
+            self._inbox: Mailbox[Report | BaseException] = stack.enter_context(closing(Mailbox()))
+            self._launcher = stack.enter_context(closing(launcher_of(Adapter(self._client, self._client.database))))
             stack.enter_context(self._ledger.created(self._survey.cluster, self._prefix))
             self._guardian = GuardianLine(self._ledger, self._cluster.secrets)
             stack.callback(self._guardian.close)
@@ -108,6 +108,7 @@ class RunningWorld(BaseWorld[CommandInjector]):
             self._observers.close()
             for client in self._clients:
                 client.close()
+            self._launcher.close()  # no client writes while the run's data is removed
             if self._injector.output is None and self._test.probe and not self._test.probe.undo:
                 self._notes.append(
                     "the command has no --undo, so it runs on to its end, after which the run's data is removed"
@@ -138,15 +139,14 @@ class RunningWorld(BaseWorld[CommandInjector]):
         """Wait for the next report, to `until` at most (nanoseconds). Returns [] if there is none yet."""
         if self._guardian.gone:
             raise WorldError(GONE.problems[0])
-        if self._healing and self._injector.idle and self._inbox.empty():
+        if self._healing and self._injector.idle and not self._inbox:
             self._healing = False
             self._reconnect(first=0)
             return [Healed()]
         if self._injector.in_force and self.now - self._reconnected > RECONNECT:
             self._reconnect(first=len(self._clients) // 2)
-        try:
-            report = self._inbox.get(timeout=LOOK if until is None else min(LOOK, max(0, until - self.now) / SECOND))
-        except Empty:
+        report = self._inbox.get(LOOK if until is None else min(LOOK, max(0, until - self.now) / SECOND))
+        if report is None:
             return []
         if isinstance(report, BaseException):
             report.args = (self._cluster.masked(str(report)),)
@@ -211,21 +211,13 @@ class RunningWorld(BaseWorld[CommandInjector]):
         return contacts[client % len(contacts)]
 
     def _new_client(self, number: int) -> Client:
-        site = self._contact(number)
-
-        def connect() -> Connection:
-            nonlocal site
-            site = self._contact(number)
-            return self._client.connect(site)
-
-        def sent(operation: int, other: str) -> None:
-            self._recorder.sent(site.name, operation, other)
-
-        return Client(f"c{number}", connect, self._inbox.put, HERE, self._client.database.longest_silence, sent)
+        contact = partial(self._contact, number)
+        return Client(f"c{number}", self._launcher, Place(), contact, self._inbox, self._recorder)
 
     def _observe(self, operation: int, outcome: Outcome) -> None:
         if operation in self._open:
-            self._observers.completed(self._recorder.server_of(operation), self._open.pop(operation)[1], outcome)
+            thread, op = self._open.pop(operation)
+            self._observers.completed(self._recorder.server_of(operation) or self._contact(thread).name, op, outcome)
 
     def _reconnect(self, first: int) -> None:
         self._reconnected = self.now

@@ -1,15 +1,12 @@
-"""The same service as processes of this machine, and sessions with it from threads of the bench."""
+"""The same service as processes of this machine, and sessions with it in the workers of clients."""
 
 import asyncio
 import os
 import socket
 import sys
-import threading
 from collections.abc import Awaitable, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
-from contextvars import copy_context
 from dataclasses import replace
-from typing import Any, Final, TypeVar
+from typing import TypeVar
 
 import msgspec
 
@@ -20,7 +17,7 @@ from ....systems.external.declare import external
 from ....systems.node import ClientNode, Node
 from ....systems.system import Deployment, System
 from .cluster import Declaration
-from .process import LOOKUPS, Server, lookups, udp_marker
+from .process import Server, lookups, udp_marker
 from .session import Session, asked, ended, opened, unready
 
 T = TypeVar("T")
@@ -45,11 +42,14 @@ class ServiceProcesses(Database):
             marker = udp_marker(site.directory)
             if not (marker.exists() and os.path.exists(f"/proc/{marker.read_text()}/fd/0")):
                 site.connect(service.port).close()
-        elif reason := asyncio.run(_with_names(site, unready(service.ready.load(), service.session.load(), site))):
-            raise Unknown(reason)
+        else:
+            _resolve_names(site)
+            if reason := asyncio.run(unready(service.ready.load(), service.session.load(), site)):
+                raise Unknown(reason)
         return True
 
     def connect(self, site: Site) -> "Connection":
+        _resolve_names(site)
         return Connection(self.service.session.load(), site)
 
 
@@ -58,10 +58,7 @@ class Connection:
 
     def __init__(self, kind: type[Session], site: Site) -> None:
         self._runner = asyncio.Runner()
-        self._runner.get_loop().set_default_executor(_Executor())
         self._site = site
-        self._running = threading.Lock()
-        self._given_up = False
         try:
             self._session = self._run(opened(kind, site))
         except BaseException:
@@ -70,58 +67,22 @@ class Connection:
 
     def invoke(self, op: Invocation) -> Value:
         """Carry out the operation. Raises Refused or Unknown where the session says so."""
-        with self._running:
-            try:
-                return self._run(asked(self._session, op))
-            except asyncio.CancelledError:
-                raise Unknown("the client was given up") from None
-            finally:
-                if self._given_up:
-                    self._runner.close()
+        try:
+            return self._run(asked(self._session, op))
+        except asyncio.CancelledError:
+            raise Unknown("the operation was cancelled") from None
 
     def close(self) -> None:
-        """End it, or have the thread do so that is asking."""
-        if self._running.acquire(blocking=False):
-            if not self._given_up:
-                self._given_up = True
-                self._run(ended(self._session))
-                self._runner.close()
-            self._running.release()
-        else:
-            self._given_up = True
-            self._runner.get_loop().call_soon_threadsafe(self._cancel)
+        with self._runner:
+            self._run(ended(self._session))
 
     def _run(self, step: Awaitable[T]) -> T:
-        return self._runner.run(_with_names(self._site, asyncio.wait_for(step, self._site.timeout)))
-
-    def _cancel(self) -> None:
-        for task in asyncio.all_tasks():
-            task.cancel()
+        return self._runner.run(asyncio.wait_for(step, self._site.timeout))
 
 
-class _Executor(ThreadPoolExecutor):
-    """Runs functions in the context of their caller, which decides the network that they connect from."""
-
-    def submit(self, /, *args: Any, **kwargs: Any) -> Any:
-        return super().submit(copy_context().run, *args, **kwargs)
-
-
-async def _with_names(site: Site, step: Awaitable[T]) -> T:
-    """Await a step of a session. While any session is in one, the names of the servers resolve in this process."""
-    with _lock:
-        _steps.add(step)
-        vars(socket).update(lookups(site.addresses))
-    try:
-        return await step
-    finally:
-        with _lock:
-            _steps.remove(step)
-            if not _steps:
-                vars(socket).update(LOOKUPS)
-
-
-_lock: Final = threading.Lock()
-_steps: Final[set[object]] = set()
+def _resolve_names(site: Site) -> None:
+    """Let the names of the servers resolve in this worker."""
+    vars(socket).update(lookups(site.addresses))
 
 
 def as_processes(system: System, service: Declaration) -> System:

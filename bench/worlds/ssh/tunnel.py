@@ -8,6 +8,9 @@ from contextlib import closing, suppress
 import paramiko
 from paramiko.common import OPEN_FAILED_ADMINISTRATIVELY_PROHIBITED
 
+ENTERS_WITHIN = 5.0
+"""Seconds for which an entrance waits for its connection."""
+
 
 def tunnel(transport: paramiko.Transport, address: str, port: int, timeout: float) -> socket.socket:
     """A socket that leads to the address as the host sees it. Raises OSError if the host cannot connect there."""
@@ -23,7 +26,24 @@ def tunnel(transport: paramiko.Transport, address: str, port: int, timeout: floa
     return near
 
 
-def _relay(end: socket.socket, channel: paramiko.Channel) -> None:
+def entrance(end: socket.socket) -> tuple[str, int]:
+    """An address and a port of this machine. The one connection that is made there at once is joined to `end`."""
+    listener = socket.create_server(("127.0.0.1", 0))
+    listener.settimeout(ENTERS_WITHIN)
+    place: tuple[str, int] = listener.getsockname()
+
+    def join() -> None:
+        with suppress(OSError), end:
+            with listener:
+                entered = listener.accept()[0]
+            entered.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            _relay(entered, end)
+
+    threading.Thread(target=join, daemon=True).start()
+    return place
+
+
+def _relay(end: socket.socket, channel: paramiko.Channel | socket.socket) -> None:
     with suppress(OSError, EOFError), end, closing(channel), selectors.DefaultSelector() as selector:
         selector.register(end, selectors.EVENT_READ, (end, channel))
         selector.register(channel, selectors.EVENT_READ, (channel, end))

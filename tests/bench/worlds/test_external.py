@@ -61,6 +61,12 @@ def example() -> System:
     return system
 
 
+@pytest.fixture
+def shared(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Clients are threads, so that they see what a test has patched."""
+    monkeypatch.setattr(Database, "shares_memory", True)
+
+
 def world(database: Database, **other: object) -> ExternalWorld:
     system = replace(example(), database=database)
     test = changed(TEST, **other)
@@ -106,6 +112,7 @@ def test_a_server_is_killed_and_paused_and_serves_again(root: Path) -> None:
 
 
 @pytest.mark.parametrize(("by_hand", "hit"), [(False, ["n1", "n1", "", ""]), (True, ["n1", "n1", "n1", "n2"])])
+@pytest.mark.usefixtures("shared")
 def test_who_does_not_serve_yet_is_away_unless_faults_are_written_by_hand(
     by_hand: bool, hit: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -153,6 +160,7 @@ def test_clocks_and_files_of_a_program_go_wrong() -> None:
 
 
 @pytest.mark.parametrize("excused", [False, True])
+@pytest.mark.usefixtures("shared")
 def test_a_server_that_ends_by_itself_is_a_crash_or_a_note(monkeypatch: pytest.MonkeyPatch, excused: bool) -> None:
     import registers
 
@@ -173,6 +181,7 @@ def test_a_server_that_ends_by_itself_is_a_crash_or_a_note(monkeypatch: pytest.M
 
 
 @pytest.mark.parametrize("problem", [Unknown("it said nothing"), Refused("not now"), OSError("gone"), KeyError("hash")])
+@pytest.mark.usefixtures("shared")
 def test_a_run_is_worth_more_than_the_question_whether_servers_are_equal(
     monkeypatch: pytest.MonkeyPatch, problem: Exception
 ) -> None:
@@ -186,6 +195,7 @@ def test_a_run_is_worth_more_than_the_question_whether_servers_are_equal(
 
 
 @pytest.mark.parametrize("problem", [Unknown("half a greeting"), Refused("not now"), OSError("gone")])
+@pytest.mark.usefixtures("shared")
 def test_a_client_that_gets_no_connection_has_asked_nothing(
     monkeypatch: pytest.MonkeyPatch, problem: Exception
 ) -> None:
@@ -323,14 +333,16 @@ def test_what_cannot_be_done_is_an_error_before_anything_starts(other: dict[str,
         run(changed(TEST, **other))
 
 
-def test_an_exception_of_a_client_is_a_crash(monkeypatch: pytest.MonkeyPatch) -> None:
-    import registers
+def test_an_exception_of_a_client_is_a_crash() -> None:
+    class Broken(type(example().database)):  # type: ignore[misc]
+        def connect(self, site: Site) -> object:
+            return self
 
-    def broken(self: object, op: object) -> object:
-        raise KeyError("x")
+        def invoke(self, op: Invocation) -> Value:
+            raise KeyError("x")
 
-    monkeypatch.setattr(registers.Client, "invoke", broken)
-    result = run(changed(TEST, clients=1))
+    with patched("broken", replace(example(), database=Broken())) as name:
+        result = run(changed(TEST, system=name, clients=1))
     assert (result.record.grade, result.exit_code, result.found_by) == ("crashed", 1, ("crash",))
     assert result.record.sentence.startswith("client c0: KeyError: 'x'; raise Unknown where")
     assert "(test_external.py:" in result.record.sentence

@@ -25,7 +25,7 @@ class Between:
         self, name: str, way: Sequence[str], module: str, own: Callable[[int], None], *arguments: object
     ) -> None:
         self._name = name
-        self._lock = threading.Lock()  # clients of databases are threads, and each needs sockets
+        self._lock = threading.Lock()  # interceptors ask from their own threads
         self._control, its = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         self._control.settimeout(PATIENCE)
         with its:

@@ -89,6 +89,13 @@ class Spaces:
             _call("setns", self._home, _CLONE_NEWNET)
 
 
+def enter(namespaces: Sequence[str]) -> None:
+    """Move this process, which must have one thread, into the namespaces with these files. Raises OSError."""
+    for file in [os.open(path, os.O_RDONLY) for path in namespaces]:
+        _call("setns", file, 0)
+        os.close(file)
+
+
 def ip(*commands: str) -> None:
     """Run commands of ip(8) in this process's namespace. Raises OSError if one fails."""
     done = subprocess.run(["ip", "-batch", "-"], input="\n".join(commands), capture_output=True, text=True)

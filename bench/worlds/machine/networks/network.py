@@ -168,6 +168,11 @@ class Namespaces:
         users = users if "--user" in self._way else []
         return ("nsenter", *users, f"--net={self._places[node][1]}", "--")
 
+    def files(self, node: str) -> Sequence[str]:
+        """The files of the namespaces that a process enters, in this order, to be where the node is."""
+        users = [f"/proc/{self._between.process.pid}/ns/user"] if "--user" in self._way else []
+        return (*users, self._places[node][1])
+
     def address(self, node: str) -> str:
         return self._places[node][0]
 

@@ -45,11 +45,11 @@ class Interceptor:
         self._connect = seccomp.MACHINES[machine].connect
         self._libc = ctypes.CDLL(None, use_errno=True)
         self._folder = os.open(control.parent, os.O_RDONLY)
-        self._path = f"/proc/{os.getpid()}/fd/{self._folder}/{control.name}"  # the path of a socket must be short
+        self.path = f"/proc/{os.getpid()}/fd/{self._folder}/{control.name}"  # the path of a socket must be short
         self._door = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
-        self._door.bind(self._path)
+        self._door.bind(self.path)
         kinds = ",".join(kind for kind, wanted in (("syncs", syncs), ("connects", route)) if wanted)
-        self.prefix = (sys.executable, "-I", "-S", seccomp.__file__, self._path, kinds)
+        self.prefix = (sys.executable, "-I", "-S", seccomp.__file__, self.path, kinds)
         self._thread = threading.Thread(target=self._serve, daemon=True)
         self._thread.start()
 

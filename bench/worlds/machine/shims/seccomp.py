@@ -63,8 +63,8 @@ def program(machine: Machine, kinds: Collection[str]) -> bytes:
     return b"".join(struct.pack("HBBI", *step) for step in (*steps, _ALLOW))
 
 
-def main(path: str, kinds: str, *command: str) -> None:
-    """Install the filter, hand its listener over, and become the command."""
+def install(path: str, kinds: str) -> None:
+    """Install the filter in this thread and those that it starts, and hand its listener over. Raises OSError."""
     machine = MACHINES[os.uname().machine]
     code = program(machine, kinds.split(","))
     buffer = ctypes.create_string_buffer(code)
@@ -75,8 +75,18 @@ def main(path: str, kinds: str, *command: str) -> None:
         libc.prctl(_NO_NEW_PRIVS, *map(ctypes.c_ulong, (1, 0, 0, 0)))
         listener = libc.syscall(machine.seccomp, _SET_MODE_FILTER, _NEW_LISTENER, described)
         if listener < 0:
-            sys.exit(f"this kernel does not let the bench intercept {kinds}: {os.strerror(ctypes.get_errno())}")
+            number = ctypes.get_errno()
+            raise OSError(number, f"this kernel does not let the bench intercept {kinds}: {os.strerror(number)}")
         socket.send_fds(bench, [b"listener"], [listener])
+    os.close(listener)
+
+
+def main(path: str, kinds: str, *command: str) -> None:
+    """Install the filter, and become the command."""
+    try:
+        install(path, kinds)
+    except OSError as error:
+        sys.exit(error.strerror)
     for ignored in (signal.SIGPIPE, signal.SIGXFSZ):  # by Python, and the command would inherit that
         signal.signal(ignored, signal.SIG_DFL)
     os.execvp(command[0], command)

@@ -1,0 +1,36 @@
+"""The calls of a `Database` that run in workers (machine/clients/launcher.py:Caller)."""
+
+from collections.abc import Sequence
+
+from ....support.loading import resolve
+from ....systems.database import Database, Site
+from ..machine.clients.worker import Adapter
+
+
+def named(system: str, workload: str) -> Adapter:
+    """The adapter of the system with this name."""
+    tested = resolve("splitbrain.bench.definition.catalogue:system")(system)
+    tested = tested.processes or tested
+    database = tested.adapters.get(workload, tested.database)
+    return Adapter(database, database)
+
+
+def ready(database: Database, site: Site) -> bool:
+    return bool(database.ready(site))
+
+
+def role(database: Database, site: Site) -> str:
+    return database.role(site)
+
+
+def set_up(database: Database, site: Site) -> str:
+    """Returns why the cluster cannot be set up yet; "" when it is."""
+    try:
+        database.set_up(site)
+    except (*database.refused, *database.unknown) as error:
+        return str(database.translated(error))
+    return ""
+
+
+def differences(database: Database, sites: Sequence[Site]) -> str:
+    return database.differences(sites)

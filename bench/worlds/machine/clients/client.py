@@ -1,0 +1,94 @@
+"""A client of a database, as the bench sees it: it hands one operation at a time to its worker."""
+
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any
+
+from .....errors import ContractError, SplitbrainError, WorldError
+from .....histories.event import Invocation
+from .....systems.database import Site
+from ...crash import out_of_files
+from ..recorder import Recorder
+from .launcher import Launcher, error_of
+from .mailbox import Mailbox
+from .worker import Answer, Order, Place, Sending, packed
+
+
+class Client:
+    """`contact` gives the server of its next connection. Answers and unforeseen errors go to `mailbox`."""
+
+    def __init__(
+        self,
+        name: str,
+        launcher: Launcher,
+        place: Place,
+        contact: Callable[[], Site],
+        mailbox: Mailbox[Any],
+        recorder: Recorder,
+    ) -> None:
+        self.name = name
+        self._launcher = launcher
+        self._place = place
+        self._contact = contact
+        self._mailbox = mailbox
+        self._recorder = recorder
+        self._start()
+
+    def invoke(self, op: Invocation) -> None:
+        """Carry out an operation."""
+        site = self._contact()
+        order = Order(op, None if site is self._site else packed(site), self._renew)
+        self._open, self._site, self._renew = op.operation, site, False
+        self._recorder.sent(op.operation, self._server)
+        with suppress(OSError):  # `_read` reports the end of the worker
+            self._worker.line.send(order)
+
+    def discard(self) -> None:
+        """Give up the open operation by ending the worker. A worker that has answered stays, and so may its driver."""
+        if self._open is not None:
+            self.close()
+            self._start()
+
+    def reconnect(self) -> None:
+        """Use a new connection from the next operation on."""
+        self._renew = True
+
+    def close(self) -> None:
+        """End it. An idle worker closes its connection first."""
+        line = self._worker.line
+        if not line.closed:
+            self._mailbox.forget(line)
+            (line.close if self._open is None else self._worker.end)()
+
+    def _start(self) -> None:
+        self._worker = self._launcher.start(self._place)
+        self._open: int | None = None
+        self._site: Site | None = None
+        self._server = ""
+        self._renew = False
+        self._mailbox.watch(self._worker.line, self._read)
+
+    def _read(self) -> None:
+        try:
+            answer = self._worker.line.recv()
+        except (EOFError, OSError):
+            self.close()
+            self._mailbox.add(WorldError(f"the process of client {self.name} has ended: its driver may have crashed"))
+            return
+        if not isinstance(answer, Sending | Answer):
+            self._mailbox.add(self._explained(error_of(answer)))
+        elif self._open is not None:
+            self._server = answer.server
+            self._recorder.sent(self._open, answer.server)
+            if isinstance(answer, Answer):
+                self._recorder.timed(self._open, *answer.span)
+                self._mailbox.add(answer.completed)
+                self._open = None
+
+    def _explained(self, error: BaseException) -> BaseException:
+        if not isinstance(error, Exception) or isinstance(error, SplitbrainError) or out_of_files(error):
+            return error
+        advice = "raise Unknown where nobody knows whether the operation has happened, or name its class in `unknown`"
+        explained = ContractError(f"client {self.name}: {type(error).__name__}: {error}; {advice}")
+        explained.__cause__ = error
+        return explained

@@ -1,0 +1,176 @@
+"""Starts and ends the workers in which an adapter talks to servers (worker.py)."""
+
+import os
+import socket
+import subprocess
+import sys
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from itertools import count
+from multiprocessing.connection import Connection as Line
+from typing import Any, Final, NamedTuple, Protocol, TypeVar
+
+import cloudpickle  # type: ignore[import-untyped]
+
+from .....errors import ContractError, WorldError
+from .....systems.database import Site
+from ..launch import search_path
+from . import worker
+from .session import Session
+from .worker import Adapter, Call, Place, Raised
+
+T = TypeVar("T")
+
+GRACE: Final = 10.0
+"""Seconds that a call may take longer than its site allows, before its worker is ended."""
+ADVICE: Final = "clients are processes; if they need the bench's memory, set `shares_memory = True` in the database"
+
+
+class Worker(NamedTuple):
+    """The line to a worker. `end` ends the worker, whatever it is doing, and closes the line."""
+
+    line: Line
+    end: Callable[[], None]
+
+
+class Launcher(Protocol):
+    def start(self, place: Place) -> Worker:
+        """A new worker. Requests wait in its line until it runs. Any thread may call this."""
+
+    def close(self) -> None:
+        """End all workers."""
+
+
+def launcher_of(adapter: Adapter, *by_name: Callable[[], Adapter]) -> Launcher:
+    """The launcher that suits the adapter. `by_name` loads it in another process, if it cannot be sent there."""
+    return Threads(adapter) if adapter.database.shares_memory else Processes(adapter, *by_name)
+
+
+class Processes:
+    """Workers are processes, and end with the bench. Raises ContractError if they cannot load the adapter."""
+
+    def __init__(self, adapter: Adapter, *by_name: Callable[[], Adapter]) -> None:
+        self._numbers = count()
+        self._lock = threading.Lock()
+        (control, its_control), (self._descriptors, its_descriptors) = socket.socketpair(), socket.socketpair()
+        self._control = Line(control.detach())
+        with its_control, its_descriptors:
+            inherited = [its_control.fileno(), its_descriptors.fileno()]
+            self._process = subprocess.Popen(
+                [sys.executable, "-P", "-u", "-c", f"from {worker.__name__} import main; main()", *map(str, inherited)],
+                stdin=subprocess.DEVNULL,
+                pass_fds=inherited,
+                start_new_session=True,
+                env={**os.environ, "PYTHONPATH": search_path()},
+            )
+        try:
+            problem = self._load(partial(Adapter, *adapter))
+            if problem and all(map(self._load, by_name)):
+                raise ContractError(f"{type(adapter.connector).__name__} cannot be loaded: {problem}: {ADVICE}")
+        except BaseException:
+            self.close()
+            raise
+
+    def start(self, place: Place) -> Worker:
+        ours, its = socket.socketpair()
+        with ours, its, self._lock:
+            number = next(self._numbers)
+            try:
+                self._control.send((number, place))
+                socket.send_fds(self._descriptors, [b"."], [its.fileno()])
+            except OSError:
+                raise WorldError("the process that starts clients has ended") from None
+            line = Line(ours.detach())
+        return Worker(line, partial(self._end, number, line))
+
+    def close(self) -> None:
+        with self._lock:
+            self._control.close()
+            self._descriptors.close()
+        try:
+            self._process.wait(GRACE)
+        except subprocess.TimeoutExpired:  # it still loads the adapter
+            self._process.kill()
+            self._process.wait()
+
+    def _load(self, adapter: Callable[[], Adapter]) -> str:
+        """Have the launcher load the adapter. Returns why it cannot."""
+        try:
+            self._control.send_bytes(cloudpickle.dumps(adapter))
+            return str(self._control.recv())
+        except Exception as error:
+            return str(error) or "the process has ended"
+
+    def _end(self, number: int, line: Line) -> None:
+        with self._lock, suppress(OSError):  # all workers have ended
+            self._control.send(number)
+        line.close()
+
+
+class Threads:
+    """Workers are threads of the bench. One is ended by closing its connection, which its driver may not notice."""
+
+    def __init__(self, adapter: Adapter) -> None:
+        self._adapter = adapter
+        self._sessions: dict[Line, Session] = {}
+
+    def start(self, place: Place) -> Worker:
+        ours, its = (Line(end.detach()) for end in socket.socketpair())
+        threading.Thread(target=self._serve, args=(place, ours, its), daemon=True).start()
+        return Worker(ours, partial(self._end, ours))
+
+    def close(self) -> None:
+        """Threads end with their lines."""
+
+    def _serve(self, place: Place, ours: Line, its: Line) -> None:
+        with its:
+            try:
+                worker.move(place)
+                worker.serve(self._adapter, its, partial(self._sessions.__setitem__, ours))
+            except WorldError as error:
+                worker.refuse(its, error)
+
+    def _end(self, line: Line) -> None:
+        line.close()
+        if session := self._sessions.pop(line, None):
+            with suppress(Exception):
+                session.disconnect()
+
+
+class Caller:
+    """Calls functions with the database in a worker at one place. For one thread."""
+
+    def __init__(self, launcher: Launcher, place: Place) -> None:
+        self._start = partial(launcher.start, place)
+        self._worker: Worker | None = None
+
+    def __call__(self, function: Callable[..., T], *sites: Site | list[Site]) -> T:
+        """`function(database, *sites)`. Raises its errors, declared ones as Refused or Unknown; OSError if it hangs."""
+        first = sites[0][0] if isinstance(sites[0], list) else sites[0]
+        packed = [[*map(worker.packed, each)] if isinstance(each, list) else worker.packed(each) for each in sites]
+        self._worker = self._worker or self._start()
+        seconds = first.timeout + GRACE
+        try:
+            self._worker.line.send(Call(function, packed))
+            if not self._worker.line.poll(seconds):
+                raise TimeoutError(f"the adapter has not returned within {seconds:g} s")
+            answer: Any = self._worker.line.recv()
+        except (EOFError, OSError) as error:
+            self.close()
+            raise OSError(str(error) or "the adapter's process has ended") from None
+        if isinstance(answer, Raised):
+            raise error_of(answer)
+        result: T = answer
+        return result
+
+    def close(self) -> None:
+        ended, self._worker = self._worker, None
+        if ended is not None:
+            ended.end()
+
+
+def error_of(raised: Raised) -> BaseException:
+    """The error with the traceback that it had in the worker."""
+    return raised.error.with_traceback(raised.trace.as_traceback())

@@ -1,0 +1,128 @@
+"""Carries out the operations of one client on its connection, and turns errors into outcomes."""
+
+import socket
+from collections.abc import Callable
+from dataclasses import replace
+from functools import partial
+from time import monotonic, monotonic_ns, sleep
+from typing import Final, Protocol
+
+from .....histories.event import Invocation
+from .....systems.database import Connection, Database, Dial, Refused, Site, Unknown, end, outcome_of
+from ...actions import Completed
+from ...crash import out_of_files
+
+REST: Final = 0.05
+"""Seconds for which a client rests that has found nobody, so that it does not use up the operations of the others."""
+
+
+class Connector(Protocol):
+    """A `Database`, or the client of a cluster that already runs."""
+
+    def connect(self, site: Site) -> Connection: ...
+
+
+class Session:
+    """Connects to `site` when it has no connection. `sends_to` is told the server before each operation is sent.
+
+    `server` is the server of the last operation, "" if the client has not said which. `span` is when the adapter was
+    called for it and when it returned, by the machine's monotonic clock (nanoseconds).
+    """
+
+    def __init__(self, connector: Connector, database: Database, sends_to: Callable[[str], None]) -> None:
+        self.site: Site | None = None
+        self.server = ""
+        self.span = (0, 0)
+        self._connector = connector
+        self._database = database
+        self._sends_to = sends_to
+        self._connection: Connection | None = None
+        self._dialled: set[str] = set()
+        """The servers that the connection has reached by `site.connect`."""
+        self._asked = 0.0
+
+    def carry_out(self, op: Invocation) -> Completed:
+        """Raises the errors of the adapter that mean no outcome."""
+        now, before = monotonic(), self._asked
+        self._asked = now
+        if now - before > self._database.longest_silence:
+            self.renew()
+        try:
+            connection = self._connection = self._connection or self._connect()
+        except Exception as error:
+            reason = self._reason(error)
+            self.server, self.span = self._server(), (monotonic_ns(),) * 2
+            sleep(REST)
+            return Completed(op.operation, "fail", error=f"no connection: {_words(reason)}")
+        self.server = "" if self._reconnects else self._server()
+        self._sends_to(self.server)
+        started = monotonic_ns()
+        try:
+            output = connection.invoke(op)
+        except Exception as error:
+            self.span = started, monotonic_ns()
+            reason = self._reason(error)
+            if not self._reconnects:
+                self.server = self._server()
+                if not isinstance(reason, Refused):
+                    self.disconnect()
+            return Completed(op.operation, outcome_of(op, reason), error=_words(reason))
+        self.span, self.server = (started, monotonic_ns()), self._server()
+        return Completed(op.operation, "ok", output)
+
+    def renew(self) -> None:
+        """Use a new connection for the next operation, unless the driver takes care of that."""
+        if not self._reconnects:
+            self.disconnect()
+
+    def disconnect(self) -> None:
+        connection, self._connection = self._connection, None
+        if connection is not None:
+            try:
+                end(connection)
+            except Exception as error:
+                self._reason(error)
+
+    @property
+    def _reconnects(self) -> bool:
+        return bool(getattr(self._connection, "reconnects", False))
+
+    def _connect(self) -> Connection:
+        assert self.site is not None
+        self._dialled = set()
+        return self._connector.connect(replace(self.site, dial=partial(self._dial, self.site.dial)))
+
+    def _dial(self, dial: Dial, address: str, port: int, timeout: float) -> socket.socket:
+        self._dialled.add(self._named((address, port)))
+        return dial(address, port, timeout)
+
+    def _reason(self, error: Exception) -> Exception:
+        """Refused, Unknown or an OSError. Raises any other error again."""
+        reason = self._database.translated(error)
+        if out_of_files(error) or not isinstance(reason, Refused | Unknown | OSError):
+            raise error
+        return reason
+
+    def _server(self) -> str:
+        if said := getattr(self._connection, "answered_by", ""):
+            return self._named(said)
+        return next(iter(self._dialled)) if len(self._dialled) == 1 and not self._reconnects else ""
+
+    def _named(self, said: object) -> str:
+        """The server with this name, address, `address:port` or (address, port); "" if there is not exactly one."""
+        assert self.site is not None
+        text = ":".join(map(str, said)) if isinstance(said, tuple | list) else str(said)
+        addresses, ports = self.site.addresses, self.site.ports
+        if text in addresses:
+            return text
+        host, _, port = text.rpartition(":")
+        found = [
+            name
+            for name, address in addresses.items()
+            if address == text or (address == host.strip("[]") and str(ports.get(name, port)) == port)
+        ]
+        return found[0] if len(found) == 1 else ""
+
+
+def _words(error: BaseException) -> str:
+    return str(error) or type(error).__name__

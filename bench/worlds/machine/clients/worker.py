@@ -1,0 +1,244 @@
+"""The launcher's process, which loads an adapter and its driver once, and the workers that it forks.
+
+A worker enters the network of its node before any code of the adapter runs. So all its sockets are there, whichever
+thread or language opens them. The launcher starts no thread and never connects, so it is safe to fork.
+"""
+
+import os
+import pickle
+import signal
+import socket
+import sys
+import time
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from errno import ETIMEDOUT
+from multiprocessing.connection import Connection as Line
+from typing import Any, Final, NamedTuple
+
+from tblib import Traceback
+
+from .....errors import ContractError, SplitbrainError, WorldError
+from .....histories.event import Invocation
+from .....support.loading import resolve
+from .....systems import database as databases
+from .....systems.database import Database, Site
+from ...actions import Completed
+from ..networks.namespaces import enter
+from ..shims import seccomp
+from ..workspace import die_with
+from .session import Connector, Session
+
+FAREWELL: Final = 0.5
+"""Seconds that workers have to close their connections at the end of a run."""
+
+
+class Adapter(NamedTuple):
+    """The code that workers run. Both are the same object, except in a cluster that already runs."""
+
+    connector: Connector
+    database: Database
+
+
+class Place(NamedTuple):
+    """Where a worker is: the files of its namespaces, and the socket of the interceptor that routes its connections."""
+
+    namespaces: Sequence[str] = ()
+    interceptor: str = ""
+
+
+class Order(NamedTuple):
+    """An operation for a worker. `site` is for its next connections, and `renew` asks for a new one."""
+
+    op: Invocation
+    site: Site | None
+    renew: bool
+
+
+class Call(NamedTuple):
+    """Asks a worker for `function(database, *sites)`. An argument may also be a list of sites."""
+
+    function: Callable[..., Any]
+    sites: Sequence[Any]
+
+
+class Sending(NamedTuple):
+    """The open operation goes to another server than the last one did."""
+
+    server: str
+
+
+class Answer(NamedTuple):
+    """The end of an operation. See `Session` for the fields."""
+
+    completed: Completed
+    server: str
+    span: tuple[int, int]
+
+
+class Raised(NamedTuple):
+    """An error of the adapter, and its traceback."""
+
+    error: BaseException
+    trace: Traceback
+
+
+def main() -> None:
+    """Serve the bench on the inherited socket, until it hangs up.
+
+    A request is a function that gives the adapter, the number of a worker to kill, or a new number and a place.
+    """
+    control = Line(int(sys.argv[1]))
+    workers: dict[int, int] = {}
+    with suppress(EOFError, ConnectionError), socket.socket(fileno=int(sys.argv[2])) as descriptors:
+        while True:
+            data = control.recv_bytes()
+            try:
+                request = pickle.loads(data)
+                if callable(request):
+                    adapter = request()
+                    control.send("")
+            except Exception as error:
+                control.send(f"{type(error).__name__}: {error}")
+                continue
+            if isinstance(request, int):
+                _kill(workers.pop(request))
+            elif isinstance(request, tuple):
+                with Line(socket.recv_fds(descriptors, 1, 1)[1][0]) as line:
+                    workers[request[0]] = _fork(adapter, request[1], line, (control, descriptors))
+    _dismiss(workers.values())
+
+
+def serve(adapter: Adapter, line: Line, opened: Callable[[Session], None] = lambda _: None) -> None:
+    """Answer orders and calls until the line ends. `opened` is given the session."""
+    told = ""
+
+    def sends_to(server: str) -> None:
+        if line.poll():  # the bench sends nothing during an operation, so it has hung up
+            raise EOFError
+        if server != told:
+            line.send(Sending(server))
+
+    session = Session(*adapter, sends_to)
+    opened(session)
+    with suppress(EOFError, OSError):
+        while True:
+            request = line.recv()
+            try:
+                if isinstance(request, Call):
+                    data = pickle.dumps(_call(adapter.database, request))
+                else:
+                    data, told = _obey(session, request), session.server
+            except BaseException as error:
+                data = _portable(error)
+            line.send_bytes(data)
+    with suppress(Exception):
+        session.disconnect()
+
+
+def move(place: Place) -> None:
+    """Move to the place. With namespaces this must be the only thread. Raises WorldError if the kernel refuses."""
+    try:
+        enter(place.namespaces)
+        if place.interceptor:
+            seccomp.install(place.interceptor, "connects")
+    except OSError as error:
+        raise WorldError(f"a client cannot enter its network: {error.strerror}") from None
+
+
+def refuse(line: Line, error: BaseException) -> None:
+    """Answer the first request with this error."""
+    with suppress(EOFError, OSError):
+        line.recv_bytes()
+        line.send_bytes(_portable(error))
+        line.recv_bytes()
+
+
+def dial(address: str, port: int, timeout: float) -> socket.socket:
+    """Connect from where this worker is. The error names the address and the port."""
+    try:
+        return databases.dial(address, port, timeout)
+    except OSError as error:
+        raise type(error)(error.errno or ETIMEDOUT, error.strerror or str(error), f"{address}:{port}") from None
+
+
+def packed(site: Site) -> Site:
+    """The site in a form that can be sent to a worker."""
+    return replace(site, dial=dial, tls=None, options=dict(site.options), settings=dict(site.settings))
+
+
+def _unpacked(site: Site) -> Site:
+    if site.settings.get("tls", "off") == "off":
+        return site
+    return replace(site, tls=resolve("splitbrain.systems.running.settings:tls_context")(site.settings))
+
+
+def _fork(adapter: Adapter, place: Place, line: Line, others: Iterable[Line | socket.socket]) -> int:
+    launcher = os.getpid()
+    if pid := os.fork():
+        return pid
+    try:
+        for each in others:
+            each.close()
+        os.set_inheritable(line.fileno(), False)
+        os.setpgid(0, 0)
+        move(place)
+        die_with(launcher)  # after the move, because new credentials cancel it
+        serve(adapter, line)
+    except WorldError as error:
+        refuse(line, error)
+    finally:
+        os._exit(0)
+
+
+def _kill(pid: int) -> None:
+    """End a worker and the programs that it has started. Nobody has waited for it yet, so its number is its own."""
+    os.kill(pid, signal.SIGKILL)
+    with suppress(ProcessLookupError, PermissionError):
+        os.killpg(pid, signal.SIGKILL)
+    os.waitpid(pid, 0)
+
+
+def _dismiss(workers: Iterable[int]) -> None:
+    end = time.monotonic() + FAREWELL
+    for pid in workers:
+        while sys.platform == "linux" and time.monotonic() < end:
+            if os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT):
+                break
+            time.sleep(0.002)
+        _kill(pid)
+
+
+def _obey(session: Session, order: Order) -> bytes:
+    if order.site is not None:
+        session.site = _unpacked(order.site)
+    if order.renew:
+        session.renew()
+    completed = session.carry_out(order.op)
+    try:
+        return pickle.dumps(Answer(completed, session.server, session.span))
+    except Exception:
+        what = f"client {order.op.node} answered {order.op.f} with {completed.output!r:.80}"
+        raise ContractError(f"{what}: give None, a number, a text, or a list or dictionary of these") from None
+
+
+def _call(database: Database, call: Call) -> Any:
+    sites = ([*map(_unpacked, each)] if isinstance(each, list) else _unpacked(each) for each in call.sites)
+    try:
+        return call.function(database, *sites)
+    except Exception as error:
+        raise database.translated(error).with_traceback(error.__traceback__) from None
+
+
+def _portable(error: BaseException) -> bytes:
+    """Many errors of drivers cannot be pickled, or not be read again."""
+    trace = Traceback(error.__traceback__)
+    try:
+        if type(pickle.loads(data := pickle.dumps(Raised(error, trace))).error) is type(error):
+            return data
+    except Exception:
+        pass
+    bases = (databases.Refused, databases.Unknown, OSError, SplitbrainError)
+    base = next((each for each in bases if isinstance(error, each)), None)
+    return pickle.dumps(Raised(base(str(error)) if base else RuntimeError(f"{type(error).__name__}: {error}"), trace))

@@ -1,0 +1,116 @@
+"""The outcomes of a client's operations, the lifetime of its connection, and the server that it names."""
+
+from dataclasses import replace
+from itertools import count
+from pathlib import Path
+
+import pytest
+
+from splitbrain import Database, Invocation, Refused, Site, Unknown
+from splitbrain.bench.worlds.machine.clients import session as sessions
+from splitbrain.bench.worlds.machine.clients.session import Session
+
+SITE = Site("n1", {"n1": "127.0.0.1", "n2": "127.0.0.2"}, Path(), {}, {}, lambda *_: None, 1.0)
+
+
+class DriverError(Exception):
+    pass
+
+
+class NoPrimaryError(DriverError):
+    pass
+
+
+class BusyError(NoPrimaryError, OSError):
+    pass
+
+
+class Connection:
+    """Answers which one it is, or raises the operation's input."""
+
+    def __init__(self, number, attributes):
+        self.number = number
+        vars(self).update(attributes)
+
+    def invoke(self, op):
+        if op.input:
+            raise op.input
+        return self.number
+
+
+class Store(Database):
+    refused = (NoPrimaryError,)
+    unknown = (DriverError,)
+    longest_silence = 5.0
+
+    def __init__(self, **attributes):
+        self.numbers, self.attributes = count(1), attributes
+
+    def connect(self, site):
+        return Connection(next(self.numbers), self.attributes)
+
+
+def opened(database, site=SITE):
+    session = Session(database, database, lambda _: None)
+    session.site = site
+    return session
+
+
+def write(session, error=None):
+    return session.carry_out(Invocation(operation=0, process=0, f="write", input=error, time=0))
+
+
+def test_a_connection_that_was_silent_for_long_is_made_anew(monkeypatch):
+    """Its server may have ended it: ZooKeeper and ovsdb do so after ten seconds."""
+    session, answers = opened(Store()), []
+    for now in (100.0, 104.0, 108.0, 113.5, 114.0):
+        monkeypatch.setattr(sessions, "monotonic", lambda now=now: now)
+        answers.append(write(session).output)
+    assert answers == [1, 1, 1, 2, 2]
+
+
+@pytest.mark.parametrize("reconnects", [False, True])
+@pytest.mark.parametrize(
+    ("error", "outcome"),
+    [
+        (Refused(), "fail"),
+        (NoPrimaryError(), "fail"),
+        (BusyError(), "fail"),
+        (DriverError(), "info"),
+        (Unknown(), "info"),
+        (OSError(), "info"),
+    ],
+)
+def test_the_nearest_declared_class_decides_and_a_driver_that_reconnects_is_kept(error, outcome, reconnects):
+    session = opened(Store(reconnects=reconnects))
+    assert write(session, error).outcome == outcome
+    assert write(session).output == (1 if reconnects or outcome == "fail" else 2)
+
+
+def test_an_error_that_is_not_declared_is_no_outcome():
+    with pytest.raises(KeyError):
+        write(opened(Store()), KeyError("x"))
+
+
+@pytest.mark.parametrize(
+    ("said", "server"),
+    [("n2", "n2"), ("127.0.0.2", "n2"), ("127.0.0.2:80", "n2"), (("127.0.0.2", 80), "n2"), (None, ""), ("other", "")],
+)
+def test_a_server_is_named_only_if_the_client_says_who_answered(said, server):
+    session = opened(Store(answered_by=said))
+    write(session)
+    assert session.server == server
+
+
+def test_servers_at_one_address_differ_by_their_ports():
+    site = replace(SITE, addresses=dict.fromkeys(("a", "b"), "127.0.0.1"), ports={"a": 1, "b": 2}, name="a")
+    for said, server in (("127.0.0.1:2", "b"), ("127.0.0.1", "")):
+        session = opened(Store(answered_by=said), site)
+        write(session)
+        assert session.server == server
+
+
+def test_the_last_server_of_a_driver_is_not_blamed_for_an_operation_without_answer():
+    session = opened(Store(answered_by="n2", reconnects=True))
+    write(session, DriverError())
+    assert session.server == ""
