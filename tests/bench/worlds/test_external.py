@@ -333,21 +333,6 @@ def test_what_cannot_be_done_is_an_error_before_anything_starts(other: dict[str,
         run(changed(TEST, **other))
 
 
-def test_an_exception_of_a_client_is_a_crash() -> None:
-    class Broken(type(example().database)):  # type: ignore[misc]
-        def connect(self, site: Site) -> object:
-            return self
-
-        def invoke(self, op: Invocation) -> Value:
-            raise KeyError("x")
-
-    with patched("broken", replace(example(), database=Broken())) as name:
-        result = run(changed(TEST, system=name, clients=1))
-    assert (result.record.grade, result.exit_code, result.found_by) == ("crashed", 1, ("crash",))
-    assert result.record.sentence.startswith("client c0: KeyError: 'x'; raise Unknown where")
-    assert "(test_external.py:" in result.record.sentence
-
-
 @pytest.mark.parametrize(
     ("strike", "code"),
     [(lambda bench: bench.send_signal(signal.SIGINT), 2), (lambda bench: bench.kill(), -9)],

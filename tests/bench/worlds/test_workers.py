@@ -1,0 +1,106 @@
+"""The clients of a database are processes inside the network of the test."""
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+import adapters
+import pytest
+
+from splitbrain import Test, UsageError, load, run
+from splitbrain.bench.definition.network_names import CARRIED
+from splitbrain.bench.worlds.machine.networks.network import missing
+
+SECOND = 1_000_000_000
+HELPERS = Path(adapters.__file__).parent
+PACKAGES = [entry for entry in sys.path if not entry.startswith(sys.base_prefix) or "-packages" in entry]
+PYTHONS = (sys.executable, f"/usr/bin/python3.{sys.version_info.minor}")
+"""The first may be in the home folder of root."""
+ORDINARY = ("setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "env")
+
+
+def of(adapter, **more):
+    usual = {"seed": 1, "faults": "none", "operations": 20, "network": "loopback", "clients": 2}
+    return Test(system=f"adapters:of_{adapter}", **usual | more)
+
+
+@pytest.fixture(scope="module")
+def c_driver():
+    if shutil.which("cc") is None:
+        pytest.skip("there is no C compiler")
+    with tempfile.TemporaryDirectory() as folder:
+        Path(folder).chmod(0o777)
+        library = Path(folder, "driver.so")
+        subprocess.run(["cc", "-shared", "-fPIC", "-pthread", HELPERS / "c_driver.c", "-o", library], check=True)
+        yield library
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("user", ["root", "ordinary"])
+@pytest.mark.parametrize("network", [name for name, families in CARRIED.items() if "partition" in families])
+def test_no_operation_of_a_driver_in_c_succeeds_during_a_full_partition(c_driver, network, user):
+    """The driver also hangs in the partition, with the interpreter's lock, until its worker is ended."""
+    if reason := missing(network):
+        pytest.skip(reason)
+    if user == "root" and os.geteuid():
+        pytest.skip("this is not root")
+    prefix = ORDINARY if user == "ordinary" and not os.geteuid() else ()
+    folder = c_driver.parent / f"{network}-{user}"
+    folder.mkdir()
+    folder.chmod(0o777)
+    environment = {**os.environ, "C_DRIVER": str(c_driver), "PYTHONPATH": os.pathsep.join(PACKAGES)}
+    environment |= dict.fromkeys(("TMPDIR", "HOME"), str(folder))
+    for python in PYTHONS:
+        if not subprocess.run([*prefix, python, "-c", "import adapters"], env=environment).returncode:
+            break
+    else:
+        pytest.skip("an ordinary user cannot run this installation")
+    cut = {"family": "partition", "shape": "isolate-fully", "on": "n1", "at": SECOND // 2, "lasts": 2 * SECOND}
+    (folder / "plan.json").write_text(json.dumps([cut]))
+    command = f"run adapters:of_InC --network {network} --faults plan.json --time 3s --timeout 0.5s --clients 2"
+    done = subprocess.run(
+        [*prefix, python, "-m", "splitbrain", *command.split(), "--rate", "100", "--runs-dir", "runs"],
+        cwd=folder,
+        env=environment,
+        capture_output=True,
+        text=True,
+    )
+    histories = {path.resolve() for path in folder.glob("runs/**/history.jsonl")}
+    assert len(histories) == 1, done.stderr
+    history = load(histories.pop())
+    start, stop = (next(each.time for each in history.nemesis if each.what == what) for what in ("start", "stop"))
+    # A fault is recorded just after it has begun or ended. An operation that ends at its timeout shows the cut.
+    during = [each for each in history.operations if start < each.invoked < stop - SECOND * 3 // 4]
+    assert len(during) >= 2
+    assert {each.outcome for each in during} == {"info"}
+    assert any(each.outcome == "ok" and each.invoked > stop for each in history.operations)
+
+
+def test_an_exception_of_a_client_is_a_crash_that_names_its_line():
+    result = run(of("Broken", clients=1))
+    assert (result.record.grade, result.exit_code, result.found_by) == ("crashed", 1, ("crash",))
+    assert result.record.sentence.startswith("client c0: KeyError: 'x'; raise Unknown where")
+    assert "(adapters.py:" in result.record.sentence
+
+
+def test_a_driver_that_ends_its_process_does_not_end_the_bench():
+    result = run(of("Crashing", clients=1))
+    assert not result
+    assert "the process of client c0 has ended: its driver may have crashed" in result.record.sentence
+
+
+def test_an_adapter_that_cannot_be_pickled_is_loaded_by_its_name():
+    assert run(of("Locked"))
+
+
+@pytest.mark.slow
+def test_clients_of_an_adapter_that_shares_memory_are_threads():
+    assert Test(system="adapters:of_Shared", seed=1).network == "proxies"
+    assert run(of("Shared", network="proxies"))
+    assert adapters.Shared.seen == {os.getpid()}
+    with pytest.raises(UsageError, match=r"shares memory with the bench.*use --network proxies or loopback"):
+        run(of("Shared", network="namespaces"))

@@ -1,0 +1,164 @@
+"""Adapters for a small server of registers. Workers import this module, so it has nothing of pytest."""
+
+import ctypes
+import json
+import os
+import sys
+import threading
+from pathlib import Path
+
+from splitbrain import Database, Group, Tolerance, Unknown, external
+
+SERVER = """
+import json, socketserver, sys, threading, time
+registers, lock, opens = {}, threading.Lock(), time.monotonic() + float(sys.argv[3])
+class Handler(socketserver.StreamRequestHandler):
+    def handle(self):
+        for line in self.rfile:
+            f, key, value = json.loads(line)
+            with lock:
+                if f == "write" and time.monotonic() < opens:
+                    answer = "not yet"
+                else:
+                    answer = registers.update({key: value}) if f == "write" else registers.get(key)
+            self.wfile.write(json.dumps(answer).encode() + b"\\n")
+socketserver.ThreadingTCPServer.request_queue_size = 64
+socketserver.ThreadingTCPServer((sys.argv[1], int(sys.argv[2])), Handler).serve_forever()
+"""
+
+
+class NotYetError(Exception):
+    pass
+
+
+class Client:
+    def __init__(self, site):
+        with site.connect() as end:
+            self.file = end.makefile("rw")
+
+    def close(self):
+        self.file.close()
+
+    def invoke(self, op):
+        print(json.dumps([op.f, op.key, op.input]), file=self.file, flush=True)
+        if (answer := json.loads(self.file.readline())) == "not yet":
+            raise NotYetError
+        return answer
+
+
+class Plain(Database):
+    ports = (7000,)
+    refused = (NotYetError,)
+    opens_after = 0
+
+    def commands(self, site):
+        return [[sys.executable, "-S", "-c", SERVER, site.address, site.port, str(self.opens_after)]]
+
+    def connect(self, site):
+        return Client(site)
+
+
+class CClient:
+    """Calls c_driver.c, and keeps the interpreter's lock meanwhile."""
+
+    def __init__(self, site):
+        self.site, self.driver = site, ctypes.PyDLL(os.environ["C_DRIVER"])
+
+    def invoke(self, op):
+        line, answer = json.dumps([op.f, op.key, op.input]) + "\n", ctypes.create_string_buffer(256)
+        if self.driver.ask(self.site.address.encode(), self.site.port, line.encode(), answer) < 1:
+            raise Unknown("no answer")
+        return json.loads(answer.value)
+
+
+class InC(Plain):
+    def connect(self, site):
+        return CClient(site)
+
+
+class Shared(Plain):
+    shares_memory = True
+    seen = set()
+
+    def connect(self, site):
+        self.seen.add(os.getpid())
+        return Client(site)
+
+
+class Locked(Plain):
+    def __init__(self):
+        self.lock = threading.Lock()
+
+
+class Remembering(Plain):
+    def set_up(self, site):
+        self.token = "made by set_up"
+
+    def connect(self, site):
+        return self if hasattr(self, "token") else Client(site)
+
+    def invoke(self, op):
+        raise Unknown(self.token)
+
+
+class Broken(Plain):
+    def connect(self, site):
+        return self
+
+    def invoke(self, op):
+        raise KeyError("x")
+
+
+class Crashing(Broken):
+    def invoke(self, op):
+        os.kill(os.getpid(), 9)
+
+
+class Late(Plain):
+    """Its port is open before it takes writes, and `set_up` fails twice."""
+
+    opens_after = 2.5
+
+    def set_up(self, site):
+        tries = site.directory / "tries"
+        with tries.open("a") as file:
+            file.write(".")
+        if len(tries.read_text()) < 3:
+            raise NotYetError
+
+
+class Tiers(Plain):
+    """Each server notes which others accept connections when it is started. Only `store1` has the data."""
+
+    groups = {
+        "store": Group(1, port=7001, clients=False, tolerance=Tolerance()),
+        "gateway": Group(port=7002, one_by_one=True),
+    }
+
+    def commands(self, site):
+        Path(site.directory, "before").write_text(" ".join(each.name for each in site.others if accepts(each)))
+        return super().commands(site)
+
+    def connect(self, site):
+        client = Client(site.servers("store")[0])
+        client.reconnects = True
+        if site.name == "gateway2":
+            client.answered_by = site.endpoint
+        return client
+
+
+def accepts(site):
+    try:
+        site.connect().close()
+    except OSError:
+        return False
+    return True
+
+
+def __getattr__(name):
+    """`adapters:of_Plain` is the system with that adapter."""
+    if not name.startswith("of_"):
+        raise AttributeError(name)
+    database = globals()[name.removeprefix("of_")]()
+    tolerance = Tolerance(pause=1)
+    return external(name, "registers in memory", database, workloads=("read_write",), tolerance=tolerance, servers=1)
