@@ -147,3 +147,41 @@ def test_a_failure_shows_what_is_wrong_and_not_our_code(pytester: pytest.Pyteste
         ]
     )
     result.stdout.no_fnmatch_line("*bench/*.py:*")
+
+
+SKIPPING = """
+import unittest
+import pytest
+import splitbrain
+
+def verify(proves):
+    if not proves:
+        raise unittest.SkipTest("inert: no fault had an effect")
+
+@pytest.mark.parametrize("good", [-1, 1])
+@splitbrain.seeds(3)
+def test_store(seed, good):
+    verify(seed == good)
+
+@splitbrain.seeds(3)
+def test_without_its_database(seed):
+    pytest.skip("there is no etcd")
+
+class TestCase(unittest.TestCase):
+    @splitbrain.seeds(3)
+    def test_none(self, seed):
+        verify(False)
+
+    @splitbrain.seeds(3)
+    def test_last(self, seed):
+        verify(seed == 2)
+"""
+
+
+@pytest.mark.parametrize("workers", [(), ("-n2",)], ids=["alone", "xdist"])
+def test_a_test_fails_if_all_its_seeds_proved_nothing(pytester: pytest.Pytester, workers: tuple[str, ...]) -> None:
+    pytester.makepyfile(SKIPPING)
+    result = run(pytester, *workers)
+    assert (result.ret, result.parseoutcomes()["failed"]) == (pytest.ExitCode.TESTS_FAILED, 2)
+    result.stdout.fnmatch_lines_random(["FAILED *::test_store[[]*-1*", "FAILED *::test_none*"])
+    result.stdout.fnmatch_lines(["this test proved nothing, because all 3 seeds *", "  inert: no fault had an effect"])

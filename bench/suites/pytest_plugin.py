@@ -5,14 +5,18 @@ Every run of pytest loads this module, so it imports only modules that are loade
 
 import argparse
 import time
+from collections import defaultdict
+from collections.abc import Generator
 from typing import Final
 
 import pytest
 
-from .seeds import SEEDS
+from .seeds import SEEDS, all_skipped, proved_nothing
 
 OVER: Final = "--splitbrain-time is over"
 UNITS: Final = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0}
+SKIPPED: Final = "splitbrain_skipped"
+"""The attribute of the report of a seed that proved nothing, or for which there was no time."""
 END: Final = pytest.StashKey[float]()
 """When the time for tests with seeds is over in this process, once the first of them has begun."""
 
@@ -32,6 +36,11 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         metavar="TIME",
         help="Skip the remaining seeds after this time, for example 10m.",
     )
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    """Count skipped seeds."""
+    config.pluginmanager.register(SkippedSeeds())
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
@@ -63,6 +72,47 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     skipped = sum(OVER in str(report.longrepr) for report in terminalreporter.stats.get("skipped", ()))
     if skipped:
         terminalreporter.write_line(f"splitbrain: {skipped} seeds were not tried: {OVER}", yellow=True)
+
+
+class SkippedSeeds:
+    """Fails the last seed of a test if all seeds that were tried proved nothing.
+
+    With pytest-xdist, seeds run in several processes. So a report carries what the main process needs to count them.
+    """
+
+    def __init__(self) -> None:
+        self._tests: dict[str, tuple[str, int]] = {}
+        """For the id of each seed: the id of the first seed of its test, and the number of the test's seeds."""
+        self._reasons: defaultdict[str, list[str]] = defaultdict(list)
+        """Why the seeds of each test were skipped so far; "" for a seed that was not tried."""
+
+    def pytest_collection_finish(self, session: pytest.Session) -> None:
+        tests = defaultdict(list)
+        for item in session.items:
+            if isinstance(item, pytest.Function) and hasattr(item.function, SEEDS) and hasattr(item, "callspec"):
+                others = (id(value) for name, value in item.callspec.params.items() if name != "seed")
+                tests[item.parent, item.originalname, *others].append(item.nodeid)
+        self._tests = {seed: (min(seeds), len(seeds)) for seeds in tests.values() for seed in seeds}
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_makereport(
+        self, item: pytest.Item, call: pytest.CallInfo[None]
+    ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+        error = call.excinfo.value if call.excinfo else None
+        report = yield
+        if error and report.skipped and item.nodeid in self._tests and (proved_nothing(error) or str(error) == OVER):
+            reason = str(error) if proved_nothing(error) else ""
+            vars(report)[SKIPPED] = (*self._tests[item.nodeid], reason)
+        return report
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> Generator[None, None, None]:
+        if report.skipped and hasattr(report, SKIPPED):
+            test, seeds, reason = getattr(report, SKIPPED)
+            self._reasons[test].append(reason)
+            if len(self._reasons[test]) == seeds and (tried := list(filter(None, self._reasons[test]))):
+                report.outcome, report.longrepr = "failed", all_skipped(len(tried), tried[-1])
+        return (yield)
 
 
 def _seconds(text: str) -> float:

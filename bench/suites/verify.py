@@ -21,6 +21,7 @@ from ..run import Recording, RunResult, run
 from ..shrinking.emit import subject
 from ..shrinking.search import shrink
 from ..worlds.choice import kind_of_test
+from .seeds import EMPTY
 
 if TYPE_CHECKING:
     pass
@@ -30,8 +31,6 @@ __unittest = True  # leaves this module out of the tracebacks of unittest
 CAMPAIGN: Final = "verify"
 SECONDS: Final = 10.0
 """How long a smaller case is looked for."""
-EMPTY: Final = ("vacuous", "inert")
-"""The grades of runs that prove nothing."""
 
 
 class Chosen(Arguments, total=False):
@@ -43,7 +42,8 @@ class Chosen(Arguments, total=False):
 def verify(*, runs_dir: str | PathLike[str] = "runs", **arguments: Unpack[Chosen]) -> RunResult:
     """Run the test that a `Test` of these arguments is, and return its result if it passes. By default the seed is 0.
 
-    Raises AssertionError if what happened was not allowed, or could not be judged. Its message shows the smallest case
+    Raises AssertionError if what happened was not allowed, or could not be judged, or if no operation succeeded.
+    Its message shows the smallest case
     that was found within some seconds, and the command that runs the whole test again; the small one is kept in
     `runs_dir`. A run that proves nothing, since no fault had an effect or hardly anything succeeded, raises SkipTest,
     which pytest and unittest count as skipped. Where `requests` are given it passes: few of them prove nothing but a
@@ -62,7 +62,7 @@ def verify(*, runs_dir: str | PathLike[str] = "runs", **arguments: Unpack[Chosen
         raise KeyboardInterrupt
     if record.grade == "valid" or (test.requests and not result.found_by):
         return result
-    if record.grade in EMPTY:
+    if record.grade in EMPTY and record.tested and record.tested.succeeded:
         raise SkipTest(f"{record.grade}: {record.sentence}")
     raise AssertionError(_message(result, Path(runs_dir)))
 

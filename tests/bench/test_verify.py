@@ -71,3 +71,9 @@ def test_what_cannot_be_meant_is_said_without_our_code() -> None:
     with pytest.raises(UsageError, match="no system named 'rafd': did you mean raft") as raised:
         verify(system="rafd", seed=1)
     assert [entry.name for entry in raised.traceback][1:] == ["verify"]
+
+
+def test_a_run_in_which_no_operation_succeeds_fails() -> None:
+    cut = Fault(unit=0, family="crash", at=0, lasts=1)
+    with pytest.raises(AssertionError, match=r"^VACUOUS  none of the \d+ operations was ok"):
+        verify(system="ping_pong", schedule=[cut], beyond_tolerance=True, operations=5)
