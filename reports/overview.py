@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from .branches import Branches
 from .picture import Picture
 from .templating import render_template
 
@@ -31,13 +32,15 @@ class Cause:
 
 @dataclass(frozen=True)
 class SystemResults:
-    """The numbers of tests of one system, and the causes of those that did not pass."""
+    """The numbers of tests of one system, the causes of those that did not pass, and what all have tested."""
 
     name: str
     passed: int
     failed: int
     undecided: int
     causes: Sequence[Cause]
+    tested: str = ""
+    coverage: Branches | None = None
 
 
 @dataclass(frozen=True)

@@ -13,7 +13,7 @@ from ..definition.test import Test
 from ..driving.replay_command import command
 from ..run import Progress, RunResult, run
 from ..worlds.choice import kind_of_test
-from .row import ERROR, NOT_STARTED, Row
+from .row import ERROR, NOT_STARTED, Arcs, Row
 
 
 class Job(msgspec.Struct, frozen=True, kw_only=True):
@@ -21,6 +21,7 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
 
     It is kept in `directory`, if one is given; a simulated run only if it does not pass, unless `keep_valid`. The
     others are as for `splitbrain.run`: what judging may use (seconds, configurations, bytes), and what else is kept.
+    With `coverage`, its row has the arcs that the system's code took.
     """
 
     number: int = 0
@@ -29,6 +30,7 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     keep_valid: bool = False
     keep_data: bool = False
     pcap: bool = False
+    coverage: bool = False
     budget: tuple[float | None, int | None, int | None] = (None, None, None)
 
     @property
@@ -44,6 +46,17 @@ def carry_out(
 
     `tell` is given the result, if there is one. Raises as `splitbrain.run` does for anything else.
     """
+    if not job.coverage:
+        return _timed(job, progress, tell)
+    from .tracing import traced  # coverage.py is slow to load
+
+    arcs: Arcs = {}
+    with traced(job.test, arcs):
+        row = _timed(job, progress, tell)
+    return msgspec.structs.replace(row, arcs=arcs)
+
+
+def _timed(job: Job, progress: Callable[[Progress], None] | None, tell: Callable[[RunResult], None] | None) -> Row:
     started, begun, cpu = time.time(), time.monotonic(), time.process_time()
     try:
         result = run(

@@ -6,7 +6,7 @@ from typing import Final
 
 from ...reports.words import plain, printable
 from .tally import Tally
-from .words import counted, marks, table
+from .words import counted, marks, table, tested_sentence
 
 LINKED: Final = r"(?:[\w.+-]*@[\w./-]+|#\d+|(?:\w+://|www\.)[^\s`|]+|:[\w+-]+:)+"
 """Mentions, numbers of issues, addresses and emojis. GitHub finds them in spite of a backslash, but not in code."""
@@ -19,6 +19,10 @@ def markdown(name: str, tally: Tally) -> str:
     numbers = len(head) - 3
     lines = [f"## {_cell(name)}: {counted(tally)}", "", _row(head), _row(["---"] * 3 + ["---:"] * numbers)]
     lines += [_row(row) for row in rows]
+    for system, tested in sorted(tally.by_system.items()):
+        lines += ["", _cell(system) + ": " + "; ".join(map(_cell, tested_sentence(tested).split("; ")))]
+    for system, branches in tally.coverage.items():
+        lines += ["", f"Coverage of {_cell(system)}: {branches.sentence}"]
     for group in tally.sorted():
         example = group.examples[0]
         said = "".join(f", {mark}" for mark in marks(group))

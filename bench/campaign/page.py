@@ -13,7 +13,7 @@ from .plan import Plan
 from .row import Row
 from .store import read_rows
 from .tally import Group, Tally
-from .words import counted, length, marks, table
+from .words import counted, length, marks, table, tested_sentence
 
 PAGE: Final = "index.html"
 MOST: Final = 500
@@ -32,7 +32,9 @@ def overview(directory: Path, plan: Plan, tally: Tally, origin: str) -> Overview
     for system, counts in grades.items():
         passed, failed = counts["valid"], counts["invalid"] + counts["crashed"]
         causes = [_cause(directory, plan, group) for group in groups[:MOST] if group.system == system]
-        systems.append(SystemResults(system, passed, failed, counts.total() - passed - failed, causes))
+        tested = tested_sentence(tally.by_system[system]) if system in tally.by_system else ""
+        undecided, coverage = counts.total() - passed - failed, tally.coverage.get(system)
+        systems.append(SystemResults(system, passed, failed, undecided, causes, tested, coverage))
     planned = "" if plan.size in (None, tally.count) else f" of {plan.size:,}"
     return Overview(
         name=directory.name,

@@ -1,6 +1,6 @@
 """The stored result of one test of a campaign, which is one line of `results.jsonl`."""
 
-from typing import Final
+from typing import Final, TypeAlias
 
 import msgspec
 
@@ -21,6 +21,9 @@ INTERRUPTED: Final = "interrupted"
 it took longer, or more memory, than a test may; an error of Splitbrain's own; Ctrl-C came before there
 was a run to grade."""
 
+Arcs: TypeAlias = dict[str, list[tuple[int, int]]]
+"""For each file, the pairs of lines of which the second one ran right after the first, as coverage.py has them."""
+
 
 class Row(msgspec.Struct, frozen=True, kw_only=True):
     """One test, and what came of it.
@@ -30,7 +33,8 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     `faults_hit` the faults that had an effect. `started` is in seconds since 1970, `at` in seconds of the campaign when
     the test was over, `seconds` how long it took, `cpu` the seconds of the processor. `command` shows the run again,
     `directory` is where it was kept, "" if it was not. `warnings` says which files could not be written.
-    `tested` is None if the test came to no result, or was stored without it.
+    `tested` is None if the test came to no result, or was stored without it. `arcs` is None unless coverage
+    was measured; a stored row has only those that no earlier row of its system has.
     """
 
     version: int = VERSION
@@ -56,6 +60,7 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     directory: str = ""
     warnings: tuple[str, ...] = ()
     tested: Tested | None = None
+    arcs: Arcs | None = None
 
     @property
     def exit_code(self) -> int:

@@ -5,12 +5,14 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
+from functools import cached_property
 from typing import Final, NamedTuple
 
+from ...reports.branches import Branches
 from ...reports.tested import Tested
 from ..exits import INVALID
 from .former_causes import former_cause
-from .row import Row
+from .row import Arcs, Row
 
 GRADES: Final = ("valid", "invalid", "unknown", "inert", "vacuous", "crashed")
 """The columns that every table has. Others come with the first test that needs them."""
@@ -65,8 +67,7 @@ class Tally:
         self.ended = 0.0
         self.by_system: dict[str, Tested] = {}
         """The sum of what the runs of each system have tested."""
-        self.without_failover = 0
-        """In how many runs faults took a leader away, and no other server ever led."""
+        self._arcs: dict[str, dict[str, set[tuple[int, int]]]] = {}
         self._keep = max(1, keep)
         self._before = before
         self._known = tuple(known)
@@ -78,7 +79,10 @@ class Tally:
         self.kinds.setdefault(Kind(row.system, row.workload, row.faults), Counter())[row.grade] += 1
         if row.tested is not None:
             self.by_system[row.system] = self.by_system.get(row.system, Tested()) + row.tested
-            self.without_failover += row.tested.failover_missed
+        if row.arcs is not None:
+            files = self._arcs.setdefault(row.system, {})
+            for file, arcs in row.arcs.items():
+                files.setdefault(file, set()).update(arcs)
         if row.passed:
             return None
         group = self.groups.get((row.system, row.cause))
@@ -94,6 +98,21 @@ class Tally:
         del group.examples[self._keep :]
         self.codes[0 if group.known else row.exit_code] += 1
         return group if first else None
+
+    def new_arcs(self, row: Row) -> Arcs | None:
+        """The arcs of a test that no counted test of its system has taken."""
+        known = self._arcs.get(row.system, {})
+        new = {file: sorted(set(arcs) - known.get(file, set())) for file, arcs in (row.arcs or {}).items()}
+        return row.arcs and {file: arcs for file, arcs in new.items() if arcs}
+
+    @cached_property
+    def coverage(self) -> dict[str, Branches]:
+        """The coverage of each system for which it was measured. To be read when all tests are counted."""
+        if not self._arcs:
+            return {}
+        from .unreached import branches  # coverage.py is slow to load
+
+        return {system: branches(arcs) for system, arcs in sorted(self._arcs.items())}
 
     @property
     def failures(self) -> int:

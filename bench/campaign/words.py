@@ -4,6 +4,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from ...reports.summary import TONES, Line, Tone
+from ...reports.tested import Tested
 from ...reports.words import plain
 from .tally import Group, Tally
 
@@ -62,6 +63,8 @@ def summary(tally: Tally) -> Iterator[Line]:
             for column, (cell, width) in enumerate(zip(row, widths, strict=True))
         )
         yield Line("  ".join(cells).rstrip(), "dim" if place == 0 else "plain")
+    yield Line("")
+    yield from totals(tally)
     groups = list(tally.sorted())
     for group in groups[:MOST]:
         yield Line("")
@@ -69,6 +72,26 @@ def summary(tally: Tally) -> Iterator[Line]:
     if len(groups) > MOST:
         yield Line("")
         yield Line(f"… and {len(groups) - MOST:,} more causes in the report", "dim")
+
+
+def tested_sentence(tested: Tested) -> str:
+    """The sum of what the runs of one system have tested."""
+    phrase = tested.phrase + (f"; faults with an effect: {tested.families}" if tested.episodes else "")
+    if not tested.failover_missed:
+        return phrase
+    advice = "try a longer --time, and check that the system can fail over"
+    return f"the leader never changed, although faults took it away: {advice}; {phrase}"
+
+
+def totals(tally: Tally) -> Iterator[Line]:
+    """For each system, what its runs have tested, and which of its branches they have not reached."""
+    for system, tested in sorted(tally.by_system.items()):
+        yield Line(f"{plain(system)}: {tested_sentence(tested)}", "unsure" if tested.failover_missed else "plain")
+    for system, branches in tally.coverage.items():
+        yield Line("")
+        yield Line(f"Coverage of {plain(system)}: {branches.sentence}", "strong")
+        for each in branches.unreached:
+            yield Line(f"  {plain(each.file, 1_000)}:{each.line}  {plain(each.sentence)}")
 
 
 def marks(group: Group) -> Sequence[str]:

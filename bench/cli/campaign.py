@@ -250,7 +250,7 @@ class _Campaign:
         if row.directory and row.passed:
             rmtree(row.directory, ignore_errors=True)
         kept = Path(row.directory).name if row.directory and not row.passed else ""
-        row = replace(row, at=round(self._at, 3), directory=kept)
+        row = replace(row, at=round(self._at, 3), directory=kept, arcs=self._tally.new_arcs(row))
         self._store.write(row)
         first = self._tally.add(row)
         if first is not None:

@@ -98,7 +98,7 @@ def tally_document(tally: Tally, place_of: Callable[[Row], Path | None]) -> Docu
         }
         for group in tally.sorted()
     ]
-    tested = {"tested": tally.tested, "tests_without_failover": tally.without_failover}
+    tested = {"tested": tally.tested, "tested_by_system": tally.by_system, "coverage": tally.coverage}
     return {"tests": tally.count, "verdicts": dict(tally.grades), "causes": causes, **tested}
 
 

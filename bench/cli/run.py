@@ -22,6 +22,7 @@ from ..campaign.plan import Plan
 from ..campaign.pool import Pool, cores
 from ..campaign.row import NOT_STARTED, Row
 from ..campaign.tally import Tally
+from ..campaign.words import totals
 from ..definition.catalogue import SYSTEMS
 from ..definition.test import Test
 from ..directories.directory import link_latest, place
@@ -77,10 +78,10 @@ def command(
     """
     test = requested.test(system, draw_seed() if seed is None else seed)
     drawn = " (drawn)" if seed is None else ""
-    if (seeds or 1) == 1 and not until_failure:
+    if (seeds or 1) == 1 and not until_failure and not requested.coverage:
         result = run_one(test, runs_dir, drawn, requested.budget, requested.pcap, requested.keep_data, shrink_seconds)
         return result.exit_code, lambda: result_document(result)
-    series = Series(runs_dir, seeds or SEARCHED, until_failure)
+    series = Series(runs_dir, seeds or (SEARCHED if until_failure else 1), until_failure)
     run_many(requested.job(test), series, runs_dir, drawn)
     failure: Document | None = None
     if series.failure is not None and series.failure.directory and not series.failure.warnings:
@@ -179,6 +180,7 @@ class Series:
         """Show those that were over before one that never was, and how many there were of each grade."""
         for _, row in sorted(self._early.items()):
             self._show(row)
+        show(list(totals(self.tally)))
         show([Line(", ".join(f"{count} {grade}" for grade, count in sorted(self.tally.grades.items())), "strong")])
 
     def _show(self, row: Row) -> None:

@@ -31,6 +31,7 @@ class Requested:
     budget: Budget
     pcap: bool
     keep_data: bool
+    coverage: bool = False
 
     def test(self, system: str, seed: int) -> Test:
         """The test of that system and seed. Raises UsageError, ContractError if there can be none."""
@@ -55,7 +56,11 @@ class Requested:
     def job(self, test: Test) -> Job:
         """The test as work for a process, with what else is asked for."""
         budget = (self.budget.seconds, self.budget.configurations, self.budget.bytes)
-        return Job(test=test, budget=budget, pcap=self.pcap, keep_data=self.keep_data)
+        if self.coverage:
+            from ..campaign.tracing import require_traceable  # coverage.py is slow to load
+
+            require_traceable(test)
+        return Job(test=test, budget=budget, pcap=self.pcap, keep_data=self.keep_data, coverage=self.coverage)
 
 
 def run_options(command: F) -> F:
@@ -66,7 +71,9 @@ def run_options(command: F) -> F:
         budget: Budget, availability: str | None, pcap: bool, keep_data: bool, remote: object, **others: Any
     ) -> object:
         fields = {name: others.pop(name) for name in _FIELDS}
-        requested = Requested({**fields, "remote": remote}, availability, budget, pcap, keep_data)
+        requested = Requested(
+            {**fields, "remote": remote}, availability, budget, pcap, keep_data, others.pop("coverage")
+        )
         return command(requested=requested, **others)
 
     decorated: Any = budget(combined)
@@ -121,6 +128,9 @@ _FURTHER: Final = (
     click.option("--pcap", is_flag=True, help="Keep all packets of the local world's network in network.pcap."),
     click.option(
         "--keep-data", is_flag=True, help="Keep the files that servers had on disk at the end, in data/ of the run."
+    ),
+    click.option(
+        "--coverage", is_flag=True, help="List the branches of a simulated system's own code that no run has reached."
     ),
 )
 

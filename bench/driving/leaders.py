@@ -1,6 +1,6 @@
 """Counts the changes of the leader in a run, and finds the faults that took a leader away."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from itertools import pairwise
 from typing import Final
 
@@ -15,13 +15,16 @@ CUTS: Final = ("partition", "links.hold")
 class Leaders:
     """The leaders of a run, by the roles that servers reported. Each group of several servers has its own leader."""
 
-    def __init__(self, roles: Iterable[RoleSpan], groups: Mapping[str, str]) -> None:
+    def __init__(self, roles: Sequence[RoleSpan], groups: Mapping[str, str]) -> None:
         self._peers = {name: {peer for peer in groups if groups[peer] == groups[name]} - {name} for name in groups}
         self._terms: dict[str, list[RoleSpan]] = {}
         """For each group, the spans in which its successive leaders led."""
+        always = {span.server for span in roles} - {span.server for span in roles if span.role not in PRIMARY_ROLES}
         before: dict[str, str] = {}
         for span in sorted(roles, key=lambda span: span.start):
-            if span.role in PRIMARY_ROLES and self._peers.get(span.server):
+            # A server that is alone has no successor, and a group of nothing but primaries has no leader.
+            peers = self._peers.get(span.server)
+            if span.role in PRIMARY_ROLES and peers and not {span.server, *peers} <= always:
                 terms = self._terms.setdefault(groups[span.server], [])
                 # A leader that comes back from a pause or a kill may not know yet that it was replaced.
                 if not (before.get(span.server) in PRIMARY_ROLES and terms[-1].end > span.start):

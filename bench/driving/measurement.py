@@ -43,7 +43,7 @@ def measure(prepared: Prepared, played: Played) -> Measured:
     servers = played.world.servers
     roles = played.world.roles if servers is None else servers.roles
     away = min((each.started for each in played.effects if each.started and each.started > end), default=inf)
-    leaders = Leaders((span for span in roles if span.start <= away), prepared.deployment.groups)
+    leaders = Leaders([span for span in roles if span.start <= away], prepared.deployment.groups)
     units = {unit.fault.unit: unit for unit in summary.units}
     on_leaders = [each for each in effective if each.unit in units and leaders.taken_away(units[each.unit], each)]
     tested = Tested(

@@ -151,6 +151,20 @@ def test_a_probe_without_effect_is_inert_and_the_printed_command_repeats_it(team
     assert read_recorded(LATEST).test == test
 
 
+def test_a_probe_says_whether_the_leader_changed(team: Project) -> None:
+    splitbrain("probe compose.yaml --before 200ms --after 200ms --rate 10 -- true")
+    roles = {span["role"]: span["server"] for span in json.loads((LATEST / "servers.json").read_text())["roles"]}
+    commands = "--undo 'docker compose unpause {0}' -- docker compose pause {0}"
+    pause = "probe compose.yaml --before 1s --after {1} --rate 20 " + commands
+    code, record = splitbrain(pause.format(roles["follower"], "3s"))
+    assert code == 0, record.sentence
+    assert f"the leader never changed: to test a failover, let the command keep {roles['leader']}" in record.sentence
+    code, record = splitbrain(pause.format(roles["leader"], "6s"))
+    assert code == 0, record.sentence
+    assert record.tested.failovers >= 1
+    assert "never" not in record.sentence
+
+
 def test_an_isolated_member_gives_stale_serializable_reads(team: Project) -> None:
     isolate = "for n in etcd1 etcd2; do ./{0}.sh etcd3 $n; ./{0}.sh $n etcd3; done"
     code, record = splitbrain(

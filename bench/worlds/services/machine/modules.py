@@ -25,6 +25,11 @@ def name_service(module: str) -> None:
         SHARED.clear()
 
 
+def named_services() -> frozenset[str]:
+    """The top-level packages that `name_service` was given."""
+    return frozenset(_services)
+
+
 def is_shared(module: ModuleType) -> bool:
     """Whether all nodes have the same one: it is Python's, or belongs to an installed library."""
     space = getattr(module, "__dict__", {})

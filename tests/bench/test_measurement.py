@@ -1,0 +1,162 @@
+"""A run says what it has tested, and does not pass if that is nothing."""
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from splitbrain import ClientNode, Deployment, Fault, FaultModel, Message, Node, System, Test, Tolerance, run
+from splitbrain.bench.directories.directory import read_results
+from splitbrain.bench.driving.leaders import Leaders
+from splitbrain.bench.driving.writes import acknowledged_writes
+from splitbrain.checkers.linearizability import linearizable
+from splitbrain.checkers.models.registers import register
+from splitbrain.histories.event import Completion, Invocation
+from splitbrain.histories.history import History
+from splitbrain.nemesis.fault import Effect, Unit
+from splitbrain.reports.server_record import RoleSpan
+from splitbrain.reports.tested import Tested
+from splitbrain.support.units import MILLISECOND, SECOND
+
+
+class Ask(Message, frozen=True):
+    f: str
+
+
+class Idle(Node):
+    def on_Ask(self, ctx, src, msg: Ask):
+        ctx.send(src, msg)
+
+
+class Reader(ClientNode):
+    """Reads find nothing, and a write is never answered."""
+
+    def on_invoke(self, ctx, op):
+        self.op = op
+        ctx.send("s1", Ask(op.f))
+
+    def on_Ask(self, ctx, src, msg: Ask):
+        if msg.f == "read":
+            ctx.complete(self.op, "ok", None)
+
+
+read_only = System(
+    name="read_only",
+    summary="",
+    deploy=lambda servers, bug: Deployment({"s1": Idle}, {"s1": "server"}, Reader),
+    fault_model=FaultModel({"server": Tolerance()}, liveness=None, note=""),
+    workloads=("read_write",),
+    servers=1,
+)
+
+
+def kill(on: str, at: int, lasts: int, unit: int = 0) -> Fault:
+    return Fault(unit=unit, family="kill", on=on, at=at, lasts=lasts)
+
+
+def test_the_counts_are_those_of_the_history_and_are_stored(tmp_path: Path) -> None:
+    plan = [kill("leader", SECOND, SECOND), kill("followers", 2500 * MILLISECOND, 100 * MILLISECOND, unit=1)]
+    result = run(Test(system="raft", seed=1, servers=3, workload="read_write", schedule=plan), tmp_path / "run")
+    record, tested = result.record, result.record.tested
+    spans = [range(effect.started + 1, effect.stopped + 1) for effect in record.effects]
+    writes = [each.completed for each in result.history if each.f == "write" and each.outcome == "ok"]
+    during = sum(done in span for done in writes for span in spans)
+    assert 0 < during == tested.writes_during_faults < tested.writes < len(writes)
+    assert (tested.failovers, tested.leader_faults, tested.restarts, tested.episodes) == (1, 1, 2, {"kill": 2})
+    assert record.sentence.endswith(f" succeeded; {during} writes during faults, 1 failover, 2 restarts")
+    assert read_results(result.directory).record.tested == tested
+
+
+def test_the_headline_says_that_the_leader_never_changed() -> None:
+    pause = Fault(unit=0, family="pause", on="leader", at=SECOND, lasts=60 * MILLISECOND)
+    record = run(Test(system="raft", seed=1, schedule=[pause])).record
+    assert record.grade == "valid"
+    assert record.sentence.endswith(
+        "0 failovers; the leader never changed, although faults took it away for up to 60 ms: "
+        "let the faults of the plan last longer"
+    )
+    assert "never" not in run(Test(system="raft", seed=1, schedule=[kill("followers", SECOND, SECOND)])).record.sentence
+
+
+def test_a_store_in_which_no_write_succeeds_is_vacuous() -> None:
+    record = run(Test(system=f"{__name__}:read_only", seed=1, faults="none", operations=10)).record
+    assert record.grade == "vacuous"
+    assert record.sentence.startswith("no write was acknowledged (the most frequent error: no answer within")
+
+
+def test_a_run_that_is_too_short_for_a_write_is_vacuous() -> None:
+    record = run(Test(system="raft", seed=1, time=MILLISECOND)).record
+    assert record.grade == "vacuous"
+    assert record.sentence.endswith("give the run more --time")
+
+
+def test_a_fault_that_meets_no_operation_is_inert() -> None:
+    record = run(Test(system="raft", seed=1, schedule=[kill("one", 1, 2)])).record
+    assert record.grade == "inert"
+    assert record.sentence.startswith("no operation ran while a fault was active")
+
+
+def test_a_workload_without_writes_counts_answers() -> None:
+    record = run(Test(system="ping_pong", seed=1, schedule=[kill("one", SECOND, SECOND)])).record
+    assert (record.grade, record.tested.writes, record.tested.failovers) == ("valid", None, None)
+    assert record.sentence.endswith(" during faults, 1 restart")
+
+
+def operations(*calls: tuple) -> tuple:
+    events = []
+    for number, (f, given, outcome, output) in enumerate(calls):
+        events.append(Invocation(operation=number, process=number, f=f, input=given, time=number))
+        events.append(Completion(operation=number, process=number, outcome=outcome, output=output, time=number))
+    return History.from_events(events).operations
+
+
+OWN = replace(register(), functions={"look", "store"}, is_read=lambda operation: operation.f == "look")
+
+
+@pytest.mark.parametrize(
+    ("calls", "model", "writes"),
+    [
+        ([("read", None, "ok", None), ("cas", (1, 2), "ok", False), ("write", 1, "info", None)], register(), []),
+        ([("cas", (1, 2), "ok", True), ("cas", (1, 2), "ok", False)], None, [0]),
+        ([("read", None, "ok", None)], None, None),
+        ([("look", None, "ok", 1), ("store", 1, "ok", None)], OWN, [1]),
+        ([("look", None, "ok", 1), ("store", 1, "fail", None)], OWN, []),
+        ([("look", None, "ok", 1), ("store", 1, "ok", None)], None, None),
+        ([("txn", (("r", 1, None),), "ok", None), ("txn", (("append", 1, 2),), "ok", None)], None, [1]),
+        ([("txn", (("r", 1, None),), "ok", None), ("txn", (("w", 1, 2),), "fail", None)], None, []),
+    ],
+)
+def test_writes_are_known_by_the_model_or_by_their_names(calls: list, model: object, writes: list | None) -> None:
+    found = acknowledged_writes(operations(*calls), [linearizable(model)] if model else [])
+    assert (found and [each.index for each in found]) == writes
+
+
+GROUPS = {"a": "one", "b": "one", "c": "one", "x": "two", "y": "two", "alone": "three"}
+
+
+@pytest.mark.parametrize(
+    ("spans", "failovers"),
+    [
+        ([("a", "follower", 0, 9), ("alone", "leader", 0, 9)], None),
+        ([("a", "leader", 0, 3), ("a", "follower", 4, 5), ("a", "leader", 5, 9), ("x", "primary", 2, 9)], 0),
+        ([("a", "leader", 0, 3), ("b", "leader", 4, 9), ("a", "leader", 6, 7), ("a", "follower", 7, 9)], 1),
+        ([("a", "leader", 0, 3), ("b", "leader", 4, 5), ("a", "leader", 6, 9)], 2),
+        ([("a", "leader", 0, 9), ("b", "follower", 0, 4), ("b", "leader", 4, 9)], 1),
+        ([("a", "primary", 0, 9), ("b", "primary", 0, 9), ("c", "primary", 1, 9)], None),
+    ],
+    ids=["no leader", "elected again", "stale after a pause", "there and back", "split brain", "all take writes"],
+)
+def test_failovers_are_counted_in_each_group(spans: list, failovers: int | None) -> None:
+    assert Leaders([RoleSpan(*span) for span in spans], GROUPS).failovers == failovers
+
+
+@pytest.mark.parametrize(("cut", "away"), [("ab ac", True), ("ab ba", False), ("bc cb", False)])
+def test_a_partition_takes_the_leader_away_if_it_leaves_it_no_majority(cut: str, away: bool) -> None:
+    unit = Unit(fault=Fault(unit=0, family="partition", at=1, lasts=1), grudge=tuple(map(tuple, cut.split())))
+    effect = Effect(unit=0, family="partition", started=1, count=1)
+    assert Leaders([RoleSpan("a", "leader", 0, 9)], GROUPS).taken_away(unit, effect) == away
+
+
+def test_counts_add_up_and_unknown_stays_unknown() -> None:
+    total = Tested(writes=2, episodes={"kill": 1}) + Tested(restarts=1, episodes={"kill": 2, "pause": 1})
+    assert total == Tested(writes=2, restarts=1, episodes={"kill": 3, "pause": 1})
