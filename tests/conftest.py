@@ -4,7 +4,7 @@ import ctypes
 import os
 import signal
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Generator, Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -44,6 +44,18 @@ def pytest_xdist_auto_num_workers(config: pytest.Config) -> int | None:
     return 0 if all(path.is_file() for path in named) else None
 
 
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--no-skips", action="store_true", help="Count a test that is skipped as a failure.")
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    report = yield
+    if report.skipped and item.config.getoption("no_skips"):
+        report.outcome, report.longrepr = "failed", f"{report.longrepr[2]} (--no-skips makes this a failure)"
+    return report
+
+
 def pytest_configure(config: pytest.Config) -> None:
     """Inherit what the processes that run the tests leave behind when they are killed."""
     if sys.platform == "linux" and config.getoption("numprocesses", None):
@@ -69,6 +81,26 @@ def own_state(tmp_path_factory: pytest.TempPathFactory) -> None:
 def share(request: pytest.FixtureRequest) -> float:
     """How many of its random inputs a test tries: a tenth by default, and all as a slow test."""
     return float(request.param)
+
+
+@pytest.fixture
+def installed(request: pytest.FixtureRequest) -> Callable[[str], dict[str, str]]:
+    """Gives the programs of a database, or skips the test. Tests marked `servers` run only if `-m` asks for them."""
+    from splitbrain import UsageError
+    from splitbrain.bench.definition import catalogue
+    from splitbrain.bench.worlds.databases.programs import find
+    from splitbrain.systems.database import programs_of
+
+    def programs(name: str) -> dict[str, str]:
+        try:
+            found = find(programs_of(catalogue.system(name).database), {})
+        except UsageError as error:
+            pytest.skip(f"{name}: {error}")
+        if request.node.get_closest_marker("servers") and "servers" not in request.config.option.markexpr:
+            pytest.skip(f"{name}: `pytest -m servers` starts its servers")
+        return found
+
+    return programs
 
 
 @pytest.fixture(scope="session")

@@ -20,6 +20,18 @@ jobs:
         with:
           python-version: ${{ matrix.python }}
       - run: bash .ci/run ${{ matrix.step }}
+  servers:
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.11"
+      - uses: mamba-org/setup-micromamba@v2
+      - name: Let ordinary users make namespaces, as Debian does
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      - run: bash .ci/run servers
   services:
     runs-on: ubuntu-latest
     timeout-minutes: 15

@@ -8,8 +8,7 @@ from pathlib import Path
 import pytest
 from canned import Canned
 
-from splitbrain import Invocation, Test, UsageError, run
-from splitbrain.bench.worlds.databases.programs import find
+from splitbrain import Invocation
 from splitbrain.systems.external.zookeeper.connection import Client
 from splitbrain.systems.external.zookeeper.server import ZooKeeper
 
@@ -125,23 +124,3 @@ def test_servers_hold_the_same(third: bytes, difference: bool) -> None:
     with Canned(port2181=iter([same, same, third])) as server:
         site = server.site({})
         assert ZooKeeper().differences([site, *site.others]).startswith("n3 has") is difference
-
-
-@pytest.mark.slow
-def test_a_run_without_faults_loses_nothing() -> None:
-    try:
-        find(ZooKeeper.programs, {})
-    except UsageError as error:
-        pytest.skip(str(error))
-    test = Test(
-        system="zookeeper",
-        workload="register",
-        seed=1,
-        world="local",
-        faults="none",
-        time=SECOND,
-        operations=200,
-        rate=200,
-        options=(("reads", "sync"),),
-    )
-    assert run(test).record.grade == "valid"

@@ -14,9 +14,8 @@ import pytest
 from compose_project import own_address, until
 
 from splitbrain import Invocation, Site, Test, UsageError, Value, run
-from splitbrain.bench.worlds.databases.programs import find
 from splitbrain.bench.worlds.machine.server_processes import Processes
-from splitbrain.systems.database import Refused, Unknown, programs_of
+from splitbrain.systems.database import Refused, Unknown
 from splitbrain.systems.external.commands import unprivileged
 from splitbrain.systems.external.etcd import connection as etcd
 from splitbrain.systems.external.galera import connection as galera
@@ -29,7 +28,7 @@ from splitbrain.systems.external.zookeeper import connection as zookeeper
 from splitbrain.systems.running.clients import client_named, sites_of
 from splitbrain.systems.running.description import cluster_of
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.servers
 HOST, PORT, PASSWORD = own_address(20), 17000, "s3cret/p@ss"
 
 
@@ -136,9 +135,11 @@ SERVERS = {
 
 
 @pytest.fixture
-def process(kind: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Processes]:
+def process(
+    kind: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, installed: Callable[[str], dict[str, str]]
+) -> Iterator[Processes]:
+    programs = installed(client_named(kind).system.name)
     try:
-        programs = find(programs_of(client_named(kind).database), {})
         variables = {"HOST": HOST, "PORT": str(PORT), "PASSWORD": PASSWORD, "AS": shlex.join(unprivileged())}
     except UsageError as error:
         pytest.skip(str(error))

@@ -1,0 +1,25 @@
+"""Each bundled database is started, asked and ended. `bash .ci/run servers` installs them, and runs this."""
+
+from collections.abc import Callable
+
+import pytest
+
+from splitbrain import Test, run
+from splitbrain.bench.definition import catalogue
+from splitbrain.support.units import SECOND
+from splitbrain.systems.external.catalogue import DATABASES
+
+pytestmark = pytest.mark.servers
+STRONGEST = {"zookeeper": {"reads": "sync"}}
+"""Options of databases whose defaults allow stale reads without any fault."""
+
+
+@pytest.mark.parametrize("name", DATABASES)
+def test_a_short_run_is_valid(name: str, installed: Callable[[str], object]) -> None:
+    installed(name)
+    given = {"time": 20 * SECOND, "operations": 100, "rate": 100, "options": STRONGEST.get(name, {})}
+    result = run(Test(system=name, workload=catalogue.system(name).workloads[0], faults="none", seed=1, **given))
+    assert result.record.grade == "valid", result.record.sentence
+    done = [op.f for op in result.history.operations if op.outcome == "ok"]
+    assert len(done) >= 50
+    assert len(set(done)) > 1
