@@ -159,7 +159,7 @@ def parse(fields: Spelled = "", answers: Spelled = "") -> Options:
     """Parse `--fields` and `--answers`. Raises `UsageError` if that is not possible."""
     found: dict[tuple[str, str], str] = {}
     for entry in _entries(fields):
-        from .formats.inference.field_names import RANKS  # slow to load
+        from .formats.field_names import RANKS  # slow to load
 
         name, equals, names = map(str.strip, entry.partition("="))
         meaning = name if name in (*RANKS, "none") else next((each for each in RANKS if name in RANKS[each]), None)

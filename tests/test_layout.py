@@ -86,7 +86,7 @@ def test_no_world_imports_another() -> None:
 
 def test_no_two_folders_import_each_other() -> None:
     packages = {name_of(path)[:-1] for path in MODULES}
-    for package in packages - {("histories", "formats")}:
+    for package in packages:
         folders = networkx.DiGraph(
             (at, to) for _, at, to in entries(".".join(package)) if {(*package, at), (*package, to)} <= packages
         )

@@ -12,7 +12,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ...errors import OperationError
-from ...histories.formats.inference.field_names import NAMES, stem
+from ...histories.formats.field_names import NAMES, stem
 from ...histories.operation import Operation, Value
 from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
 from .operation_names import renamed, with_values

@@ -38,7 +38,7 @@ def records_in(
 
     With `constant`, they are a history already if all their fields are known.
     """
-    from .rows.known_formats import read_natively
+    from .known_formats import read_natively
 
     is_constant = constant and all(flag != "fields" for flag, _ in options)
     if native and is_constant and (plain := read_natively(data, format)):

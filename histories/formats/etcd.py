@@ -20,9 +20,9 @@ from typing import Any, Final, TypeAlias
 
 from ...errors import HistoryError
 from ..history import History
+from .known_formats import history_of
 from .notations.lines import Record
 from .notations.records import Records
-from .rows.known_formats import history_of
 from .rows.table import Table
 
 Step: TypeAlias = list[Any]

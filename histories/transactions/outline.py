@@ -9,8 +9,8 @@ import msgspec
 from ...errors import HistoryError
 from ..columns import Columns
 from ..event import NemesisEvent
-from ..formats.jepsen.forms import text_of, value_of
 from ..formats.notations import edn
+from ..formats.notations.forms import text_of, value_of
 from ..general_reader import read
 from ..operation import Value
 from ..value import to_value

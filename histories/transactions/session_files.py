@@ -14,8 +14,8 @@ import msgspec
 
 from ...errors import HistoryError
 from .. import general_reader
-from ..formats.jepsen.forms import value_of
 from ..formats.notations import edn
+from ..formats.notations.forms import value_of
 from ..history import History
 from ..labels import Labels
 from ..operation import Operation, Outcome

@@ -16,7 +16,7 @@ from random_columns import is_linearizable
 
 import splitbrain
 from splitbrain.checkers.linearizability.engines import kernel
-from splitbrain.histories.formats.rows.known_formats import read_natively
+from splitbrain.histories.formats.known_formats import read_natively
 
 SMALL = Shape(12, clients=3)
 SHAPES = {

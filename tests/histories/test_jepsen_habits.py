@@ -14,8 +14,8 @@ from splitbrain.checkers.models import infer
 from splitbrain.checkers.verdict import Validity
 from splitbrain.errors import HistoryError
 from splitbrain.histories import general_reader
+from splitbrain.histories.formats.known_formats import read_natively
 from splitbrain.histories.formats.rows import plain
-from splitbrain.histories.formats.rows.known_formats import read_natively
 from splitbrain.histories.history import History
 from splitbrain.histories.store import load
 

@@ -14,8 +14,8 @@ from splitbrain.errors import HistoryError
 from splitbrain.histories import general_reader
 from splitbrain.histories.columns import Columns
 from splitbrain.histories.formats import jsonl
+from splitbrain.histories.formats.known_formats import read_natively
 from splitbrain.histories.formats.rows import plain
-from splitbrain.histories.formats.rows.known_formats import read_natively
 from splitbrain.histories.history import History
 
 HEADER = '{"format":"splitbrain","version":1}\n'

@@ -5,7 +5,7 @@ from typing import Any, Final
 
 from ...labels import Labels, Times
 from ...reading import Reading
-from ..jepsen.forms import text_of
+from ..notations.forms import text_of
 from ..notations.times import zone_of
 from ..rows.table import Table
 from ..vocabulary import UNITS

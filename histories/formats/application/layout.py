@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from ....errors import HistoryError
 from ...reading import Reading, word
-from ..jepsen.forms import are_steps
+from ..notations.forms import are_steps
 from ..notations.lines import left_out
 from ..notations.times import nanoseconds, never_came, span
 from ..rows.table import Table, picked

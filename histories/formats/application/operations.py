@@ -9,9 +9,9 @@ from typing import Any, Final
 from ...history import History
 from ...operation import BY_KEY, Value
 from ...reading import Reading, word
-from ..jepsen.forms import key_of, text_of, value_of
 from ..jepsen.nemesis import faults
 from ..jepsen.value_conventions import understood
+from ..notations.forms import key_of, text_of, value_of
 from ..notations.lines import connect_errors
 from ..rows.moments import in_time_order
 from ..rows.numbering import combinations, in_columns

@@ -7,8 +7,8 @@ from itertools import groupby
 from typing import Any
 
 from ...reading import field_option
+from ..field_names import HARMLESS, MAYBE_KEYS, OFFICIAL, head, stem
 from ..vocabulary import CHANGING, COUNTING, READING, WRITING, known_meaning
-from .field_names import HARMLESS, MAYBE_KEYS, OFFICIAL, head, stem
 from .intervals import overlap
 from .qualifiers import doubt_about
 from .sample import Field

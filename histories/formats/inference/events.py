@@ -6,10 +6,10 @@ from itertools import product
 from typing import Any, Final
 
 from ...reading import word
+from ..field_names import HARMLESS, MACHINES, OFFICIAL, named, stem, suggested
 from ..notations.times import is_time
 from ..rows.table import picked
 from ..vocabulary import CONNECT_ERROR, NEMESIS, known_meaning
-from .field_names import HARMLESS, MACHINES, OFFICIAL, named, stem, suggested
 from .intervals import Intervals
 from .signs import invokes
 

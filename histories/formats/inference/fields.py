@@ -3,11 +3,11 @@
 from ....errors import HistoryError
 from ...reading import field_option
 from ..application.operations import PARTS, failure_in
+from ..field_names import BY_PART, MACHINES, NUMBERED_SPACES, OFFICIAL, SPACES, named, suggested
 from ..rows.table import Table
 from ..vocabulary import CHANGING, NEMESIS, OPERATIONS, READING, REFUSABLE, WRITING, known_meaning, operation
 from .accounting import Accounting
 from .draft import Draft
-from .field_names import BY_PART, MACHINES, NUMBERED_SPACES, OFFICIAL, SPACES, named, suggested
 from .intervals import overlap
 from .qualifiers import CONDITION
 from .sample import Field

@@ -9,11 +9,11 @@ from typing import Any
 
 from ....errors import HistoryError
 from ...reading import field_option
+from ..field_names import CIRCUMSTANCES, HARMLESS, OFFICIAL, named, stem, suggested
 from ..notations.times import is_recent, is_since_1970, is_time, nanoseconds, never_came, span, unit_of
 from ..rows.table import Table, picked
 from ..vocabulary import UNITS, known_meaning, normal, parts_of
 from .draft import Draft
-from .field_names import CIRCUMSTANCES, HARMLESS, OFFICIAL, named, stem, suggested
 
 
 class Intervals:

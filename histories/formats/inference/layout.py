@@ -5,12 +5,12 @@ from typing import Any
 
 from ....errors import HistoryError
 from ..application.layout import functions_of
+from ..field_names import OFFICIAL, named, stem, suggested
 from ..notations.times import is_time
 from ..rows.table import Table, picked
 from ..vocabulary import OPERATIONS, UNITS, known_meaning, normal, operation
 from .draft import Draft
 from .events import SAMPLE, Events
-from .field_names import OFFICIAL, named, stem, suggested
 from .signs import invokes, types
 
 

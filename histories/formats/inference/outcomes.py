@@ -7,10 +7,10 @@ from typing import Any, Final
 
 from ...reading import word
 from ..application.operations import Cells
+from ..field_names import stem
 from ..rows.table import Table
 from ..vocabulary import CHANGING, READING, REFUSABLE, TAKING, WRITING, known_meaning, parts_of
 from .draft import Draft
-from .field_names import stem
 from .signs import elements, is_negative, is_taken, proves_answer
 
 _SENTENCES: Final = 4

@@ -5,8 +5,8 @@ from itertools import groupby
 from typing import Any, Final
 
 from ...reading import Doubt
+from ..field_names import HARMLESS, LONGEST_GROUP, MACHINES, head, names_transaction
 from ..vocabulary import CHANGING, known_meaning, words
-from .field_names import HARMLESS, LONGEST_GROUP, MACHINES, head, names_transaction
 from .sample import Field, Sample
 
 CONDITION: Final = Doubt("a condition of writes", "record each write that has a condition as a cas")

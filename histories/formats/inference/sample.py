@@ -4,10 +4,10 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Any, Final
 
 from ..application.layout import functions_of, layout_of
+from ..field_names import CIRCUMSTANCES, THINGS, named, stem, suggested
 from ..rows.table import Table, picked
 from ..vocabulary import CHANGING, OPERATIONS, READING, WRITING, is_blank, parts_of
 from .draft import Draft
-from .field_names import CIRCUMSTANCES, THINGS, named, stem, suggested
 from .signs import elements, proves_answer, types
 
 _FIRST: Final = 300

@@ -6,9 +6,9 @@ from typing import Any, Final
 from ....errors import HistoryError
 from ...reading import field_option
 from ..application.operations import PARTS
+from ..field_names import HARMLESS, LISTS, OFFICIAL, head, named
 from ..rows.table import picked
 from ..vocabulary import CHANGING, COUNTING, READING, WRITING, known_meaning
-from .field_names import HARMLESS, LISTS, OFFICIAL, head, named
 from .sample import Field, Sample
 from .signs import elements, is_negative, is_taken, types
 

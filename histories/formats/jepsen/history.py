@@ -15,12 +15,12 @@ from ....errors import HistoryError
 from ...event import Completion, Event, Invocation
 from ...history import History
 from ...value import to_value
+from ..known_formats import history_of, is_complete, may_qualify
 from ..notations import edn
+from ..notations.forms import FIELDS, record_of, value_of
 from ..notations.lines import Source
-from ..rows.known_formats import history_of, is_complete, may_qualify
 from ..rows.table import Table
 from ..vocabulary import NEMESIS
-from .forms import FIELDS, record_of, value_of
 
 _USED: Final = {*FIELDS, ":output"}
 _TYPES: Final = (":invoke", ":ok", ":fail", ":info")

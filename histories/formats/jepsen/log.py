@@ -7,12 +7,12 @@ from typing import Any, Final
 
 from ....errors import HistoryError
 from ...history import History
+from ..known_formats import history_of
 from ..notations import edn
+from ..notations.forms import record_of, text_of, value_of
 from ..notations.lines import Source, left_out
-from ..rows.known_formats import history_of
 from ..rows.table import Table
 from ..vocabulary import NEMESIS
-from .forms import record_of, text_of, value_of
 
 LINE: Final = re.compile(
     r"""(?<!\S) (?: (-?[0-9]{1,18}|:nemesis)\s+ | (:?[A-Za-z][\w.-]*|"[\w.-]+")\t )

@@ -18,9 +18,9 @@ from ...columns import Columns
 from ...event import Event, Invocation, NemesisEvent
 from ...history import History
 from ...operation import Value
+from ..notations.forms import key_of
 from ..rows.numbering import combinations, recoded
 from ..vocabulary import COUNTING, READING, REFUSABLE, WRITING, operation
-from .forms import key_of
 
 MOST: Final = 1_000_000
 """How many operations may be made of those without a key."""

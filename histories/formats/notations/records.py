@@ -10,7 +10,7 @@ from typing import Any, Final
 import msgspec
 
 from ....errors import HistoryError
-from ..inference.field_names import RANKS, suggested
+from ..field_names import RANKS, suggested
 from ..vocabulary import INVOKE, OPERATIONS, normal, operation
 from . import logs, printed
 from .lines import CUT_OFF, UNDECODABLE, Record, Source, describe, shorten

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 import msgspec
 
-from ..inference.field_names import NAMES
+from ..field_names import NAMES
 from ..vocabulary import normal, words
 from .lines import UNDECODABLE, Record, Source, left_out
 from .times import ROUNDED

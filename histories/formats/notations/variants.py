@@ -8,7 +8,7 @@ from functools import lru_cache
 from typing import Any, Final
 
 from ...value import SCALARS
-from ..inference.field_names import LISTS, NAMES, RANKS, suggested
+from ..field_names import LISTS, NAMES, RANKS, suggested
 from ..vocabulary import INVOKE, OPERATIONS, WRITING, known_meaning, normal, operation, words
 from .lines import Record
 from .tables import value_of

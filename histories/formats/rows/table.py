@@ -6,7 +6,7 @@ from typing import Any, Final, TypeVar, cast
 
 from ....errors import HistoryError
 from ...value import SCALARS
-from ..jepsen.forms import value_of
+from ..notations.forms import value_of
 from ..notations.lines import Source
 from ..vocabulary import is_blank
 

@@ -13,8 +13,8 @@ from ....errors import HistoryError
 from ...event import NemesisEvent
 from ...operation import Value
 from ...value import ATOMS, MAX_DEPTH
-from ..notations.edn import Keyword, write
 from ..vocabulary import words
+from .edn import Keyword, write
 
 FIELDS = {f":{name}": name for name in words("process type outcome f key value time index node error")}
 

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping
 from functools import lru_cache
 from typing import Final
 
-from ..vocabulary import normal, parts_of, words
+from .vocabulary import normal, parts_of, words
 
 BY_PART: Final = 1000
 """The rank of a meaning that only a part of the name suggests."""

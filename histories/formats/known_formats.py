@@ -10,23 +10,23 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 from msgspec.structs import replace
 
-from ....errors import HistoryError
-from ....support.units import SECOND
-from ...column_functions import distinct, picked, rows_with
-from ...columns import NO_TIME, Columns
-from ...history import History
-from ...labels import Labels
-from ...operation import is_of_lock
-from ...reading import Reading
-from ...value import to_value
-from ..inference.field_names import HARMLESS, LONGEST_GROUP, NUMBERED_SPACES, SPACES, names_transaction, stem, suggested
-from ..notations.lines import Record, connect_errors
-from ..vocabulary import READING, UNITS, WRITING, operation
-from . import plain
-from .numbering import recoded, split_warnings
+from ...errors import HistoryError
+from ...support.units import SECOND
+from ..column_functions import distinct, picked, rows_with
+from ..columns import NO_TIME, Columns
+from ..history import History
+from ..labels import Labels
+from ..operation import is_of_lock
+from ..reading import Reading
+from ..value import to_value
+from .field_names import HARMLESS, LONGEST_GROUP, NUMBERED_SPACES, SPACES, names_transaction, stem, suggested
+from .notations.lines import Record, connect_errors
+from .rows import plain
+from .rows.numbering import recoded, split_warnings
+from .vocabulary import READING, UNITS, WRITING, operation
 
 if TYPE_CHECKING:
-    from .table import Table
+    from .rows.table import Table
 
 _JEPSEN: Final = {"client": "process", "type": "type", "f": "f", "key": "key", "value": "value"}
 _PAIRED: Final = {"client": "client", "f": "op", "input": "in", "output": "out", "call": "call", "return": "return"}
@@ -52,7 +52,7 @@ def constant(format: str, records: int, unused: Iterable[str] = ()) -> Reading:
 
 def history_of(table: "Table", unused: Iterable[str] = ()) -> History:
     """The history in records of a known format. Raises `HistoryError`."""
-    from ..application.operations import operations_of  # plain files do not need it
+    from .application.operations import operations_of  # plain files do not need it
 
     shown = constant(table.format, len(table.lines), unused)
     named = {**shown.fields, **{name: (name,) for name in ("index", "node", "error", "stated")}}
@@ -158,7 +158,7 @@ def _of_lines(found: Any, data: bytes, format: str) -> tuple[History, Reading] |
         history = History.from_columns(columns, (), warnings, coarse=bool(coarse)).with_labels(labels)
         is_unanswered = columns.outcomes == {2} and unused  # another field may hold the returns
         return None if is_unanswered else (history, constant(format, len(columns), unused))
-    from ..jepsen import nemesis, value_conventions
+    from .jepsen import nemesis, value_conventions
 
     lines = [_fault(each, each.get("t"), unit) for each in map(msgspec.json.decode, others)]
     said = History.from_columns(columns, nemesis.faults(lines, once=True), warnings)
@@ -179,7 +179,7 @@ def _fault(line: Record, time: Any, unit: int = 1) -> tuple[str, Any, int]:
 
 def _in_nanoseconds(columns: Columns, events: int) -> tuple[Columns, int]:
     """The columns with times in nanoseconds, and the unit that they had. The first time is the least."""
-    from ..notations.times import unit_between
+    from .notations.times import unit_between
 
     unit = UNITS[unit_between(columns.invoked[0], max(columns.invoked[-1], max(columns.completed)), events)]
     times = {name: getattr(columns, name) for name in ("invoked", "completed") if unit > 1}
@@ -188,8 +188,8 @@ def _in_nanoseconds(columns: Columns, events: int) -> tuple[Columns, int]:
 
 
 def _of_jepsen(found: Any, data: bytes, format: str) -> tuple[History, Reading] | None:
-    from ..jepsen import forms, nemesis, value_conventions
-    from ..notations import edn
+    from .jepsen import nemesis, value_conventions
+    from .notations import edn, forms
 
     raw, after_unknown, while_open, stated, untold, others, flags, continued = found
     values, places = [*(columns := plain.to_columns(raw)).values], array("q", untold)
@@ -219,7 +219,7 @@ def _tidy(columns: Columns, after_unknown: Sequence[int]) -> Columns:
         raise HistoryError("native code knows no operations without names, and no holders of locks")
     if plain.has_texts(columns) and all(type(columns.values[key]) in (int, str) for key in distinct(columns.key) - {0}):
         return columns
-    from ..jepsen.forms import key_of, text_of
+    from .notations.forms import key_of, text_of
 
     for name in ("node", "error"):
         columns = recoded(columns, name, lambda value: value if value is None else text_of(value))
