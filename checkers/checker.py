@@ -11,6 +11,7 @@ from ..histories.argument_errors import mistaken
 from ..histories.event import Event
 from ..histories.history import History
 from ..histories.operation import Value
+from .models.model import Model
 from .verdict import Verdict, Violation
 
 SECONDS: Final = 60.0
@@ -118,6 +119,12 @@ class StagedChecker(Checker, Protocol):
 
         The validity is that of the first. The time that the caller takes between two of them does not count.
         """
+
+
+def model_in(checker: object) -> Model | None:
+    """The model by which a checker judges, if it has one."""
+    model = getattr(checker, "model", None)
+    return model if isinstance(model, Model) else None
 
 
 def stages(checker: Checker, history: History, budget: Budget) -> Iterator[Verdict]:

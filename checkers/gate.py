@@ -12,7 +12,7 @@ from typing import Final
 from ..errors import AnswerError, OperationError
 from ..histories.history import History
 from ..histories.operation import Operation
-from .checker import Budget, Checker, stages
+from .checker import Budget, Checker, model_in, stages
 from .models.values import show
 from .signatures import Signature, Signatures, signatures_of
 from .verdict import Validity, Verdict
@@ -103,8 +103,8 @@ def _misfit(checker: Checker, signature: Signature, operation: Operation) -> Ope
 
 
 def _title(checker: Checker) -> str:
-    model = getattr(getattr(checker, "model", None), "name", None)
-    return f"the model {model}" if model else f"the checker {checker.name}"
+    model = model_in(checker)
+    return f"the model {model.name}" if model else f"the checker {checker.name}"
 
 
 def _of_run(checker: Checker, history: History, budget: Budget) -> Iterator[Verdict]:

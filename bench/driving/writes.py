@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final
 
-from ...checkers.checker import Checker
+from ...checkers.checker import Checker, model_in
 from ...checkers.models.model import Model
 from ...histories.operation import Operation
 from ...histories.transactions.step_lists import are_steps
@@ -24,8 +24,8 @@ def acknowledged_writes(operations: Sequence[Operation], checkers: Sequence[Chec
     A refusal, such as a `cas` that is answered with false, changed nothing.
     """
     succeeded = [each for each in operations if each.outcome == "ok"]
-    for model in (getattr(checker, "model", None) for checker in checkers):
-        if isinstance(model, Model) and (reads := _reads(model, succeeded)):
+    for model in filter(None, map(model_in, checkers)):
+        if reads := _reads(model, succeeded):
             others = set(model.functions) - {each.f for each in succeeded if each.index in reads}
             if any(each.f in others or _is_write(each) for each in operations):
                 return [each for each in succeeded if each.index not in reads and _may_write(each, model)]

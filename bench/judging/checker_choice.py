@@ -8,7 +8,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ...checkers import transactions
-from ...checkers.checker import Checker
+from ...checkers.checker import Checker, model_in
 from ...checkers.linearizability import linearizable
 from ...checkers.models import Model
 from ...checkers.models.catalogue import by_name, named
@@ -105,7 +105,7 @@ def with_first_values(by: CheckerChoice, history: History, engine: str | None) -
         return replace(by, history=again.history, model=again.model, checkers=(*again.checkers, *by.checkers[1:]))
     checkers: list[Checker] = []
     for checker in by.checkers:
-        if isinstance(own := getattr(checker, "model", None), Model):
+        if own := model_in(checker):
             again = judges(by.history, model_with(own, history), engine)
             by, checkers = replace(by, history=again.history), [*checkers, *again.checkers]
         else:
@@ -132,8 +132,8 @@ def _is_of(run: "Path", chosen: "Workload") -> bool:
 
 
 def _with_engine(checker: Checker, engine: str | None) -> Checker:
-    model = getattr(checker, "model", None)
-    return linearizable(model, engine) if engine is not None and isinstance(model, Model) else checker
+    model = model_in(checker)
+    return linearizable(model, engine) if engine is not None and model is not None else checker
 
 
 def run_of(file: str) -> "Path | None":
@@ -174,5 +174,4 @@ def _guessed(history: History, engine: str | None, why: str) -> CheckerChoice:
 
 def assumed(checkers: Sequence[Checker]) -> tuple[str, ...]:
     """What the models of the checkers take for granted."""
-    models = (getattr(checker, "model", None) for checker in checkers)
-    return tuple(model.assumes for model in models if isinstance(model, Model) and model.assumes)
+    return tuple(model.assumes for model in map(model_in, checkers) if model and model.assumes)

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from ...checkers.checker import Budget, Checker
+from ...checkers.checker import Budget, Checker, model_in
 from ...checkers.models.model import Model
 from ...checkers.stats import vacuous
 from ...checkers.verdict import Validity, Verdict
@@ -66,8 +66,8 @@ def grade_verdicts(
     Each verdict is by the checker in the same place. None if no verdict says so.
     """
     for checker, verdict in zip(checkers, verdicts, strict=True):
-        model = getattr(checker, "model", None)
-        if verdict.checker == "linearizable" and isinstance(model, Model):
+        model = model_in(checker)
+        if verdict.checker == "linearizable" and model is not None:
             graded = grade_invalid(history, model, verdict, budget)
             if graded is not None:
                 return graded

@@ -3,7 +3,8 @@
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
-from ...checkers.checker import Budget, Checker, stages
+from ...checkers.checker import Budget, Checker, model_in, stages
+from ...checkers.models.model import Model
 from ...checkers.signatures import Signatures, signatures_of
 from ...checkers.verdict import Validity, Verdict
 from ...errors import SplitbrainError
@@ -22,9 +23,9 @@ class Guarded:
         return self.checker.name
 
     @property
-    def model(self) -> object:
+    def model(self) -> Model | None:
         """The model by which it judges, None if it has none."""
-        return getattr(self.checker, "model", None)
+        return model_in(self.checker)
 
     def signatures(self, history: History) -> Signatures | None:
         return signatures_of(self.checker, history)

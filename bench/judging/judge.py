@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ...checkers.checker import Budget, Checker
+from ...checkers.checker import Budget, Checker, model_in
 from ...checkers.gate import LEFT_OUT
 from ...checkers.lints import lints
 from ...checkers.models import Model, NoModelError
@@ -319,8 +319,8 @@ def _judged(by: CheckerChoice, budget: Budget) -> Iterator[Verdicts]:
     except (AttributeError, TypeError, ValueError) as error:
         from ...checkers.models.contract import misstep
 
-        models = (getattr(checker, "model", None) for checker in by.checkers)
-        wrong = next(filter(None, (misstep(each, by.history) for each in models if isinstance(each, Model))), "")
+        models = filter(None, map(model_in, by.checkers))
+        wrong = next(filter(None, (misstep(each, by.history) for each in models)), "")
         if not wrong:
             raise
         raise ContractError(wrong) from error
