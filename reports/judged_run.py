@@ -32,3 +32,8 @@ class JudgedRun:
 def reduction(small: tuple[int, int], recorded: tuple[int, int]) -> str:
     """Compares the sizes of two runs: `4 of 118 operations and 1 of 21 faults`."""
     return f"{small[0]:,} of {counted(recorded[0], 'operation')} and {small[1]:,} of {counted(recorded[1], 'fault')}"
+
+
+def shrinkage(small: tuple[int, int], recorded: tuple[int, int]) -> str:
+    """The same as the start of a sentence: `Shrunk to 4 of 118 operations and 1 of 21 faults`."""
+    return f"Shrunk to {reduction(small, recorded)}"

@@ -40,10 +40,11 @@ MOST_FAULTS: Final = 20
 
 
 class Line(Struct, frozen=True):
-    """One line of text and how it should look."""
+    """One line of text and how it should look. `verdict` marks the line that sums up a command."""
 
     text: str
     tone: Tone = "plain"
+    verdict: bool = False
 
 
 def summary(record: "RunRecord", history: History, verdicts: Sequence[Verdict]) -> tuple[Line, ...]:
@@ -53,7 +54,7 @@ def summary(record: "RunRecord", history: History, verdicts: Sequence[Verdict]) 
 
 def headline(record: "RunRecord") -> Line:
     """The grade, and why."""
-    return Line(f"{record.grade.upper()}  {record.sentence}", TONES.get(record.grade, "unsure"))
+    return Line(f"{record.grade.upper()}  {record.sentence}", TONES.get(record.grade, "unsure"), verdict=True)
 
 
 def details(
@@ -77,10 +78,10 @@ def details(
 
 def shrunk_lines(small: tuple[int, int], recorded: tuple[int, int]) -> Iterator[Line]:
     """Introduces the smallest run. Each size is a number of operations and a number of faults."""
-    from .judged_run import reduction
+    from .judged_run import shrinkage
 
     yield Line("")
-    yield Line(f"Shrunk to {reduction(small, recorded)}, the run fails in the same way:", "strong")
+    yield Line(f"{shrinkage(small, recorded)}, the run fails in the same way:", "strong")
 
 
 def violation_lines(violation: "Violation") -> Iterator[Line]:

@@ -33,6 +33,8 @@ if os.environ.pop("PYTHONDONTWRITEBYTECODE", ""):
 
 # Shrinking adds seconds to each failing `splitbrain run`. The tests of it pass --shrink.
 os.environ["SPLITBRAIN_SHRINK"] = "0"
+# Most tests read the details of a run, as `-v` prints them. Tests of the default output use the fixture `brief`.
+os.environ["SPLITBRAIN_VERBOSE"] = "1"
 
 settings.register_profile("repeatable", derandomize=True, database=None, deadline=None)
 settings.load_profile("repeatable")
@@ -75,6 +77,12 @@ def pytest_unconfigure() -> None:
 def own_state(tmp_path_factory: pytest.TempPathFactory) -> None:
     """Keep `splitbrain clean` in tests away from the clusters that the developer has tested."""
     os.environ["XDG_STATE_HOME"] = str(tmp_path_factory.mktemp("state"))
+
+
+@pytest.fixture
+def brief(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Commands print as much as they do for users."""
+    monkeypatch.delenv("SPLITBRAIN_VERBOSE")
 
 
 @pytest.fixture(params=[pytest.param(0.1, id="few"), pytest.param(1.0, id="many", marks=pytest.mark.slow)])

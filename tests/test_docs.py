@@ -88,9 +88,9 @@ def test_the_model_in_the_docs_finds_the_history_beside_it_wrong(
 
 
 def test_the_demo_prints_what_the_readme_shows(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    brief: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    shown = re.search(r"```\n(A key-value store.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)
+    shown = re.search(r"```\n(Three Raft servers.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)
     assert shown
     monkeypatch.chdir(tmp_path)
     assert run(["demo"]) == 0

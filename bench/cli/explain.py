@@ -23,13 +23,16 @@ from ..run import Recording, run
 from ..worlds.choice import kind_of_test
 from .common_options import runs_dir, shrinking
 from .json_output import Output, json_option, run_document
-from .terminal import explain_hint, reporter, show, shown_path, shrunk
+from .run_output import brief, explain_hint, shrunk
+from .terminal import reporter, show, shown_path
+from .verbosity import verbosity, verbosity_options
 
 
 @click.command()
 @click.argument("recorded", metavar="[RUN]", default="latest")
 @shrinking
 @runs_dir
+@verbosity_options
 @json_option
 def command(recorded: str, shrink_seconds: float, runs_dir: Path) -> Output:
     """Explain why RUN failed: the violation, the faults that it needs, and the events with their state changes.
@@ -40,8 +43,11 @@ def command(recorded: str, shrink_seconds: float, runs_dir: Path) -> Output:
     return explain_run(find_run(recorded, runs_dir), shrink_seconds, events=True)
 
 
-def explain_run(directory: Path, shrink_seconds: float, *, events: bool) -> Output:
-    """Show the explanation of a kept run. Without `events`, it names the command that lists the events."""
+def explain_run(directory: Path, shrink_seconds: float, *, events: bool, spare: int = 0) -> Output:
+    """Show the explanation of a kept run. Without `events`, it names the command that lists the events.
+
+    `spare` is the number of rows that the caller prints besides.
+    """
     path = Path(shown_path(directory))
     test = read_recorded(path).test
     results = _results(path, test)
@@ -50,7 +56,12 @@ def explain_run(directory: Path, shrink_seconds: float, *, events: bool) -> Outp
     if can_shrink and shrink_seconds and read_results(path / SMALLEST) is None:
         remarks = _shrink(path, test, results, shrink_seconds)
     smallest = read_results(path / SMALLEST)
-    show([*_lines(path, results, smallest, events), *remarks])
+    files = [] if events else explain_hint((smallest or results).record, path)
+    files += [Line(f"Report: {path / REPORT}", "dim")] if (path / REPORT).exists() else []
+    if verbosity() == "verbose" or (events and verbosity() == "normal"):
+        show([*_lines(results, smallest, events), *files, *remarks])
+    else:
+        show(brief(results, smallest, remarks, files, spare=spare))
     return of_grade(results.record.grade), lambda: run_document(test, path, results, smallest)
 
 
@@ -92,7 +103,7 @@ def _shrink(path: Path, test: Test, results: Results, seconds: float) -> list[Li
     return []
 
 
-def _lines(path: Path, results: Results, smallest: Results | None, events: bool) -> Iterator[Line]:
+def _lines(results: Results, smallest: Results | None, events: bool) -> Iterator[Line]:
     yield headline(results.record)
     yield Line(f"  {'; '.join(f'{name} {value}' for name, value in results.record.facts)}", "dim")
     shown = smallest or results
@@ -109,6 +120,3 @@ def _lines(path: Path, results: Results, smallest: Results | None, events: bool)
     yield Line("")
     yield Line(f"This {shown.record.again}:", "dim")
     yield Line(f"  {shown.record.command}", "command")
-    yield from () if events else explain_hint(shown.record, path)
-    if (path / REPORT).exists():
-        yield Line(f"Report: {path / REPORT}", "dim")

@@ -24,7 +24,8 @@ from ..run import Recording
 from ..shrinking.emit import emitted
 from .common_options import runs_dir
 from .option_types import length, number, size
-from .terminal import reporter, run_and_show, show, shown_path
+from .run_output import run_and_show
+from .terminal import reporter, show, shown_path
 
 F = TypeVar("F", bound=Callable[..., Any])
 

@@ -15,6 +15,7 @@ from .common_options import draw_seed, runs_dir
 from .option_types import length, number
 from .run import run_one
 from .run_options import Requested, client_options
+from .verbosity import verbosity_options
 
 EXAMPLE: Final = "splitbrain probe etcd://127.0.0.1:2379 -- docker restart etcd1"
 
@@ -34,6 +35,7 @@ EXAMPLE: Final = "splitbrain probe etcd://127.0.0.1:2379 -- docker restart etcd1
 @number("--seed", low=0, help="Seed of the clients' operations. [default: random; printed]")
 @client_options
 @runs_dir
+@verbosity_options
 def command(
     cluster: str,
     words: tuple[str, ...],

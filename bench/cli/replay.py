@@ -12,31 +12,34 @@ from ...errors import UsageError
 from ...reports.event_files import opened
 from ...reports.record import RunRecord
 from ...reports.words import printable
-from ..directories.directory import find_run, place, read_plan, read_record, read_recorded, unknown_fields
+from ..directories.directory import find_run, link_latest, place, read_plan, read_record, read_recorded, unknown_fields
 from ..directories.names import EVENTS, TEST
 from ..driving.preparation import provenance_of
 from ..run import Recording
 from ..worlds.provenance import differences
 from .common_options import budget, runs_dir
 from .json_output import Output, json_option, result_document
-from .terminal import run_and_show, shown_path
+from .run_output import run_and_show
+from .terminal import shown_path
+from .verbosity import verbosity, verbosity_options
 
 CAMPAIGN = "replay"
 """Replays are kept here, so that what was recorded stays as it is."""
 
 
 @click.command()
-@click.argument("recorded", metavar="RUN")
+@click.argument("recorded", metavar="[RUN]", default="latest")
 @click.option("--exact", is_flag=True, help="Refuse if the code is not the same as when RUN was recorded.")
 @budget
 @runs_dir
+@verbosity_options
 @json_option
 def command(recorded: str, exact: bool, runs_dir: Path, budget: Budget) -> Output:
     """Run the test of RUN again, with the faults that were planned for it, and report whether both runs are equal.
 
-    RUN is a run directory, a run id, or `latest`.
+    RUN is a run directory, a run id, or `latest`, which is the default.
     """
-    path = find_run(recorded, runs_dir)
+    path = Path(shown_path(find_run(recorded, runs_dir)))
     before = read_recorded(path)
     record = read_record(path)
     current = provenance_of(before.test)
@@ -58,8 +61,10 @@ def command(recorded: str, exact: bool, runs_dir: Path, budget: Budget) -> Outpu
     again = shlex.join(["splitbrain", "replay", shown_path(path)])
     recording = None if faults is None else Recording(faults, again)
     result = run_and_show(
-        before.test, place(runs_dir, CAMPAIGN, before.test), label, budget=budget, recording=recording
+        before.test, place(runs_dir, CAMPAIGN, before.test), label, budget=budget, recording=recording, spare=2
     )
+    if result.found_by:
+        link_latest(runs_dir, result.directory)
     same = compared(record, result.record)
     if record and record.event_log != result.record.event_log and result.directory is not None:
         if before.provenance.kernel < current.kernel:
@@ -67,7 +72,8 @@ def command(recorded: str, exact: bool, runs_dir: Path, budget: Budget) -> Outpu
                 " The simulation of services was corrected after this run was recorded, so differences are expected."
             )
         same += first_difference(path / EVENTS, result.directory / EVENTS)
-    click.echo(same)
+    if verbosity() != "quiet":
+        click.echo(same)
     comparable = record is not None and record.event_log and "interrupted" not in (record.grade, result.record.grade)
     equal = record.event_log == result.record.event_log if record is not None and comparable else None
     return result.exit_code, lambda: {**result_document(result), "recorded": shown_path(path), "same": equal}

@@ -13,7 +13,6 @@ from msgspec.structs import replace
 from ...checkers.checker import Budget
 from ...errors import ContractError
 from ...reports.summary import TONES, Line
-from ...reports.words import printable
 from ...support.interrupts import PRESSES
 from ..campaign.in_process import Here
 from ..campaign.job import Job
@@ -33,7 +32,9 @@ from .explain import explain_run
 from .json_output import Document, Output, json_option, result_document, tally_document
 from .option_types import number
 from .run_options import Requested, run_options
-from .terminal import reporter, run_and_show, show
+from .run_output import run_and_show
+from .terminal import announce, reporter, show
+from .verbosity import verbosity_options
 
 CAMPAIGN = "default"
 SEARCHED: Final = 1000
@@ -61,6 +62,7 @@ FEW: Final = 20
 @shrinking
 @run_options
 @runs_dir
+@verbosity_options
 @json_option
 def command(
     system: str,
@@ -97,7 +99,7 @@ def run_one(
 ) -> RunResult:
     """Run a test, keep it, and show it."""
     label = f"{test.system}, seed {test.seed}{drawn}"
-    click.echo(printable(f"running {label}"), err=True)
+    announce(f"running {label}")
     where = place(runs, CAMPAIGN, test)
     result = run_and_show(
         test, where, label, budget=budget, pcap=pcap, keep_data=keep_data, shrink_seconds=shrink_seconds
@@ -110,7 +112,7 @@ def run_one(
 def run_many(job: Job, series: "Series", runs: Path, drawn: str) -> None:
     """Run a test with the seeds of the series, and keep the runs that do not pass."""
     test, seeds = job.test, series.seeds
-    click.echo(printable(f"running {test.system}, {seeds} seeds from {test.seed}{drawn}"), err=True)
+    announce(f"running {test.system}, {seeds} seeds from {test.seed}{drawn}")
     plan = Plan(tests=(job,), seeds=seeds)
     jobs = (replace(each, directory=str(place(runs, CAMPAIGN, each.test))) for each in plan.left(()))
     with reporter(test.system) as progress, suppress(KeyboardInterrupt):

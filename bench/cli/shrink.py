@@ -9,7 +9,7 @@ from ...errors import UsageError
 from ...histories.store import load, save
 from ...reports.cause import cause
 from ...reports.explain import explain
-from ...reports.judged_run import reduction
+from ...reports.judged_run import shrinkage
 from ...reports.summary import Line
 from ...support import output_file
 from ..definition.test import Test
@@ -25,13 +25,15 @@ from ..shrinking.search import shrink
 from ..worlds.choice import kind_of_test
 from .common_options import budget, runs_dir
 from .json_output import Output, json_option, path_of, result_document
-from .terminal import reporter, run_and_show, show, shown_path
+from .run_output import run_and_show
+from .terminal import reporter, show, shown_path
+from .verbosity import verbosity_options
 
 CAMPAIGN = "shrunk"
 
 
 @click.command()
-@click.argument("recorded", metavar="RUN")
+@click.argument("recorded", metavar="[RUN]", default="latest")
 @click.option(
     "--emit-test",
     type=click.Path(dir_okay=False, path_type=Path),
@@ -40,13 +42,14 @@ CAMPAIGN = "shrunk"
 )
 @budget
 @runs_dir
+@verbosity_options
 @json_option
 def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budget) -> Output:
     """Find the fewest faults and operations with which RUN still fails for the same cause.
 
-    RUN is a run directory, a run id, or `latest`. The smallest run is kept in a run directory of its own. Ctrl-C ends
-    the search, and keeps the smallest run so far. A run in real time cannot be repeated, so its history is reduced to
-    the operations that prove the violation.
+    RUN is a run directory, a run id, or `latest`, which is the default. The smallest run is kept in a run directory
+    of its own. Ctrl-C ends the search, and keeps the smallest run so far. A run in real time cannot be repeated, so
+    its history is reduced to the operations that prove the violation.
     """
     path = find_run(recorded, runs_dir)
     test = read_recorded(path).test
@@ -75,7 +78,7 @@ def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budge
     again = Recording(
         plan_of(test) if faults is None else faults, f"splitbrain replay {shown_path(where)}", shrunk.minimal
     )
-    result = run_and_show(test, where, "running it again", budget=budget, recording=again)
+    result = run_and_show(test, where, "running it again", budget=budget, recording=again, spare=2)
     link_latest(runs_dir, result.directory)
     show([Line(""), Line(_compared(before, result, shrunk.runs), "strong")])
     if emit_test is not None:
@@ -104,7 +107,7 @@ def _history(path: Path, test: Test, runs: Path, budget: Budget) -> Output:
     save(small, where)
     show([Line(line) for verdict in judged.verdicts for line in explain(verdict, history)])
     what = f"{len(history):,} operations became {len(small):,}. The run was in real time, and was not repeated."
-    show([Line(""), Line(what, "strong"), Line(f"History: {shown_path(where)}", "dim")])
+    show([Line(""), Line(what, "strong", verdict=True), Line(f"History: {shown_path(where)}", "dim")])
     files = {"recorded": shown_path(path), "history": shown_path(where)}
     return INVALID, lambda: {"kind": "history", "verdict": "invalid", "operations": len(small), **files}
 
@@ -112,7 +115,7 @@ def _history(path: Path, test: Test, runs: Path, budget: Budget) -> Output:
 def _compared(before: RunResult, after: RunResult, runs: int) -> str:
     """How much smaller the test has become."""
     small, recorded = ((len(result.history), result.record.faults_begun) for result in (after, before))
-    return f"Left are {reduction(small, recorded)}, after {runs:,} runs"
+    return f"{shrinkage(small, recorded)}, after {runs:,} runs"
 
 
 def _write(file: Path, text: str) -> None:

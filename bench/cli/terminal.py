@@ -9,28 +9,23 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING
 
-from ...checkers.checker import Budget
-from ...errors import SplitbrainError
-from ...reports.summary import STYLES, Line, details, headline, paint
+from ...reports.summary import STYLES, Line, paint
 from ...reports.words import counted, printable
 from ...support.units import SECOND
-from ..worlds.choice import kind_of_test
 from .output import echo
+from .verbosity import verbosity
 
 if TYPE_CHECKING:
     from pathlib import Path
 
     from rich.live import Live
 
-    from ...reports.judged_run import JudgedRun
-    from ...reports.record import RunRecord
-    from ..definition.test import Test
-    from ..run import Progress, Recording, RunResult
+    from ..run import Progress
 
-PLAIN_EVERY, LIVE_EVERY = 1.0, 0.1
-"""Seconds between two lines of progress where stderr is a file, and between two updates where it is a terminal."""
-SLOWEST = 10.0
-"""The former grow up to this, so that a long run leaves no long log."""
+LIVE_EVERY = 0.1
+"""Seconds between two updates of the progress on a terminal."""
+PLAIN_EVERY = {"verbose": (1.0, 10.0), "normal": (60.0, 600.0), "quiet": (60.0, 600.0)}
+"""Seconds between two lines of progress in a file: at first, and at most. They grow, so that logs stay short."""
 
 COLOURS = ("FORCE_COLOR", "TTY_COMPATIBLE")
 """Variables that say that a file is to be written like a terminal."""
@@ -46,6 +41,7 @@ class Status:
 
     def __init__(self) -> None:
         self._console = None
+        self._quiet = verbosity() == "quiet"
         self._live: Live | None = None
         if (sys.stderr is not None and sys.stderr.isatty()) or any(map(os.environ.get, COLOURS)):
             from rich.console import Console
@@ -58,6 +54,8 @@ class Status:
 
     def say(self, text: str) -> None:
         """Show this from now on."""
+        if self._quiet:
+            return
         if not self.in_place:
             echo(printable(text), err=True)
             return
@@ -85,6 +83,7 @@ class Reporter:
     def __init__(self, label: str) -> None:
         self.label = label
         self._status = Status()
+        self._intervals = (LIVE_EVERY, LIVE_EVERY) if self._status.in_place else PLAIN_EVERY[verbosity()]
         self._lock = threading.Lock()
         self._over = threading.Event()
         self._progress: Progress | None = None
@@ -116,9 +115,9 @@ class Reporter:
         self._status.clear()
 
     def _go(self) -> None:
-        every = LIVE_EVERY if self._status.in_place else PLAIN_EVERY
+        every, slowest = self._intervals
         while not self._over.wait(every):
-            every = every if self._status.in_place else min(every * 1.5, SLOWEST)
+            every = min(every * 1.5, slowest)
             if self._progress is not None:
                 with self._lock, suppress(OSError):
                     self._status.say(f"{self.label}: {self._words(self._progress)}")
@@ -131,7 +130,8 @@ class Reporter:
             )
         of = f", {counted(progress.operations, 'operation')}" if progress.operations else ""
         waits = f" ({progress.waits})" if progress.waits else ""
-        return f"{progress.phase}{of}, for {time.monotonic() - self._since:.0f} s{waits}"
+        seconds = time.monotonic() - self._since
+        return f"{progress.phase}{of}{f', for {seconds:.0f} s' if seconds >= 1 else ''}{waits}"
 
 
 @contextmanager
@@ -144,100 +144,20 @@ def reporter(label: str) -> Iterator[Reporter]:
         made.close()
 
 
-def run_and_show(
-    test: "Test",
-    place: "Path",
-    label: str,
-    *,
-    budget: Budget,
-    pcap: bool = False,
-    keep_data: bool = False,
-    recording: "Recording | None" = None,
-    shrink_seconds: float = 0.0,
-) -> "RunResult":
-    """Run a test, and show it: the verdict as soon as it is known, then what shows it. After the verdict neither Ctrl-C
-    nor a reader that has gone away changes what comes of it."""
-    from ..run import run
-
-    told: list[RunResult] = []
-    failed: list[OSError] = []
-
-    def tell(result: "RunResult") -> None:
-        if not told:
-            try:
-                with progress.silent():
-                    show([headline(result.record)])
-            except OSError as error:
-                failed.append(error)
-        told.append(result)
-
-    with reporter(label) as progress:
-        try:
-            result = run(
-                test,
-                place,
-                progress,
-                budget,
-                pcap,
-                tell=tell,
-                keep_data=keep_data,
-                recording=recording,
-                trials=not shrink_seconds,
-            )
-        except KeyboardInterrupt:
-            if not told:
-                raise
-            result, shrink_seconds = told[-1], 0.0
-        smallest, remarks = None, list[Line]()
-        whole = not (result.interrupted or result.unwritten)
-        can_shrink = result.found_by and whole and kind_of_test(test).repeatable
-        if shrink_seconds and can_shrink and result.directory is not None and not failed:
-            smallest, remarks = shrunk(result, result.directory, shrink_seconds, progress)
-    if failed:
-        raise failed[0]
-    with suppress(KeyboardInterrupt):
-        show((*details(result.record, result.history, result.verdicts, smallest), *remarks, *where(result)))
-    return result
-
-
-def shrunk(
-    result: "RunResult", directory: "Path", seconds: float, progress: Reporter
-) -> "tuple[JudgedRun | None, list[Line]]":
-    """Shrink a failing run. Returns the smallest run, and remarks for the user if the search did not end."""
-    from ...reports.judged_run import JudgedRun
-    from ..shrinking.smallest import keep_smallest
-
-    try:
-        small, finished = keep_smallest(result, directory, seconds, progress)
-    except KeyboardInterrupt:
-        small, finished = None, False
-    except SplitbrainError as error:
-        return None, [Line(f"warning: the run was not shrunk: {error}", "unsure")]
-    advice = [
-        Line(f"Shrinking did not finish (its time limit is {seconds:g} s). This shrinks without a time limit:", "dim"),
-        Line(f"  {_command('shrink', directory)}", "command"),
-    ]
-    return None if small is None else JudgedRun(small.record, small.history, small.verdicts), [] if finished else advice
-
-
-def explain_hint(record: "RunRecord", directory: "Path") -> list[Line]:
-    """The line that names `splitbrain explain`, if that command has more to show."""
-    has_events = record.story is not None and record.story.events
-    return [Line(f"Events and state changes: {_command('explain', directory)}", "dim")] if has_events else []
-
-
-def _command(name: str, directory: "Path") -> str:
-    from shlex import join
-
-    return join(["splitbrain", name, shown_path(directory)])
+def announce(text: str) -> None:
+    """Say on standard error what begins now, unless the command is quiet."""
+    if verbosity() != "quiet":
+        echo(printable(text), err=True)
 
 
 def show(lines: Sequence[Line]) -> None:
-    """Print lines to stdout: in colour and folded on a terminal, as they are elsewhere."""
+    """Print lines to stdout: in colour and folded on a terminal, as they are elsewhere. `-q` prints only verdicts."""
+    quiet = verbosity() == "quiet"
+    lines = [line for line in lines if line.verdict or not quiet]
     if not lines:
         return
     safe = [Line(printable(line.text), line.tone) for line in lines]
-    if not (sys.stdout.isatty() or any(map(os.environ.get, COLOURS))):
+    if quiet or not (sys.stdout.isatty() or any(map(os.environ.get, COLOURS))):
         echo("\n".join(line.text for line in safe))
         return
     if _is_usual_terminal():
@@ -272,26 +192,11 @@ def folded(line: Line) -> list[Line]:
     return [Line(part, line.tone) for part in parts]
 
 
-def where(result: "RunResult") -> Sequence[Line]:
-    """The lines that name the files of a run."""
-    from ..directories.directory import DATA, LOGS, REPORT
-
-    if result.directory is None:
-        return ()
-    cut_short = ("interrupted after the verdict, which holds",) if result.interrupted else ()
-    lost = tuple(Line(f"warning: {text}", "unsure") for text in (*cut_short, *result.unwritten))
-    history = shown_path(result.directory / "history.jsonl")
-    if result.record.grade == "interrupted":
-        kept = f"The history so far is kept; check it with: splitbrain check {history}"
-        return (*lost, Line(""), Line(kept, "strong"))
-    if not (result.directory / REPORT).exists():
-        return (*lost, Line(""), Line(f"History: {history}", "dim"))
-    beside = [("Data", DATA)] if (result.directory / DATA).is_dir() else []
-    if kind_of_test(result.test).inspect is None:
-        beside.append(("Logs", LOGS))
-    more = (Line(f"{what}: {shown_path(result.directory / name)}", "dim") for what, name in beside)
-    events = explain_hint(result.record, result.directory)
-    return (*lost, Line(""), *events, Line(f"Report: {shown_path(result.directory / REPORT)}", "dim"), *more)
+def rows(line: Line) -> int:
+    """The number of rows that a line takes on the screen, or in a file."""
+    if not sys.stdout.isatty():
+        return 1
+    return sum(len(part.text) // (width() + 1) + 1 for part in folded(line))
 
 
 def width() -> int:

@@ -10,7 +10,6 @@ from ...nemesis.fault import Effect, Fault
 from ...reports.clients import client_names, renamed
 from ...reports.fault_phase import PARTS, served
 from ...reports.record import Crash, Finding, Grade, Liveness, RunRecord
-from ...reports.words import counted
 from ...systems.system import Deployment, System
 from ..definition.test import Test
 from ..judging.grades import beyond, grade_broken, grade_history
@@ -19,9 +18,6 @@ from ..judging.stages import Verdicts
 from .driver import Played
 from .measurement import Measured
 from .replay_command import again, command, facts
-
-MOST_NAMED = 20
-"""How many faults without effect a warning names."""
 
 
 def record_of(
@@ -123,7 +119,6 @@ def warnings_of(test: Test, system: System, played: Played, watch: Watch | None,
         *played.summary.lost,
         *_excused(played.summary.crashes),
         *played.world.warnings,
-        *_without_effect(played.effects),
         *(watch.warnings if watch else ()),
         *((unwatched,) if system.monitors and not watched else ()),
     )
@@ -154,11 +149,3 @@ def _excused(crashes: Sequence[Crash]) -> Iterator[str]:
         first = next(crash for crash in crashes if crash.node == node and crash.excuse)
         again = f" (the first of {count} times)" if count > 1 else ""
         yield f"after {first.excuse}, of which its fault model promises nothing, {first.sentence}{again}"
-
-
-def _without_effect(effects: Sequence[Effect]) -> tuple[str, ...]:
-    idle = [str(effect.unit) for effect in effects if not effect.count]
-    more = f" and {len(idle) - MOST_NAMED:,} more" if len(idle) > MOST_NAMED else ""
-    named = ", ".join(idle[:MOST_NAMED])
-    which = f"{'fault' if len(idle) == 1 else 'faults'} {named}{more}"
-    return (f"{len(idle):,} of {counted(len(effects), 'fault')} had no effect ({which})",) if idle else ()

@@ -7,7 +7,7 @@ import msgspec
 import pytest
 
 from splitbrain.bench.cli import main
-from splitbrain.bench.cli.demo import DEMO
+from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
 
 STALE = """{"format":"splitbrain","version":1}
@@ -58,7 +58,8 @@ def test_in_the_report_beside_the_lints() -> None:
 
 
 def test_run_keeps_and_shows_it() -> None:
-    stale = msgspec.structs.replace(DEMO, seed=5)
+    small = {"operations": 60, "clients": 4, "keys": 2, "planner": 1}
+    stale = Test(system="primary_backup", bug="no-backup-ack", faults="partition,kill", seed=5, **small)
     result = run(stale, Path("kept"))
     assert result.record.beyond[0].startswith("not linearizable, but sequentially consistent; ")
     results = json.loads(Path("kept/results.json").read_text())

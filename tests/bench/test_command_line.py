@@ -664,17 +664,21 @@ def test_one_broken_plug_in_hides_no_other(capsys: pytest.CaptureFixture[str], m
     assert "there is no module nowhere" in err
 
 
-def test_the_demo_finds_the_bug_and_passes_the_correct_twin(capsys: pytest.CaptureFixture[str]) -> None:
+@pytest.mark.slow
+def test_the_demo_shows_two_leaders_and_passes_the_correct_twin(
+    brief: None, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert splitbrain("demo") == 0
     out = capsys.readouterr().out
-    assert "INVALID" in out
-    assert "stale read" in out
-    assert out.index("with the bug taken out") < out.index("\nVALID  ")
-    reports = [line.removeprefix("Report: ") for line in out.splitlines() if line.startswith("Report: ")]
-    assert len(reports) == 2
-    assert all(Path(report).is_file() for report in reports)
-    command = next(line.strip() for line in out.splitlines() if line.startswith("  splitbrain run"))
+    assert "s1 becomes leader, while s3 still acts as leader" in out
+    assert out.index("\nINVALID  ") < out.index("with the bug taken out") < out.index("\nVALID  ")
+    (report,) = (line.removeprefix("Report: ") for line in out.splitlines() if line.startswith("Report: "))
+    assert Path(report).is_file()
+    assert splitbrain("explain") == 1
+    assert "s1 becomes leader, while s3 still acts as leader" in capsys.readouterr().out
+    command = next(line.strip() for line in out.splitlines() if line.startswith("  splitbrain "))
     assert splitbrain(*command.split()[1:]) == 1
+    assert "Same as recorded" in capsys.readouterr().out
 
 
 def test_the_demo_fails_loudly_if_the_bug_is_not_found(
@@ -682,7 +686,7 @@ def test_the_demo_fails_loudly_if_the_bug_is_not_found(
 ) -> None:
     from splitbrain.bench.cli import demo
 
-    monkeypatch.setattr(demo, "DEMO", msgspec.structs.replace(demo.DEMO, faults="messages.delay", operations=1))
+    monkeypatch.setattr(demo, "DEMO", msgspec.structs.replace(demo.DEMO, operations=1))
     assert splitbrain("demo") == 255
     assert "the demo failed: " in capsys.readouterr().err
 

@@ -1,0 +1,162 @@
+"""Runs one test, shrinks it if it fails, and shows it as briefly or as fully as the user wants."""
+
+import shlex
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from ...checkers.checker import Budget
+from ...errors import SplitbrainError
+from ...reports import digest
+from ...reports.judged_run import JudgedRun, shrinkage
+from ...reports.record import RunRecord
+from ...reports.summary import Line, details, headline
+from ..definition.test import Test
+from ..directories.directory import DATA, LOGS, Results
+from ..directories.names import HISTORY, REPORT
+from ..keeper import results_of
+from ..run import Recording, RunResult, run
+from ..worlds.choice import kind_of_test
+from .terminal import Reporter, reporter, rows, show, shown_path
+from .verbosity import verbosity
+
+
+def run_and_show(
+    test: Test,
+    place: Path,
+    label: str,
+    *,
+    budget: Budget,
+    pcap: bool = False,
+    keep_data: bool = False,
+    recording: Recording | None = None,
+    shrink_seconds: float = 0.0,
+    spare: int = 0,
+) -> RunResult:
+    """Run a test, and show it. `spare` is the number of rows that the caller prints besides.
+
+    With `-v` the verdict is printed as soon as it is known. After the verdict neither Ctrl-C nor a reader that has
+    gone away changes the result.
+    """
+    told: list[RunResult] = []
+    failed: list[OSError] = []
+    verbose = verbosity() == "verbose"
+
+    def tell(result: RunResult) -> None:
+        if not told and verbose:
+            try:
+                with progress.silent():
+                    show([headline(result.record)])
+            except OSError as error:
+                failed.append(error)
+        progress.label = label if verbose else f"{label} is {result.record.grade}"
+        told.append(result)
+
+    with reporter(label) as progress:
+        try:
+            result = run(
+                test,
+                place,
+                progress,
+                budget,
+                pcap,
+                tell=tell,
+                keep_data=keep_data,
+                recording=recording,
+                trials=not shrink_seconds,
+            )
+        except KeyboardInterrupt:
+            if not told:
+                raise
+            result, shrink_seconds = told[-1], 0.0
+        smallest, remarks = None, list[Line]()
+        whole = not (result.interrupted or result.unwritten)
+        can_shrink = result.found_by and whole and kind_of_test(test).repeatable
+        if shrink_seconds and can_shrink and result.directory is not None and not failed:
+            smallest, remarks = shrunk(result, result.directory, shrink_seconds, progress)
+    if failed:
+        raise failed[0]
+    with suppress(KeyboardInterrupt):
+        remarks += _losses(result)
+        if verbose:
+            whole_run = details(result.record, result.history, result.verdicts, smallest)
+            show((*whole_run, *remarks, Line(""), *_files(result)))
+        else:
+            results = results_of(result.record, result.history, result.verdicts)
+            small = smallest and results_of(smallest.record, smallest.history, smallest.verdicts)
+            show(brief(results, small, remarks, _files(result), result.history.warnings, spare))
+    return result
+
+
+def brief(
+    results: Results,
+    smallest: Results | None,
+    remarks: Sequence[Line],
+    files: Sequence[Line],
+    warnings: Sequence[str] = (),
+    spare: int = 0,
+) -> list[Line]:
+    """A run in a few lines, which end with its verdict, its command and its files."""
+    record, shown = results.record, smallest or results
+    verdict = digest.verdict_line(record, shown.violation)
+    if verbosity() == "quiet":
+        return [Line(f"{verdict.text} ({digest.subject(record)})", verdict.tone, verdict=True)]
+    end = [*remarks, verdict, *digest.again_lines(record), *files]
+    room = (digest.PASS_ROWS if record.grade == "valid" else digest.FAILURE_ROWS) - spare - sum(map(rows, end))
+    warnings = (*record.warnings, *warnings)
+    if shown.violation is None:
+        return [*digest.warning_lines(warnings, room, rows), *end]
+    sizes = [] if smallest is None else [Line(f"{shrinkage(smallest.size, results.size)}:", "dim")]
+    warned = digest.warning_lines(warnings, 3, rows)
+    room -= sum(map(rows, (*sizes, *warned))) + 1
+    return [*sizes, *digest.counterexample(shown.record, shown.violation, room, rows), Line(""), *warned, *end]
+
+
+def shrunk(
+    result: RunResult, directory: Path, seconds: float, progress: Reporter
+) -> tuple[JudgedRun | None, list[Line]]:
+    """Shrink a failing run. Returns the smallest run, and remarks for the user if the search did not end."""
+    from ..shrinking.smallest import keep_smallest  # A valid run does without it.
+
+    try:
+        small, finished = keep_smallest(result, directory, seconds, progress)
+    except KeyboardInterrupt:
+        small, finished = None, False
+    except SplitbrainError as error:
+        return None, [Line(f"warning: the run was not shrunk: {error}", "unsure")]
+    advice = Line(f"Shrinking did not finish in {seconds:g} s. Go on with: {_command('shrink', directory)}", "dim")
+    smallest = None if small is None else JudgedRun(small.record, small.history, small.verdicts)
+    return smallest, [] if finished else [advice]
+
+
+def explain_hint(record: RunRecord, directory: Path) -> list[Line]:
+    """The line that names `splitbrain explain`, if that command has more to show."""
+    has_events = record.story is not None and record.story.events
+    return [Line(f"Events and state changes: {_command('explain', directory)}", "dim")] if has_events else []
+
+
+def _command(name: str, directory: Path) -> str:
+    return shlex.join(["splitbrain", name, shown_path(directory)])
+
+
+def _losses(result: RunResult) -> list[Line]:
+    """The warnings that the files of a run are not complete."""
+    cut_short = ("interrupted after the verdict, which holds",) if result.interrupted and result.directory else ()
+    return [Line(f"warning: {text}", "unsure") for text in (*cut_short, *result.unwritten)]
+
+
+def _files(result: RunResult) -> list[Line]:
+    """The lines that name the files of a run."""
+    if result.directory is None:
+        return []
+    history = shown_path(result.directory / HISTORY)
+    if result.record.grade == "interrupted":
+        return [Line(f"The history so far is kept; check it with: splitbrain check {history}", "strong")]
+    if not (result.directory / REPORT).exists():
+        return [Line(f"History: {history}", "dim")]
+    beside = [("Data", DATA)] if (result.directory / DATA).is_dir() else []
+    if kind_of_test(result.test).inspect is None and (result.exit_code or verbosity() == "verbose"):
+        beside.append(("Logs", LOGS))
+    more = (Line(f"{what}: {shown_path(result.directory / name)}", "dim") for what, name in beside)
+    events = explain_hint(result.record, result.directory)
+    return [*events, Line(f"Report: {shown_path(result.directory / REPORT)}", "dim"), *more]

@@ -1,0 +1,40 @@
+"""The options `-v` and `-q`, which say how much a command prints."""
+
+from collections.abc import Callable
+from typing import Any, Final, Literal, TypeVar
+
+import click
+
+F = TypeVar("F", bound=Callable[..., Any])
+Verbosity = Literal["quiet", "normal", "verbose"]
+
+_KEY: Final = "splitbrain.verbosity"
+
+
+def verbosity() -> Verbosity:
+    """How much the running command prints."""
+    context = click.get_current_context(silent=True)
+    chosen: Verbosity = "normal" if context is None else context.meta.get(_KEY, "normal")
+    return chosen
+
+
+def verbosity_options(command: F) -> F:
+    """Adds `-v` and `-q` to a command. A flag on the command line wins over the environment and over defaults."""
+    quiet = click.option(
+        "-q", "--quiet", is_flag=True, expose_value=False, callback=_choose, help="Print only the verdict, in one line."
+    )
+    verbose = click.option(
+        "-v",
+        "--verbose",
+        is_flag=True,
+        expose_value=False,
+        callback=_choose,
+        envvar="SPLITBRAIN_VERBOSE",
+        help="Print all details, such as the tables of operations and faults.",
+    )
+    return verbose(quiet(command))
+
+
+def _choose(context: click.Context, option: click.Parameter, chosen: bool) -> None:
+    if chosen:
+        context.meta.setdefault(_KEY, option.name)  # Click takes the flags of the command line first.

@@ -1,0 +1,92 @@
+"""The few lines that the terminal shows of one run by default: one counterexample, its story, and the verdict."""
+
+from collections.abc import Callable, Iterator, Sequence
+from typing import Final
+
+from .record import RunRecord
+from .summary import TONES, Line, finding_lines, headline, violation_lines
+from .violation import Violation
+from .words import clipped, counted, plain
+
+PASS_ROWS: Final = 5
+FAILURE_ROWS: Final = 29
+"""The rows of the screen for a run that passed, and for any other run. One more row says that it is running."""
+
+Rows = Callable[[Line], int]
+"""The number of rows that a line takes on the screen."""
+
+
+def verdict_line(record: RunRecord, violation: Violation | None) -> Line:
+    """The grade of a run, with the kind of its violation or else the reason for the grade."""
+    if violation is None:
+        return headline(record)
+    if violation.kind in ("crash", "checker", "invariant", "liveness"):
+        reason = clipped(plain(violation.title if violation.kind == "crash" else record.sentence, 1_000), 160)
+    else:
+        reason = violation.kind + ("" if violation.key in (None, "nil") else f" on key {violation.key}")
+        reason = f"not linearizable: {reason}" if violation.found_by == "linearizable" else reason
+    return Line(f"{record.grade.upper()}  {reason}", TONES[record.grade], verdict=True)
+
+
+def subject(record: RunRecord) -> str:
+    """The system, the planted bug and the seed of a run."""
+    facts = dict(record.facts)
+    return ", ".join(
+        facts[name] if name == "system" else f"{name} {facts[name]}"
+        for name in ("system", "bug", "seed")
+        if name in facts
+    )
+
+
+def again_lines(record: RunRecord) -> list[Line]:
+    """The command that repeats a run. For a failure it comes with what it promises."""
+    if not record.command:
+        return []
+    if record.grade == "valid":
+        return [Line(f"Again: {record.command}", "command")]
+    return [Line(f"This {record.again}:", "dim"), Line(f"  {record.command}", "command")]
+
+
+def warning_lines(warnings: Sequence[str], room: int, rows: Rows) -> list[Line]:
+    """As many warnings as fit into `room` rows, and the number of the others."""
+    lines = [Line(f"warning: {plain(text, 1_000)}", "unsure") for text in warnings]
+    for kept in range(len(lines), 0, -1):
+        shown = [*lines[:kept], *_more_warnings(len(lines) - kept, "more warning")]
+        if sum(map(rows, shown)) <= room:
+            return shown
+    return _more_warnings(len(lines), "warning")
+
+
+def counterexample(record: RunRecord, violation: Violation, room: int, rows: Rows) -> list[Line]:
+    """A violation with its evidence and its story, in at most `room` rows.
+
+    The evidence is cut first, then the notes of the story, then its earliest steps.
+    """
+    first, *evidence = violation_lines(violation)
+    findings = [line for line in finding_lines(record) if violation.sentence not in line.text][:1]
+    story = [Line(f"  {text}") for text in record.story.lines()] if record.story else []
+    count = len(record.story.sentences) if record.story else 0
+    steps, notes = story[:count], story[count:]
+
+    def choices() -> Iterator[list[Line]]:
+        for kept in range(min(len(evidence), room), -1, -1):
+            yield [first, *_last(evidence, kept, "line"), *findings, *_story([*steps, *notes])]
+        for kept in range(count, -1, -1):
+            yield [first, *_story(_last(steps, kept, "step"))]
+
+    shortest = [Line(clipped(first.text, 300), first.tone)]
+    return next((lines for lines in choices() if sum(map(rows, lines)) <= room), shortest)
+
+
+def _story(lines: Sequence[Line]) -> list[Line]:
+    return [Line(""), Line("How it came about:", "strong"), *lines] if lines else []
+
+
+def _last(lines: Sequence[Line], kept: int, noun: str) -> list[Line]:
+    """The last `kept` lines, after one that counts the others."""
+    cut = len(lines) - kept
+    return [Line(f"  … {counted(cut, f'earlier {noun}')} in the report", "dim"), *lines[cut:]] if cut else list(lines)
+
+
+def _more_warnings(count: int, noun: str) -> list[Line]:
+    return [Line(f"{counted(count, noun)}: see the report, or run with -v", "unsure")] if count else []
