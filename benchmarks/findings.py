@@ -1,6 +1,6 @@
 """What the bench finds in databases that people run, and what it confirms of them.
 
-    python benchmarks/findings.py [--runs-dir runs] [--write docs/findings.md] [--store tests/findings] [NAME...]
+    python benchmarks/findings.py [--runs-dir runs] [--write PAGE] [--store tests/findings] [NAME...]
     python benchmarks/findings.py --commands [NAME...]
 
 With `--commands` nothing is run: it prints the command of each case. With `--store` the history of what was found goes
@@ -47,7 +47,7 @@ LARGEST = 1 << 20
 SHORT, LONG = 40, 160
 """How much of a version and of a sentence the table shows, in characters."""
 HEAD = """## Cases
-`python benchmarks/findings.py --write docs/findings.md` wrote this section on {processors} processors, with a row for
+`python benchmarks/findings.py --write PAGE` wrote this section on {processors} processors, with a row for
 each case of `benchmarks/cases.py` that it ran. *Found* means that the history shows a defect, or a behaviour of which
 the documentation warns. *Confirmed* means that no run showed an error, which is not a proof. Runs in real time never
 repeat exactly, so the same command may need more tries.

@@ -22,7 +22,7 @@ from splitbrain.nemesis.selection import PATTERNS
 
 ROOT = Path(__file__).resolve().parents[1]
 LAYERS = ("histories", "checkers", "systems", "nemesis", "reports", "bench")
-DOCUMENTS = [*ROOT.glob("*.md"), *(ROOT / "docs").glob("*.md")]
+DOCUMENTS = [*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")]
 
 
 def test_the_map_of_the_architecture_names_every_folder() -> None:
@@ -45,7 +45,7 @@ def test_links_lead_somewhere(document: Path) -> None:
 
 
 def test_the_faults_are_all_described_and_the_schedule_loads(tmp_path: Path) -> None:
-    text = (ROOT / "docs/faults.md").read_text()
+    text = (ROOT / "docs/reference/faults.md").read_text()
     for name in (*FAMILIES, *PATTERNS, *SHAPES, *filter(None, MESSAGES), *get_args(Moment)):
         assert f"`{name}`" in text, name
     (schedule,) = re.findall(r"```json\n(.*?)```", text, flags=re.DOTALL)
@@ -55,14 +55,14 @@ def test_the_faults_are_all_described_and_the_schedule_loads(tmp_path: Path) -> 
 
 def test_the_files_of_campaigns_are_as_they_are_described(tmp_path: Path) -> None:
     sizes = []
-    for text in re.findall(r"```toml\n(.*?)```", (ROOT / "docs/campaigns.md").read_text(), flags=re.DOTALL):
+    for text in re.findall(r"```toml\n(.*?)```", (ROOT / "docs/how-to/campaigns.md").read_text(), flags=re.DOTALL):
         (tmp_path / "campaign.toml").write_text(text)
         sizes.append(len(read(tmp_path / "campaign.toml").tests))
     assert sizes == [9, 3]
 
 
 def test_the_example_of_the_readme_runs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    history = re.search(r"```\n(\{\"format\".*?)```", (ROOT / "docs" / "histories.md").read_text(), re.DOTALL)
+    history = re.search(r"```\n(\{\"format\".*?)```", (ROOT / "docs/reference/histories.md").read_text(), re.DOTALL)
     example = re.search(r"```python\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)
     assert history
     assert example
@@ -76,7 +76,7 @@ def test_the_example_of_the_readme_runs(tmp_path: Path, monkeypatch: pytest.Monk
 def test_the_model_in_the_docs_finds_the_history_beside_it_wrong(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    text = (ROOT / "docs" / "checking.md").read_text()
+    text = (ROOT / "docs/explanation/checking.md").read_text()
     example = re.search(r"```python\n(.*?)```", text, re.DOTALL)
     history = re.search(r"```\n(\{\"format\".*?)```", text, re.DOTALL)
     assert example
@@ -98,7 +98,7 @@ def test_the_demo_prints_what_the_readme_shows(
 
 
 def test_the_model_that_looks_at_the_answer() -> None:
-    examples = re.findall(r"```python\n(.*?)```", (ROOT / "docs" / "checking.md").read_text(), re.DOTALL)
+    examples = re.findall(r"```python\n(.*?)```", (ROOT / "docs/explanation/checking.md").read_text(), re.DOTALL)
     names: dict[str, Any] = {}
     exec(next(example for example in examples if "ticket" in example), names)
     for answers, validity in (((3, 7, 8), "valid"), ((3, 7, 7), "invalid")):
@@ -108,7 +108,7 @@ def test_the_model_that_looks_at_the_answer() -> None:
 
 
 def test_all_models_are_described() -> None:
-    text = (ROOT / "docs" / "models.md").read_text()
+    text = (ROOT / "docs/reference/models.md").read_text()
     for name in NAMES:
         assert re.search(rf"`{name}[:`]", text), name
 
@@ -117,8 +117,8 @@ def test_all_models_are_described() -> None:
 def test_the_page_for_python_runs_as_it_stands(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    text = (ROOT / "docs" / "python.md").read_text()
-    history = re.search(r"```\n(\{\"format\".*?)```", (ROOT / "docs" / "histories.md").read_text(), re.DOTALL)
+    text = (ROOT / "docs/how-to/python.md").read_text()
+    history = re.search(r"```\n(\{\"format\".*?)```", (ROOT / "docs/reference/histories.md").read_text(), re.DOTALL)
     assert history
     (tmp_path / "history.jsonl").write_text(history[1])
     monkeypatch.chdir(tmp_path)
@@ -135,11 +135,11 @@ def test_the_page_for_python_runs_as_it_stands(
 
 def test_the_readme_names_every_page_of_the_manual() -> None:
     named = {(ROOT / target).resolve() for target in re.findall(r"\]\(([^)#:]+)\)", (ROOT / "README.md").read_text())}
-    assert {*(ROOT / "docs").glob("*.md")} <= named
+    assert {*(ROOT / "docs").rglob("*.md")} <= named
 
 
 def test_every_system_has_a_place_in_its_overview() -> None:
-    overview, databases = (ROOT / "systems" / "README.md").read_text(), (ROOT / "docs" / "databases.md").read_text()
+    overview, databases = (ROOT / "systems" / "README.md").read_text(), (ROOT / "docs/how-to/databases.md").read_text()
     for name, where in SYSTEMS.items():
         assert f"({where.partition(':')[0].rpartition('.')[2]}/README.md)" in overview, name
     for name, where in PROGRAMS.items():

@@ -17,7 +17,7 @@ from splitbrain.bench.worlds.simulated import Simulation
 
 DOCS = Path(__file__).parents[1] / "docs"
 PAGES = ("own-service", "own-server", "workloads", "maelstrom", "own-nodes", "plugging-in")
-PAGE = "\n".join((DOCS / f"{name}.md").read_text() for name in PAGES)
+PAGE = "\n".join(next(DOCS.glob(f"*/{name}.md")).read_text() for name in PAGES)
 FILES = dict(re.findall(r"`(\w+\.py)`:\n\n```python\n(.*?)```", PAGE, re.DOTALL))
 SHELL = "".join(re.findall(r"```sh\n(.*?)```", PAGE, re.DOTALL))
 COMMANDS = re.findall(r"^splitbrain run (.*)$", SHELL, re.MULTILINE)
@@ -120,7 +120,7 @@ def test_the_nodes_are_correct_whatever_the_seed(monkeypatch: pytest.MonkeyPatch
 
 
 def test_the_node_of_the_reference_page_runs(monkeypatch: pytest.MonkeyPatch) -> None:
-    page = (DOCS / "nodes.md").read_text()
+    page = (DOCS / "reference/nodes.md").read_text()
     (code,) = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
     module = ModuleType("reference_page")
     monkeypatch.setitem(sys.modules, module.__name__, module)

@@ -103,7 +103,7 @@ def command(
 ) -> Output:
     """Run many tests on all cores, and sort their failures by cause.
 
-    Give SYSTEMS with options as for `splitbrain run`, or a FILE that lists the tests (docs/campaigns.md). A campaign
+    Give SYSTEMS with options as for `splitbrain run`, or a TOML FILE that lists the tests. A campaign
     that was killed goes on with --resume.
     """
     wanted = _wanted(what, requested, seed)

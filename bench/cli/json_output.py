@@ -1,4 +1,4 @@
-"""The option `--json`, and the documents that it prints. docs/json.md describes them.
+"""The option `--json`, and the documents that it prints. docs/reference/json.md describes them.
 
 Programs rely on these documents: a field may be added, but none may be removed or change its meaning.
 """
@@ -39,7 +39,9 @@ Output = tuple[int, Callable[[], Document]]
 def json_option(command: Callable[..., Output]) -> Callable[..., int]:
     """Adds `--json` to a command: standard output then has the command's document, and nothing else."""
 
-    @click.option("--json", "as_data", is_flag=True, help="Print one JSON object in place of text (docs/json.md).")
+    @click.option(
+        "--json", "as_data", is_flag=True, help="Print one JSON object in place of text (docs/reference/json.md)."
+    )
     @wraps(command)
     def chosen(as_data: bool, **options: Any) -> int:
         if not as_data:

@@ -1,4 +1,4 @@
-"""Workloads that test an isolation level with transactions of reads, writes and appends (docs/transactions.md).
+"""Workloads that test an isolation level with transactions of reads, writes and appends (docs/how-to/transactions.md).
 
 Keys are integers from 0 and values are integers from 1. Each value is written only once to its key, so that a read
 identifies the transaction that wrote it.

@@ -16,7 +16,7 @@ FORMATS: Final = ("paired", "splitbrain", "jepsen", "porcupine-kv", "porcupine-r
 def write(history: History, path: Path, format: str) -> bool:
     """Write the history in one of the FORMATS; false where that format cannot hold it.
 
-    The first three are in docs/histories.md. The others are the two that Porcupine's tests read:
+    The first three are in docs/reference/histories.md. The others are the two that Porcupine's tests read:
     key-value operations as maps in EDN (put, append, get; all completed), and Jepsen's log of one register.
     """
     if format in ("splitbrain", "jepsen"):

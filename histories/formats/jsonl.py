@@ -1,4 +1,4 @@
-"""Our own format, `splitbrain`: a header, and then one event in each line. docs/histories.md specifies it."""
+"""Our own format, `splitbrain`: a header, and then one event in each line. docs/reference/histories.md specifies it."""
 
 from collections.abc import Sequence
 from contextlib import suppress

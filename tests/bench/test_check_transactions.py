@@ -27,7 +27,7 @@ def skew(tmp_path: Path) -> str:
 def test_the_manual_shows_what_is_printed(skew: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["check", skew]) == 1
     printed = capsys.readouterr().out.replace(skew, "skew.edn")
-    manual = (Path(__file__).parents[2] / "docs" / "transactions.md").read_text()
+    manual = (Path(__file__).parents[2] / "docs/how-to/transactions.md").read_text()
     assert f"$ splitbrain check skew.edn\n{printed}```" in manual
 
 

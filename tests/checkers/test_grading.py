@@ -77,7 +77,7 @@ def test_models_that_are_no_registers_are_asked_for_a_sequential_order_only() ->
 def test_the_example_of_the_docs(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    text = (Path(__file__).parents[2] / "docs" / "beyond.md").read_text()
+    text = (Path(__file__).parents[2] / "docs/reference/beyond.md").read_text()
     printed, history = re.findall(r"```\n(.*?)```", re.sub(r"```python.*?```", "", text, flags=re.DOTALL), re.DOTALL)
     example = re.search(r"```python\n(.*?)```", text, re.DOTALL)
     assert example

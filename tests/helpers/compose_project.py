@@ -1,4 +1,4 @@
-"""The example of docs/your-cluster.md without containers: real etcd on loopback, and stand-ins for the tools."""
+"""The example of docs/how-to/your-cluster.md without containers: real etcd on loopback, and stand-ins for the tools."""
 
 import os
 import re
@@ -17,7 +17,7 @@ from pathlib import Path
 
 import yaml
 
-PAGE = (Path(__file__).resolve().parents[2] / "docs" / "your-cluster.md").read_text()
+PAGE = (Path(__file__).resolve().parents[2] / "docs/how-to/your-cluster.md").read_text()
 STAND_IN = Path(__file__).with_name("stand_in.sh")
 NAMES = ("etcd1", "etcd2", "etcd3")
 

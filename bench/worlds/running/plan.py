@@ -40,7 +40,9 @@ def families_of(test: Test, cluster: RunningCluster) -> list[Family]:
         raise UsageError(f"faults: a running cluster has no {others[0]!r}: choose among {', '.join(VERBS)}")
     for family, verb in VERBS.items():
         if family in asked and family not in able:
-            raise UsageError(f"faults: {family} needs the commands {verb} and {UNDO[verb]}: see docs/your-cluster.md")
+            raise UsageError(
+                f"faults: {family} needs the commands {verb} and {UNDO[verb]}: see docs/how-to/your-cluster.md"
+            )
     for fault in test.schedule:
         _require_possible(fault, cluster)
     return [family for family in able if family in asked]

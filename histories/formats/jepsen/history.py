@@ -1,4 +1,4 @@
-"""The format `jepsen`: a history.edn, as Jepsen, Knossos and Elle read and write it (see docs/histories.md).
+"""The format `jepsen`: a history.edn, as Jepsen, Knossos and Elle read and write it (see docs/reference/histories.md).
 
 Jepsen's tools pass over our own fields: `:key` and `:node`; `:outcome` and `:output`, where `:type` and `:value` say
 something else; and the fields of a `NemesisEvent`.
