@@ -42,5 +42,7 @@ class Cluster:
     hampered: Mapping[str, frozenset[str]] = field(default_factory=dict)
     administer: Callable[[str, Random], Value] | None = None
     starting: frozenset[str] = frozenset()
+    sent: Callable[[], Mapping[str, int]] = dict
+    """Counts the messages so far by their class, where the world knows them."""
     leaders: tuple[str, ...] = ()
     """The servers that were seen to lead, the latest to begin last."""

@@ -69,6 +69,10 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
 
     For `links.hold`, `rate` is the share of connections (0: all) and `bandwidth` the pace of the release (0: a burst).
     For `clients.timeout`, `delay` is the timeout. For `power`, it is how long before the server its disk stops.
+
+    The run waits for an `outage`: it begins once clients are served, and other faults come that much later. It ends
+    after a failover, no sooner than `linger` after it, and `lasts` is its bound. With `linger` 0 it lasts in full.
+    Operations that are invoked during a fault have the time `timeout`, if this is longer than the test's.
     """
 
     unit: int
@@ -84,6 +88,9 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
     type: str = ""
     until: Trigger | None = None
     by: int = 0
+    outage: bool = False
+    linger: int = 0
+    timeout: int = 0
 
     @property
     def begins(self) -> int:
@@ -130,6 +137,8 @@ class Unit(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     grudge: tuple[tuple[str, str], ...] = ()
     downgraded: str = ""
     chosen: tuple[str, ...] = ()
+    deposes: bool = False
+    """Whether it is an outage that has hit a leader, so that roles will show the failover."""
     amounts: tuple[int, ...] = ()
     operation: str = ""
     input: Value = None
@@ -173,6 +182,8 @@ class Effect(msgspec.Struct, kw_only=True, gc=False):
         return f"{self.count:,} {words.replace('message', 'packet') if self.packets else words}"
 
 
+ANY_CLASS: Final = "*"
+"""The `type` of a fault of messages that is drawn when the fault begins, from the classes that were sent so far."""
 NO_TARGET: Final = "no target"
 """How the detail of a fault begins that found nobody to hit."""
 BETWEEN_WRITES: Final = "between two writes"

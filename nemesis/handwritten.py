@@ -107,6 +107,12 @@ def _complaints(fault: Fault, nodes: Collection[str] | None, units: Collection[i
         yield "a fault cannot end at the moment `writes`: choose another `until`"
     if fault.lasts <= 0:
         yield "`lasts` must be a positive number of nanoseconds"
+    if fault.outage and fault.family not in ("partition", "kill", "pause"):
+        yield "only a partition, a kill or a pause can be an `outage`"
+    if fault.linger and not fault.outage:
+        yield "`linger` is the time after a failover: add `outage`, or leave it out"
+    if fault.linger < 0 or fault.timeout < 0:
+        yield "`linger` and `timeout` must not be negative"
     if fault.by and fault.by <= fault.begins:
         yield "`by` must be a time after its beginning, or left out"
     yield from _shape(fault)

@@ -20,6 +20,7 @@ from .cluster import PRIMARY_ROLES, Cluster
 from .effects import begin
 from .family import CLOCKS, KILLS, PROCESSES, Family
 from .fault import Effect, Fault, Moment, Trigger, Unit
+from .injection import Listener
 from .levers import Levers, Seen
 from .resolve import resolve
 from .selection import tolerates
@@ -30,37 +31,10 @@ ADMIN = "admin"
 AGAIN = 1_000_000_000
 """The delay before a server that has ended by itself is started again, if a fault excuses its end (nanoseconds)."""
 
+_SUCCESSOR = Trigger(moment="role", node="primaries")
+"""The moment for which an outage waits."""
+
 L = TypeVar("L")
-
-
-class Listener(Protocol):
-    """Is told when a unit has begun or ended."""
-
-    def began(self, unit: Unit) -> None: ...
-    def ended(self, unit: int) -> None: ...
-
-
-class Injector(Protocol):
-    """Begins and ends faults for the runner."""
-
-    @property
-    def effects(self) -> Mapping[int, Effect]:
-        """The effect of each unit that has begun, by its number."""
-
-    def inject(self, fault: Fault) -> None:
-        """Choose the fault's targets, and begin it."""
-
-    def arm(self, fault: Fault) -> None:
-        """Inject the fault when its trigger fires."""
-
-    def undo(self, unit: int) -> None:
-        """End a unit."""
-
-    def heal(self) -> None:
-        """End all units, and disarm all triggers."""
-
-    def given_up(self) -> None:
-        """A client has given up on an operation."""
 
 
 class Named(Protocol):
@@ -140,6 +114,8 @@ class LeverInjector:
         self._carry_out(unit, effect)
         if fault.until is not None and not fault.until_served:
             self._await(Armed(fault, fault.until, ends=True))
+        if unit.deposes:
+            self._await(Armed(fault, _SUCCESSOR, ends=False))
         self._step("start", fault.unit)
         self._listener.began(unit)
 
@@ -268,12 +244,22 @@ class LeverInjector:
         if one not in self.armed:
             return  # what another one did was its end
         self._keep_armed([other for other in self.armed if other is not one])
-        if one.ends or one.trigger.wait:
+        if one.trigger is _SUCCESSOR:
+            self._see_successor(one.fault, node)
+        elif one.ends or one.trigger.wait:
             # A unit ends between two events, since nodes that go on would do so in the middle of another's handler.
             self._waiting.add(one.fault.unit)
             self._time.call(one.trigger.wait, self._go_later, one, node)
         else:
             self.inject(one.fault, node, writes)
+
+    def _see_successor(self, outage: Fault, leader: str | None) -> None:
+        """A server has begun to lead during an outage."""
+        hit = self._hit[outage.unit]
+        if leader not in hit and self._groups.get(leader or "") in {self._groups[name] for name in hit}:
+            self._listener.failed_over(outage.unit)
+        else:
+            self._await(Armed(outage, _SUCCESSOR, ends=False))
 
     def _go_later(self, one: Armed, node: str | None) -> None:
         number = one.fault.unit
@@ -461,6 +447,7 @@ class LeverInjector:
             jumped=wrong["clock.jump"],
             hampered={family: nodes for family, nodes in wrong.items() if family in PROCESSES},
             hit=self._hit,
+            sent=self._levers.sent,
             administer=self._drawing(up),
         )
 

@@ -107,3 +107,5 @@ class Levers:
     resources: Resources | None = None
     power: Power | None = None
     admin: Admin | None = None
+    sent: Callable[[], Mapping[str, int]] = dict
+    """Counts the messages so far by the name of their class."""

@@ -1,5 +1,6 @@
 """Chooses the targets of a fault at the moment when it fires, from selectors, shapes and the fault model."""
 
+import math
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from functools import lru_cache
@@ -11,8 +12,9 @@ from msgspec.structs import replace
 from ..systems.system import FaultModel
 from .admission import admit, after, objection_to
 from .cluster import PRIMARY_ROLES, Cluster
+from .draws import weighted
 from .family import CLOCKS, FAMILIES, LOSSY, PROCESSES, STOPS, Family
-from .fault import Fault, Unit
+from .fault import ANY_CLASS, Fault, Unit
 from .partitions import SHAPES, Nodes
 from .selection import away, limit, tolerates
 
@@ -36,8 +38,20 @@ def resolve(
     Links of groups that may not be cut are left alone, and clocks go wrong by no more than the model says. Whatever
     was changed is said in `downgraded`. `beyond_tolerance` lifts all this; clients are never stopped.
 
+    ANY_CLASS becomes a class of messages that were sent so far, a rare one more often than its share.
+
     All randomness comes from `random`: equal arguments give equal units.
     """
+    if fault.type == ANY_CLASS:
+        sent = {name: math.isqrt(count) for name, count in sorted(cluster.sent().items()) if count}
+        fault = replace(fault, type=weighted(sent, random) if sent else "")
+    unit = _aim(fault, cluster, model, random, beyond_tolerance)
+    if fault.outage and (model.leaders or model.foreign):
+        return replace(unit, deposes=any(cluster.roles.get(name) in PRIMARY_ROLES for name in unit.chosen))
+    return unit
+
+
+def _aim(fault: Fault, cluster: Cluster, model: FaultModel, random: Random, beyond_tolerance: bool) -> Unit:
     limits = None if beyond_tolerance else model
     if fault.until_served:
         return _send_away(fault, cluster, model, random)

@@ -33,6 +33,8 @@ LONGER = 3
 """How many times longer than expected a long run may take, since clients that are not served ask less."""
 OVERTIME = 1.25
 """For how many times the expected time a short run has faults. Most take longer still, and serve clients after that."""
+EARLY, DRAWS = 0.6, 20
+"""In this part of the first schedule each named family begins, if one of so many draws has it so."""
 
 GAP = (30 * MILLISECOND, 500 * MILLISECOND)
 """The quiet time between episodes. This and the following are the bounds between which a run draws, log-uniformly."""
@@ -147,6 +149,8 @@ def plan(
     model = model.among(groups)
     names = parse(faults, model, beyond_tolerance=beyond_tolerance)
     names = tuple(name for name in names if name not in DEMANDS)
+    if faults != SWARM and model.foreign and version > 1:
+        names = tuple(name for name in names if name != "leaders")  # It consists of outages there (outages.py).
     if not names:
         return ()
     if faults != SWARM and "late-answers" in names and len(groups) < 2:
@@ -160,7 +164,11 @@ def plan(
     planned: list[Fault] = []
     start, end = 0, expected if schedules == 1 else int(LONGER * expected)
     while start < end:
-        drawn = _schedule(changed(run, first=len(planned)), names, faults == SWARM, random)
+        run = changed(run, first=len(planned))
+        if faults == SWARM or version == 1 or start:
+            drawn = _schedule(run, names, faults == SWARM, random)
+        else:
+            drawn = _with_each_family(run, names, random)
         planned += [_between(start, start + run.duration, fault) for fault in drawn]
         start += section
         if any(fault.family == "crash" for fault in drawn):
@@ -217,6 +225,29 @@ def _schedule(run: Run, names: Sequence[str], swarm: bool, random: Random) -> li
     return drawn
 
 
+def _with_each_family(run: Run, names: Sequence[str], random: Random) -> list[Fault]:
+    """A schedule in which each named family has a fault at a fixed time, early enough for the run to come to it.
+
+    A trigger may never fire, and a run may be shorter than expected. Of several draws, the best is taken.
+    """
+    named = [family for family in FAMILIES if family in names]
+    best: tuple[int, list[Fault]] = -1, []
+    for _ in range(DRAWS):
+        drawn, turns = _schedule(run, names, False, random), 0
+        of_patterns = {unit for fault in drawn if fault.refers_to for unit in (fault.unit, *fault.refers_to)}
+        early = [fault for fault in drawn if fault.begins <= EARLY * run.duration and fault.unit not in of_patterns]
+        for family in named:
+            own = [fault for fault in early if fault.family == family]
+            turns += bool(own)
+            if own and all(isinstance(fault.at, Trigger) for fault in own):
+                timed = replace(own[0], at=own[0].begins, on="one" if own[0].on == "trigger" else own[0].on)
+                drawn[drawn.index(own[0])] = timed
+        if turns == len(named):
+            return drawn
+        best = max(best, (turns, drawn), key=lambda each: each[0])
+    return best[1]
+
+
 def _most(family: Family, run: Run) -> int | None:
     """How many faults of a family a run has at most, None for any number. Who has stopped for good stays so: what came
     after as many crashes as the system bears would only be kills, and leave it no time to serve."""
@@ -264,7 +295,7 @@ def _drawn(run: Run, families: Sequence[Family], first: int, random: Random) -> 
     weights = run.model.shapes or {name: SHAPE_WEIGHTS.get(name, 1) for name in SHAPES}
     shapes = {name: weight for name, weight in weights.items() if SHAPES[name].servers <= len(run.groups)}
     drawn = []
-    for unit, (family, start, lasts) in enumerate(_episodes(profile, run.duration, random), start=first):
+    for unit, (family, start, lasts) in enumerate(_episodes(profile, run, random), start=first):
         if family == "partition" and not shapes:
             continue  # one server, which nobody is cut from
         at = _when(family, start, run.model, random)
@@ -347,16 +378,21 @@ def _lengths(family: Family) -> tuple[float, float]:
     return MESSAGES_LAST if family.startswith(("messages.", "packets.")) else LASTS
 
 
-def _episodes(profile: Profile, duration: int, random: Random) -> Iterator[tuple[Family, int, int]]:
+def _episodes(profile: Profile, run: Run, random: Random) -> Iterator[tuple[Family, int, int]]:
     """Family, start and length of every fault: one of each family, or of those that take turns, all begun before the
     first ends; then a gap."""
 
     def about(time: int) -> int:
         return int(time * random.uniform(1 - profile.spread, 1 + profile.spread))
 
+    duration, turns = run.duration, list[Family]()
     start = int(random.uniform(0, min(profile.gap, duration / 10)))
     while start < duration:
-        left_out = {*profile.turns} - {random.choice(profile.turns)} if profile.turns else ()
+        if profile.turns and not turns:
+            turns = (
+                random.sample(profile.turns, len(profile.turns)) if run.version > 1 else [random.choice(profile.turns)]
+            )
+        left_out = {*profile.turns} - {turns.pop()} if turns else ()
         lasts = {family: about(around) for family, around in profile.lasts.items() if family not in left_out}
         first = random.choice(tuple(lasts))
         begins = {family: start + int(random.uniform(0, lasts[first])) for family in lasts if family != first}

@@ -37,7 +37,7 @@ def allowed(model: FaultModel) -> tuple[str, ...]:
     messages = cut and not model.foreign
     patterns = {
         "moving": cut,
-        "leaders": model.leaders and not model.foreign,
+        "leaders": model.leaders,
         "replies": messages,
         "late": messages,
         "kinds": messages,
@@ -122,6 +122,8 @@ def parse(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) -> 
         return ()
     if faults == SWARM:
         left_out = (*BY_NAME, *DEMANDS, *(() if model.leaders and model.holds else ("late-answers",)))
+        if model.foreign and not beyond_tolerance:
+            left_out += ("leaders",)  # For programs it consists of outages, which their swarm has anyway.
         drawn = tuple(name for name in within if name in model.swarm or not (model.swarm or name in left_out))
         if not drawn:
             raise UsageError("faults: the system's fault model allows no faults; use --faults none")
@@ -145,6 +147,11 @@ def parse(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) -> 
     for name, promise in _PROMISES.items():
         if name in asked and (beyond_tolerance or name not in within):
             raise UsageError(f"faults: {name} tests {promise}: leave it out")
+    if "leaders" in asked and "leaders" not in within:
+        raise UsageError(
+            "faults: leaders needs to know which server leads: give a service `leads=`, and nodes a `role` and "
+            "`FaultModel(leaders=True)`; or use partition,kill,pause"
+        )
     beyond = [name for name in names if name in asked and name not in within]
     if beyond:
         raise UsageError(

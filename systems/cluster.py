@@ -27,7 +27,8 @@ class RunningCluster(msgspec.Struct, frozen=True, kw_only=True):
 
     `source` is its URL or the absolute path of its file. `commands` are shell templates by verb, which run in
     `directory`. `settings` include passwords. `fault_time` is the mean length of a fault, and `recovery_time` how
-    long the cluster may take to recover (nanoseconds). `notes` are warnings about the description.
+    long the cluster may take to recover, `failover_time` how long to replace a server (nanoseconds). `notes` are
+    warnings about the description.
     """
 
     source: str
@@ -39,6 +40,7 @@ class RunningCluster(msgspec.Struct, frozen=True, kw_only=True):
     commands: dict[str, str] = {}
     fault_time: int = 4 * SECOND
     recovery_time: int = 60 * SECOND
+    failover_time: int | None = None
     notes: tuple[str, ...] = ()
 
     def __repr__(self) -> str:

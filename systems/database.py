@@ -237,6 +237,7 @@ class Database:
     killed, stopped and started together. `starts_within` is how long servers have to become ready, in seconds.
     `longest_silence` is for how many seconds a client may ask nothing on its connection, which servers may end then:
     after that it gets another one. `ports` must be free on a remote host; the first is the one for clients.
+    `failover` is the longest time that the servers take to replace one that is away, in nanoseconds (`FaultModel`).
 
     `groups` are for servers of several kinds. They start in this order, each when the group before it is ready.
 
@@ -251,6 +252,7 @@ class Database:
     ports: Sequence[int] = ()
     starts_within: float = 120.0
     longest_silence: float = math.inf
+    failover: int | None = None
     groups: Mapping[str, Group] = {}
     refused: Sequence[type[Exception]] = ()
     unknown: Sequence[type[Exception]] = ()

@@ -135,6 +135,9 @@ class FaultModel:
     `retries` says that clients repeat a request until it is answered. Then `liveness` also holds for the operations
     that began before the heal. `repair` is the time that a system which serves needs to restore its redundancy, before
     `Tolerance.away` holds (nanoseconds).
+
+    `failover` is the longest time that servers take to replace one that is away (nanoseconds): 0 if they never do, None
+    if that is not known. It bounds how long a fault waits for a failover.
     """
 
     groups: Mapping[str, Tolerance]
@@ -156,6 +159,7 @@ class FaultModel:
     holds: bool = True
     retries: bool = False
     repair: int = 0
+    failover: int | None = None
 
     def __post_init__(self) -> None:
         """Raises UsageError for groups that tolerate nothing that is known, and for a `liveness` in seconds."""
@@ -164,6 +168,8 @@ class FaultModel:
             raise UsageError("`groups` of a fault model are tolerances by name, as in {'server': Tolerance(kill=1)}")
         if self.liveness is not None and (type(self.liveness) is not int or self.liveness < _SHORTEST):
             raise UsageError(f"liveness is {self.liveness!r}: give nanoseconds, as in 5 * 10**9, or None")
+        if self.failover not in (None, 0) and (type(self.failover) is not int or self.failover < _SHORTEST):
+            raise UsageError(f"failover is {self.failover!r}: give nanoseconds, as in 30 * 10**9, 0 for never, or None")
 
     def tolerance(self, group: str) -> Tolerance:
         """The tolerance of a group. The servers of a group that is not named may only be cut off."""

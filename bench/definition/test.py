@@ -71,6 +71,7 @@ class Arguments(TypedDict, total=False):
     probe: Probe | None
     trace: Iterable[str]
     planner: int
+    open_ended: bool
 
 
 class Test(msgspec.Struct, frozen=True, kw_only=True):
@@ -95,7 +96,8 @@ class Test(msgspec.Struct, frozen=True, kw_only=True):
     place of the faults.
 
     `trace` fixes the order of the first events of a simulated run, as `splitbrain explore` found it. `planner` is the
-    version of the code that draws faults from the seed.
+    version of the code that draws faults from the seed. A test without a `time` is `open_ended`: its fault phase gets
+    longer by the time that faults wait for a failover.
 
     Objects may stand for their names (`system=my_system`), lists and mappings for texts (`faults=["kill", "pause"]`,
     `options={"reads": "serializable"}`). Raises UsageError for what cannot be meant, such as a time of 20: times are
@@ -156,7 +158,12 @@ class Test(msgspec.Struct, frozen=True, kw_only=True):
         ),
     ] = LEFT_OUT
     time: Annotated[
-        int, Option(arguments.duration, "Maximum length of the phase in which faults are injected. [default: 20s]")
+        int,
+        Option(
+            arguments.duration,
+            "Maximum length of the phase in which faults are injected. [default: 20s, and longer "
+            "while a fault waits for a failover]",
+        ),
     ] = LEFT_OUT
     timeout: Annotated[
         int, Option(arguments.duration, "Time after which a client gives up on an operation. [default: 1s]")
@@ -232,6 +239,7 @@ class Test(msgspec.Struct, frozen=True, kw_only=True):
             usual=PLANNER,
         ),
     ] = PLANNER
+    open_ended: Annotated[bool, Option(arguments.flag)] = False
 
     if TYPE_CHECKING:
 
@@ -242,6 +250,8 @@ class Test(msgspec.Struct, frozen=True, kw_only=True):
         self._convert(name for name in self.__struct_fields__ if name not in left_out)
         if self.remote is not None and "world" in left_out:
             force_setattr(self, "world", "remote")
+        if "time" in left_out and not self.requests:
+            force_setattr(self, "open_ended", True)
         if self.requests:
             force_setattr(self, "operations", len(self.requests))
         if self.workload is None or left_out:
@@ -261,8 +271,8 @@ class Test(msgspec.Struct, frozen=True, kw_only=True):
     def __repr__(self) -> str:
         """What makes this test again, without what is usual."""
         usual = Test(system=self.system, workload=self.workload, seed=self.seed)
-        said = {name: getattr(self, name) for name in self.__struct_fields__}
-        needed = ("system", "workload", "seed")
+        said = {name: getattr(self, name) for name in self.__struct_fields__ if name != "open_ended"}
+        needed = ("system", "workload", "seed", *(() if self.open_ended else ("time",)))
         chosen = {name: value for name, value in said.items() if name in needed or value != getattr(usual, name)}
         return f"Test({', '.join(f'{name}={value!r}' for name, value in chosen.items())})"
 
@@ -292,9 +302,9 @@ _OPTIONAL: Final = tuple(field.name for field in msgspec.structs.fields(Test) if
 
 
 def as_data(test: Test) -> dict[str, Any]:
-    """The test as it is stored: without `requests`, `probe`, `upgrade` and `trace` unless it has them."""
+    """The test as it is stored: without some fields that few tests have, if they are empty."""
     data: dict[str, Any] = msgspec.to_builtins(test)
-    optional = ("requests", "probe", "upgrade", "trace")
+    optional = ("requests", "probe", "upgrade", "trace", "open_ended")
     return {name: value for name, value in data.items() if value or name not in optional}
 
 
@@ -308,6 +318,7 @@ def run_id(test: Test) -> str:
     Options with their usual value are not part of it, so that a test keeps its name when new options are added.
     """
     data = as_data(test)
+    data.pop("open_ended", None)
     for name, option in OPTIONS.items():
         if name not in _ALWAYS_IN_ID and getattr(test, name) == option.usual:
             data.pop(name, None)

@@ -9,10 +9,12 @@ import msgspec
 
 from ...errors import ContractError, UsageError
 from ...nemesis.demands import demands
-from ...nemesis.fault import Fault
+from ...nemesis.fault import ANY_CLASS, Fault
 from ...nemesis.handwritten import is_plan, load_schedule, require_sense
+from ...nemesis.outages import Target, outages
 from ...nemesis.schedule import plan, upgrades
 from ...nemesis.selection import SIMULATED, SWARM, demanded, parse
+from ...systems.database import Database
 from ...systems.random_streams import derive, stream
 from ...systems.system import Deployment, System
 from ..definition import catalogue
@@ -152,7 +154,7 @@ def _plan(test: Test, system: System, workload: Workload, deployment: Deployment
         test.faults,
         model=system.fault_model,
         groups=deployment.groups,
-        messages=messages_of({**deployment.servers, "a client": deployment.client}),
+        messages=_messages(test, deployment),
         duration=workload.lasts(test),
         random=stream(test.seed, "nemesis", "plan"),
         beyond_tolerance=test.beyond_tolerance,
@@ -168,6 +170,7 @@ def _plan(test: Test, system: System, workload: Workload, deployment: Deployment
             root=derive(test.seed, "nemesis", "demands"),
             swarm=test.faults == SWARM,
         )
+        faults += _outages(test, system, deployment, faults, workload.lasts(test))
     if not test.upgrade or any(fault.family == "upgrade" for fault in faults):
         return faults
     first = 1 + max((fault.unit for fault in faults), default=-1)
@@ -180,3 +183,29 @@ def _demanded(test: Test, system: System, deployment: Deployment) -> Collection[
         return ()
     names = demanded(test.faults, system.fault_model.among(deployment.groups), beyond_tolerance=test.beyond_tolerance)
     return [name for name in names if name not in SIMULATED or kind_of(system, test).inspect is not None]
+
+
+def _messages(test: Test, deployment: Deployment) -> tuple[str, ...]:
+    """The classes of messages that faults aim at. A service handles all kinds of packets, but sends only some."""
+    if deployment.platform is not None and test.planner > 1:
+        return (ANY_CLASS,)
+    return messages_of({**deployment.servers, "a client": deployment.client})
+
+
+def _outages(
+    test: Test, system: System, deployment: Deployment, schedule: tuple[Fault, ...], duration: int
+) -> tuple[Fault, ...]:
+    """The faults that wait for a failover, to be added to the schedule."""
+    model = system.fault_model.among(deployment.groups)
+    names = parse(test.faults, model, beyond_tolerance=test.beyond_tolerance)
+    if test.planner == 1:
+        return ()
+    roles = model.leaders if system.database is None else type(system.database).role is not Database.role
+    return outages(
+        names,
+        Target(model, tuple(deployment.servers), roles),
+        swarm=test.faults == SWARM,
+        first=1 + max((fault.unit for fault in schedule), default=-1),
+        duration=duration,
+        random=stream(test.seed, "nemesis", "outages"),
+    )

@@ -117,6 +117,7 @@ def warnings_of(test: Test, system: System, played: Played, watch: Watch | None,
     unwatched = f"the invariants of {test.system} are watched in the simulated world only"
     return (
         *played.summary.lost,
+        *played.summary.warnings,
         *_excused(played.summary.crashes),
         *played.world.warnings,
         *(watch.warnings if watch else ()),

@@ -28,7 +28,6 @@ from ...histories.operation import Outcome, Value
 from ...histories.value import to_key, to_value
 from ...nemesis.effects import begin
 from ...nemesis.fault import Fault, Unit
-from ...nemesis.pacing import FaultPacer
 from ...reports.record import Crash, Finding, Liveness
 from ...reports.words import encodable
 from ...support.units import SECOND
@@ -40,11 +39,7 @@ from ..definition.generators import (
     Done,
     Each,
     Generator,
-    Limit,
     Request,
-    Stagger,
-    TimeLimit,
-    Timetable,
     Update,
     Wait,
 )
@@ -55,6 +50,7 @@ from ..worlds.actions import (
     Completed,
     Crashed,
     Discard,
+    FailedOver,
     FaultsOver,
     Heal,
     Healed,
@@ -67,9 +63,8 @@ from ..worlds.actions import (
     Undo,
     Undone,
 )
-from ..worlds.choice import kind_of
 from .absences import after_heal
-from .fault_phase import NEVER, FaultPhase
+from .fault_phase import NEVER, fault_phase
 from .liveness import Probes
 from .patience import Patience
 from .phase import Phase
@@ -106,6 +101,7 @@ class Summary:
     """The units that it did not come to, or whose moment never came."""
     awaited: Mapping[int, int] = field(default_factory=dict)
     """For each unit of `patient-clients`, the number of operations that outlasted their timeout."""
+    warnings: tuple[str, ...] = ()
 
 
 class Runner:
@@ -117,7 +113,7 @@ class Runner:
     __slots__ = (
         "_absences", "_answered", "_begun", "_bound", "_clients", "_count", "_crashes", "_drawn", "_faults",
         "_findings", "_free", "_healed_at", "_healing", "_journal", "_lost", "_next_deadline", "_now", "_open",
-        "_outbox", "_patience", "_phases", "_probed", "_probes", "_process", "_promised", "_threads", "_time",
+        "_outbox", "_patience", "_phases", "_probed", "_probes", "_process", "_promised", "_threads",
         "_timeouts", "_wait", "_workload", "script",
     )  # fmt: skip
 
@@ -136,20 +132,16 @@ class Runner:
         self._drawn = not test.requests
         probes, self._absences = after_heal(test, calls, plan, self._bound)
         self._patience = Patience()
-        self._time = test.time
         self._probed = self._drawn or any(probes.values())
         self._probes = Probes(probes, self._bound)
-        self._phases = self._plan_phases(test, calls, workload.pace(test))
+        self._faults, requests = fault_phase(test, system, workload, calls, plan)
+        self._phases = self._plan_phases(test, calls, requests)
         self._process = list(range(test.clients))
         self._free = list(range(test.clients))
         self._open: dict[int, Open] = {}
         self._next_deadline = NEVER
         self._answered: set[str] = set()
         self._count = 0
-        drawn_for_real_time = not kind_of(system, test).repeatable and not test.schedule
-        respites = drawn_for_real_time and not system.fault_model.interval
-        pacer = FaultPacer(workload.lasts(test), workload.pace(test)) if respites else None
-        self._faults = FaultPhase(plan, pacer)
         self._begun = 0
         self._outbox: list[Action] = []
         self._healing = False
@@ -210,6 +202,7 @@ class Runner:
             started_at=self._begun,
             left=self._faults.left,
             awaited=self._patience.counts,
+            warnings=self._faults.warnings,
         )
 
     def next(self, now: int) -> list[Action]:
@@ -261,7 +254,10 @@ class Runner:
                         detail="; ".join(filter(None, (effect.detail, effect.downgraded))),
                     )
                 )
+            case FailedOver(unit):
+                self._faults.failed_over(unit, now)
             case Undone(unit, since):
+                self._faults.ended(unit, now)
                 if self._timeouts.pop(unit, None) is not None:
                     self._find_next_deadline()
                 self._patience.units.discard(unit)
@@ -294,16 +290,16 @@ class Runner:
             case InvariantBroken(monitor, sentence, node):
                 self._findings.append(Finding(monitor=monitor, sentence=sentence, node=node, time=now))
 
-    def _plan_phases(self, test: Test, calls: Calls, interval: int) -> list[Phase]:
+    def _plan_phases(self, test: Test, calls: Calls, requests: Generator) -> list[Phase]:
         away = [phase for each in self._absences for phase in each.phases()]
+        longer = self._faults.timeouts
+        faults = Phase("faults", requests, lambda thread, now: now + max((test.timeout, *longer.values())))
         if test.requests:
-            timed = Timetable(request for request in test.requests if request.at is not None)
             return [
-                Phase("faults", TimeLimit(test.time, timed), lambda thread, now: now + test.timeout),
+                faults,
                 Phase("probes", After(calls.settle, self._probes), self._probes.deadline),
                 *away,
             ]
-        paced = Stagger(interval, stream(test.seed, "workload", "pace"), Limit(test.operations, calls.faults))
         patience = max(test.timeout, self._bound)
         if calls.final and any(each.fault.until_served for each in self._absences):
             # The final requests are tried only once, so each client first finds the servers that have come back.
@@ -311,7 +307,7 @@ class Runner:
             away.append(Phase("away", back, back.deadline))
         final = Each(calls.final) if isinstance(calls.final, tuple) else calls.final
         return [
-            Phase("faults", TimeLimit(test.time, paced), lambda thread, now: now + test.timeout),
+            faults,
             Phase("probes", self._probes, self._probes.deadline),
             *away,
             Phase("final", After(calls.settle, final), lambda thread, now: now + patience),
@@ -346,8 +342,8 @@ class Runner:
     def _invoke(self, now: int) -> None:
         self._wait = None
         if not self._free and self._only_overdue():  # No client is left who could ask the generator for the time.
-            if now < self._begun + self._time:
-                self._wait = self._begun + self._time
+            if now < (end := self._faults.deadline(now)):
+                self._wait = end
             else:
                 self._end_phase()
         while self._phases and self._free:

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from ...errors import UsageError
+from ...support.units import SECOND
 from ...systems.system import Deployment, FaultModel, System, Tolerance, everyone
 from .lab import LABS, Constructor, Part, cases_of
 from .sources import Importer, node_class, read_sources
@@ -28,7 +29,9 @@ def system_of(name: str) -> System:
         name=name,
         summary=f"a solution of the lab {lab}",
         deploy=lambda servers, bug: _deploy(part, servers, sources, confined=head == wanted),
-        fault_model=FaultModel({"server": Tolerance(kill=everyone, pause=everyone)}, None, "see the handout"),
+        fault_model=FaultModel(
+            {"server": Tolerance(kill=everyone, pause=everyone)}, None, "see the handout", failover=SECOND
+        ),
         workloads=(part.workload,) if part.workload else (),
         servers=part.servers,
     )

@@ -15,9 +15,9 @@ from ..definition.test import Test
 from ..run import RunResult
 from .layout import Bracketed, Code, folded, joined
 
-LEFT_OUT: Final = ("system", "workload", "seed", "schedule", "requests")
+LEFT_OUT: Final = ("system", "workload", "seed", "schedule", "requests", "open_ended")
 """Fields of a test that are written in their own way."""
-TIMES: Final = ("time", "timeout", "at", "lasts", "delay", "jitter", "after", "wait")
+TIMES: Final = ("time", "timeout", "at", "lasts", "delay", "jitter", "after", "wait", "linger")
 UNIT: Final = "MS"
 LINE: Final = 88
 """So many characters stand in a line, as formatters have it."""

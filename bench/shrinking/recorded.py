@@ -10,6 +10,7 @@ from ...support.units import MILLISECOND
 from ...systems.random_streams import stream
 from ..definition.generators import Request
 from ..definition.test import Test
+from ..driving.outage import recovery
 from ..driving.preparation import resolve
 from ..run import RunResult
 
@@ -29,14 +30,17 @@ def chosen(result: RunResult, plan: Sequence[Fault]) -> Iterator[Test]:
     probes = after[: len(after) - min(len(after), _last(test))]
     last = [_request(test, each) for each in after[len(probes) :]]
     effects = {effect.unit: effect for effect in record.effects if effect.started is not None}
-    faults = tuple(_begun([fault for fault in plan if not fault.after_heal], effects, began))
     absences = [_unconditional(fault) for fault in plan if fault.after_heal and fault.unit in effects]
+    timeline = _without_outages([fault for fault in plan if not fault.after_heal], effects, began, healed)
+    faults = tuple(_begun(timeline, effects, began))
     under_faults = [_request(test, each, each.invoked - began) for each in before]
 
     def until(time: int, requests: list[Request], schedule: tuple[Fault, ...] = faults) -> Iterator[Test]:
         if requests:
             whole = time - began + MILLISECOND
-            yield replace(test, requests=tuple(requests), schedule=schedule, time=whole, faults="none")
+            yield replace(
+                test, requests=tuple(requests), schedule=schedule, time=whole, faults="none", open_ended=False
+            )
 
     yield from until(healed, under_faults)
     if absences and record.liveness.since is not None:
@@ -53,6 +57,19 @@ def chosen(result: RunResult, plan: Sequence[Fault]) -> Iterator[Test]:
     more = [_request(test, each, each.invoked - began) for each in probes]
     begun = min((each.invoked for each in after[len(probes) :]), default=record.ended_at)
     yield from until(begun, under_faults + more + last, ended)
+
+
+def _without_outages(plan: Sequence[Fault], effects: Mapping[int, Effect], began: int, healed: int) -> list[Fault]:
+    """The plan with each outage as a plain fault at its time, and the faults after it as late as they came."""
+    plain, late = {}, 0
+    for fault in sorted(plan, key=lambda fault: (fault.begins, fault.unit)):
+        at = fault.at + late if isinstance(fault.at, int) else replace(fault.at, after=fault.at.after + late)
+        plain[fault.unit] = replace(fault, at=at, by=fault.by and fault.by + late)
+        if fault.outage and fault.unit in effects:
+            start, lasts = (effects[fault.unit].started or 0) - began, _lasted(effects[fault.unit], healed)
+            plain[fault.unit] = replace(fault, at=start, lasts=lasts, outage=False, linger=0)
+            late = (start - fault.at if isinstance(fault.at, int) else late) + lasts + recovery(lasts)
+    return [plain[fault.unit] for fault in plan]
 
 
 def _begun(plan: Sequence[Fault], effects: Mapping[int, Effect], began: int) -> Iterator[Fault]:

@@ -76,6 +76,12 @@ class Undone(Struct, frozen=True):
     since: int | None = None
 
 
+class FailedOver(Struct, frozen=True):
+    """Another server leads in place of the one that this outage has hit."""
+
+    unit: int
+
+
 class FaultsOver(Struct, frozen=True):
     """The world will inject no more faults, so the fault phase ends before its time."""
 
@@ -105,7 +111,7 @@ class InvariantBroken(Struct, frozen=True):
     node: str
 
 
-Report: TypeAlias = Completed | Injected | Undone | FaultsOver | Healed | Lost | Crashed | InvariantBroken
+Report: TypeAlias = Completed | Injected | Undone | FailedOver | FaultsOver | Healed | Lost | Crashed | InvariantBroken
 
 
 class Reports(list[Report]):
@@ -113,6 +119,9 @@ class Reports(list[Report]):
 
     def began(self, unit: Unit) -> None:
         self.append(Injected(unit))
+
+    def failed_over(self, unit: int) -> None:
+        self.append(FailedOver(unit))
 
     def ended(self, unit: int) -> None:
         self.append(Undone(unit))

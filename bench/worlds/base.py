@@ -5,7 +5,7 @@ from typing import Generic, Protocol, TypeVar
 
 from ...histories.event import Invocation
 from ...nemesis.fault import Effect
-from ...nemesis.injector import Injector
+from ...nemesis.injection import Injector
 from .actions import Action, Arm, Discard, Heal, Inject, Invoke, Undo
 
 AnyInjector = TypeVar("AnyInjector", bound=Injector)

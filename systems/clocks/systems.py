@@ -71,7 +71,7 @@ def _deploy_berkeley(servers: int, bug: str | None) -> Deployment:
 
 def _survives(groups: Sequence[str], note: str, drift: float, jump: int = 0) -> FaultModel:
     tolerance = Tolerance(kill=everyone, pause=everyone, cut=True, drift=drift, jump=jump)
-    return FaultModel(groups=dict.fromkeys(groups, tolerance), liveness=3 * SECOND, note=note)
+    return FaultModel(groups=dict.fromkeys(groups, tolerance), liveness=3 * SECOND, note=note, failover=SECOND)
 
 
 causal_broadcast = System(
@@ -99,6 +99,7 @@ cristian = System(
     fault_model=FaultModel(
         groups={"time-server": _right, "node": Tolerance(kill=everyone, pause=everyone, cut=True, drift=DRIFT)},
         liveness=3 * SECOND,
+        failover=SECOND,
         note="clocks of nodes run fast or slow by one percent at most, and never step; the time server's is right",
     ),
     workloads=("time",),

@@ -17,6 +17,7 @@ from .sibling_store import SiblingStore
 FAULTS = FaultModel(
     groups={"server": Tolerance(kill=everyone, pause=everyone, drift=0.2, jump=10 * SECOND)},
     liveness=3 * SECOND,
+    failover=0,
     note="servers may be killed and paused, all at once too; no disk may be lost, because an acknowledged write is "
     "on one disk only",
 )

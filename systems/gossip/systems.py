@@ -24,6 +24,7 @@ Maker = Callable[[str], Callable[[], Node]]
 FAULTS = FaultModel(
     groups={"server": Tolerance(kill=everyone, pause=everyone, cut=True, drift=0.2)},
     liveness=3 * SECOND,
+    failover=0,
     note="servers may be killed and paused, all at once too, but no disk must be lost; while a server is down its own "
     "clients are not answered",
 )

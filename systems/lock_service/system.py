@@ -33,6 +33,7 @@ system = System(
         },
         liveness=5 * SECOND,
         retries=True,
+        failover=SECOND,
         note="both servers may be killed and paused as often as you like, but their disks must not be lost; a holder "
         "whose lease runs out loses its turn, never the count",
     ),

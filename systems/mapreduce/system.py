@@ -35,6 +35,7 @@ system = System(
             "coordinator": Tolerance(kill=0, pause=1, cut=True, drift=0.2),
         },
         liveness=5 * SECOND,
+        failover=SECOND,
         note="workers may be killed and paused, all at once too; the coordinator must not fail, as in the paper",
     ),
     workloads=("mapreduce",),

@@ -39,6 +39,7 @@ system = System(
     fault_model=FaultModel(
         groups={"server": Tolerance(kill=1, pause=1, cut=True)},
         liveness=2 * SECOND,
+        failover=0,
         note="the server may be killed and paused, but its disk must not be lost",
     ),
     workloads=TRANSACTIONAL,

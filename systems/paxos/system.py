@@ -73,6 +73,7 @@ system = System(
         },
         liveness=5 * SECOND,
         retries=True,
+        failover=SECOND,
         note="any number of servers may be down or unreachable, and fewer than half may stop for good; one disk at a "
         "time may be lost while all the others are there, and a server that has lost its disk counts as "
         "stopped; nobody is served without a majority",

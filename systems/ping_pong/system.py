@@ -24,6 +24,7 @@ system = System(
     fault_model=FaultModel(
         groups={"server": Tolerance(kill=1, pause=1, drift=0.2)},
         liveness=1_000_000_000,
+        failover=0,
         note="Any server may be killed or paused, one at a time, and any link may fail.",
     ),
     workloads=("ping",),

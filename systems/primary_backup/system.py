@@ -86,6 +86,7 @@ system = System(
             "view-service": Tolerance(kill=0, pause=0, cut=True, drift=0.2),
         },
         liveness=5 * SECOND,
+        failover=SECOND,
         note="servers keep nothing on disk: once every server that held the state has been killed it is gone, and the "
         "system never serves again; the view service must not fail",
         spare=spare,

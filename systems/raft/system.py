@@ -41,6 +41,7 @@ system = System(
         groups={"server": Tolerance(kill=everyone, pause=everyone, cut=True, crash=minority, drift=0.2, jump=SECOND)},
         liveness=5 * SECOND,
         retries=True,
+        failover=SECOND,
         note="any number of servers may be down or unreachable, as long as their disks survive, and fewer than "
         "half may stop for good; nobody is served without a majority",
         leaders=True,

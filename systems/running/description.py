@@ -40,6 +40,7 @@ class _File(msgspec.Struct, kw_only=True):
     options: dict[str, str | int] = {}
     fault_time: str | float | None = None
     recovery_time: str | float | None = None
+    failover_time: str | float | None = None
 
 
 def system_of(name: str) -> System:
@@ -63,6 +64,7 @@ def system_of(name: str) -> System:
             note=client.system.fault_model.note,
             foreign=True,
             interval=cluster.fault_time,
+            failover=cluster.failover_time,
         ),
         servers=len(cluster.nodes),
         workloads=tuple(workload for workload in client.system.workloads if workload in WORKLOADS),
@@ -134,7 +136,9 @@ def _cluster(source: str, directory: Path, data: Mapping[str, Any], notes: tuple
     file = msgspec.convert(data, _File)
     client = client_named(file.client, str(directory))
     settings = {name: str(value) for name, value in data.items() if name not in _File.__struct_fields__}
-    times: dict[str, Any] = {name: _time(name, data[name]) for name in ("fault_time", "recovery_time") if name in data}
+    times: dict[str, Any] = {
+        name: _time(name, data[name]) for name in ("fault_time", "recovery_time", "failover_time") if name in data
+    }
     return RunningCluster(
         source=source,
         directory=str(directory),

@@ -86,6 +86,7 @@ system = System(
         groups=tolerance(crash=minority, lose=one_of_many, torn=True),
         liveness=5 * SECOND,
         retries=True,
+        failover=SECOND,
         note="any number of servers of any group may be down or unreachable; fewer than half of each group may stop "
         "for good, or one disk of it at a time may be lost while the rest of the group is there; a shard is not "
         "served without a majority of its group, nor moved without majorities of both",

@@ -46,6 +46,7 @@ system = System(
     fault_model=FaultModel(
         groups={"node": Tolerance(kill=0, pause=everyone, cut=False, drift=0.2)},
         liveness=2 * SECOND,
+        failover=0,
         note="nodes may be paused; channels lose nothing and keep the order of messages, and no node fails",
         fifo=True,
     ),

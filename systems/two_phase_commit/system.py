@@ -37,6 +37,7 @@ system = System(
             "resource-manager": Tolerance(kill=everyone, pause=everyone, cut=True, drift=0.2),
         },
         liveness=5 * SECOND,
+        failover=0,
         note="all servers may be killed and paused as often as you like, at once too, but no disk must be lost; while "
         "the transaction manager is down nothing is decided",
         rest=0.5,

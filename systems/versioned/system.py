@@ -25,6 +25,7 @@ system = System(
     fault_model=FaultModel(
         groups={"server": Tolerance(kill=1, pause=1, cut=True, drift=0.2)},
         liveness=2 * SECOND,
+        failover=0,
         note="the server may be killed and paused as often as you like, but its disk must not be lost, and while it is "
         "down nobody is answered",
     ),

@@ -135,10 +135,18 @@ def test_fixed_families_are_all_used() -> None:
 
 
 def test_about_a_third_waits_for_an_event() -> None:
-    faults = [fault for seed in range(500) for fault in draw(seed, EPISODES)]
+    faults = [fault for seed in range(500) for fault in draw(seed, "swarm", replace(MODEL, swarm=CLASSIC))]
     triggered = [fault for fault in faults if isinstance(fault.at, Trigger)]
     assert 0.3 < len(triggered) / len(faults) < 0.37
     assert all(fault.on != "trigger" for fault in faults if not isinstance(fault.at, Trigger))
+
+
+@pytest.mark.parametrize("foreign", [False, True])
+@given(SEEDS)
+def test_each_named_family_has_a_turn_that_waits_for_no_trigger(foreign: bool, seed: int) -> None:
+    faults = draw(seed, "partition,kill,pause", replace(MODEL, foreign=foreign))
+    timed = {fault.family for fault in faults if isinstance(fault.at, int) and fault.at <= 1.5 * SECOND}
+    assert timed == {"partition", "kill", "pause"}
 
 
 def test_the_primary_is_cut_off_while_clients_reach_it() -> None:

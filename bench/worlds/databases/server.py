@@ -186,7 +186,8 @@ class Server:
             self.waits = "" if ready else "it says that it is not ready"
             if ready and not self.ready and not self._listens():
                 ready, self.waits = False, f"nothing listens at {self.site.address} yet"
-            return ready, call(adapter_calls.role, self.site) if ready else ""
+            # A new leader may not call itself ready while the old one is away.
+            return ready, call(adapter_calls.role, self.site) if ready or not self.tries else ""
         except (OSError, Refused, Unknown) as error:
             if out_of_files(error):
                 raise

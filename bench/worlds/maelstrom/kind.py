@@ -20,6 +20,8 @@ LACKS: Final[dict[str, str]] = {
     ),
     **dict.fromkeys((*STORAGE, *DISKS, "power"), "the bench cannot damage the files of a Maelstrom program; use kill"),
 }
+LEADERLESS: Final = ("echo", "unique_ids", "broadcast", "g_set", "g_counter", "pn_counter")
+"""The workloads that each node must serve by itself, so that there is no failover to wait for."""
 
 
 def _fit(system: System, test: Test) -> System:
@@ -28,6 +30,8 @@ def _fit(system: System, test: Test) -> System:
         raise UsageError(f"{system.name} is made of programs: it runs in --world local")
     if test.network != "loopback":
         raise UsageError(f"{system.name} has a network of its own: leave out --network {test.network}")
+    if test.workload in LEADERLESS:
+        return replace(system, fault_model=replace(system.fault_model, failover=0))
     return system
 
 

@@ -10,7 +10,7 @@ from typing import Final
 
 import msgspec
 
-from ....nemesis.cluster import Cluster
+from ....nemesis.cluster import PRIMARY_ROLES, Cluster
 from ....nemesis.effects import begin
 from ....nemesis.fault import Effect, Fault, Moment, Trigger, Unit
 from ....nemesis.resolve import resolve
@@ -21,7 +21,7 @@ from ....systems.random_streams import stream
 from ....systems.system import FaultModel
 from ...definition.probe import Probe
 from ...definition.test import Test
-from ..actions import FaultsOver, Injected, Lost, Report, Undone
+from ..actions import FailedOver, FaultsOver, Injected, Lost, Report, Undone
 from .guardian_connection import GuardianLine
 from .ledger import Step
 from .observers import CALM, SILENT, Observers, Symptom
@@ -76,6 +76,8 @@ class CommandInjector:
         self._effective: dict[str, bool] = {}
         """Whether each command has ever had an effect, by the sentence that says that it had none."""
         self._restarts: Counter[str] = Counter()
+        self._overtime = 0
+        """By how much outages have made the fault phase longer."""
         self._healing = False
         self._closed = threading.Event()
         self._lock = threading.RLock()
@@ -143,7 +145,7 @@ class CommandInjector:
             return
         if self._test.probe is not None:
             self._probe(fault, self._test.probe)
-        elif not trigger or self._test.schedule or self._now() < self._test.time - LAST:
+        elif not trigger or self._test.schedule or self._now() < self._test.time + self._overtime - LAST:
             self._inject(self._resolve(fault))
 
     def _resolve(self, fault: Fault) -> Unit:
@@ -191,7 +193,9 @@ class CommandInjector:
                 silent = any(each.server == step.node for each in symptoms())
                 self._judge(f"{shown(step.command)} had no effect: {step.node} went on answering", silent)
         else:
-            self._wait(lambda: bool(symptoms()) or self._healing, max(SEEN_WITHIN, unit.fault.lasts))
+            self._wait(
+                lambda: bool(symptoms()) or self._healing, max(SEEN_WITHIN, unit.fault.linger or unit.fault.lasts)
+            )
             command = self._cluster.masked(self._cluster.commands["cut"])
             self._judge(f"`{command}` had no effect: no server and no client showed a change", bool(symptoms()))
         return symptoms()
@@ -219,7 +223,19 @@ class CommandInjector:
         def is_over() -> bool:
             return self._healing or (self._is_over(unit.fault) and self._now() >= shortest)
 
-        self._wait(lambda: is_over() or 0 < len(back()) == len(effect.targets))
+        def replaced() -> bool:
+            return any(
+                role in PRIMARY_ROLES and name not in unit.chosen for name, role in self._observers.roles().items()
+            )
+
+        def ends() -> bool:
+            return is_over() or 0 < len(back()) == len(effect.targets)
+
+        if unit.deposes and self._wait(lambda: ends() or replaced()) and replaced():
+            self._tell(FailedOver(unit.fault.unit))
+        self._wait(ends)
+        if unit.fault.outage and self._test.open_ended:
+            self._overtime += max(0, self._now() - seen - unit.fault.linger)
         without_start = unit.fault.family == "kill" and not self._cluster.commands["start"]
         if without_start:
             self._wait(lambda: len(back()) == len(effect.targets), self._cluster.recovery_time)

@@ -46,7 +46,7 @@ KIND: Final = WorldKind(
     open=_open,
     planner=Planner(
         families=lambda system, test: families_of(test, _cluster(system)),
-        plan=lambda system, test: plan(test, _cluster(system)),
+        plan=lambda system, test: plan(test, _cluster(system), system.fault_model),
     ),
     implied=("world", "servers"),
 )

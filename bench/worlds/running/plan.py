@@ -7,12 +7,14 @@ from ....errors import UsageError
 from ....nemesis.draws import weighted
 from ....nemesis.family import Family
 from ....nemesis.fault import Fault, Trigger
+from ....nemesis.outages import bound
 from ....nemesis.partitions import SHAPES
 from ....nemesis.selection import NONE, SWARM
 from ....support.units import SECOND
 from ....systems.cluster import RunningCluster
 from ....systems.random_streams import stream
 from ....systems.running.recipes import UNDO, names_link
+from ....systems.system import FaultModel
 from ...definition.test import Test
 
 VERBS: Final[Mapping[Family, str]] = {"kill": "kill", "pause": "pause", "partition": "cut"}
@@ -48,8 +50,11 @@ def families_of(test: Test, cluster: RunningCluster) -> list[Family]:
     return [family for family in able if family in asked]
 
 
-def plan(test: Test, cluster: RunningCluster) -> tuple[Fault, ...]:
-    """More faults than fit into the run. The families take turns, and each is aimed at the leader first."""
+def plan(test: Test, cluster: RunningCluster, model: FaultModel) -> tuple[Fault, ...]:
+    """More faults than fit into the run. The families take turns, and each is aimed at the leader first.
+
+    This first fault of each family is an outage, which goes on for its drawn length after the failover.
+    """
     if test.probe is not None:
         return (Fault(unit=0, family="admin", at=test.probe.before, lasts=test.time),)
     families, random = families_of(test, cluster), stream(test.seed, "nemesis", "plan")
@@ -59,12 +64,16 @@ def plan(test: Test, cluster: RunningCluster) -> tuple[Fault, ...]:
         later = Trigger(moment="stop", follows=unit - 1, wait=int(random.uniform(0, SECOND)))
         varied = not first and len(cluster.nodes) > 2 and names_link(cluster.commands.get("cut", ""))
         shape = weighted(PARTITIONS, random) if varied else "isolate"
+        lasts = int(cluster.fault_time * random.uniform(0.75, 1.25))
+        outage = first and test.planner > 1 and len(cluster.nodes) > 1
         faults.append(
             Fault(
                 unit=unit,
                 family=family,
                 at=later if unit else min(FIRST, test.time // 4),
-                lasts=int(cluster.fault_time * random.uniform(0.75, 1.25)),
+                lasts=max(lasts, bound(model)) if outage else lasts,
+                outage=outage,
+                linger=lasts if outage else 0,
                 on="primaries" if first else weighted(AIMS, random),
                 shape=shape if family == "partition" else "",
             )

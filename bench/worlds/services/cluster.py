@@ -14,6 +14,7 @@ class Declaration:
     session: Place
     ready: Place | None
     port: int
+    leads: Place | None = None
 
 
 @dataclass

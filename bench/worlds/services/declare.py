@@ -38,6 +38,8 @@ def service(
     summary: str = "",
     note: str = "what the service promises beyond that is not known",
     liveness: int | None = None,
+    failover: int | None = None,
+    leads: Callable[[], object] | None = None,
     defaults: Mapping[str, int] = MappingProxyType({}),
 ) -> System:
     """A system of an asyncio service that knows nothing of Splitbrain.
@@ -46,6 +48,7 @@ def service(
     their hosts as well, and `directory` is the server's own, which outlives its restarts. `session` is the class by
     which clients ask (session.py). The run begins when `await ready(site)` has been true for each server. `packages`
     names installed packages that keep state in globals, so that each simulated node needs its own copy of them.
+    `leads()` is called in each server, and says whether this server believes that it leads.
     See `System` and `FaultModel` for the other arguments.
 
     Raises UsageError if nodes could not find `main` and `session` again: every one of them has its own copy of the
@@ -53,19 +56,30 @@ def service(
     """
     if ready is not None and not iscoroutinefunction(ready):
         raise UsageError("ready must be a coroutine function: write `async def ready(site) -> bool`")
+    if iscoroutinefunction(leads):
+        raise UsageError("leads is called inside each server, and must not wait: write `def leads() -> bool`")
+    role = None if leads is None else place_of(leads, "leads")
     probe = None if ready is None else place_of(ready, "ready")
-    declared = Declaration(place_of(main, "main"), place_of(session, "session"), probe, port)
+    declared = Declaration(place_of(main, "main"), place_of(session, "session"), probe, port, role)
     for package in (packages,) if isinstance(packages, str) else packages:
         if not isinstance(package, str) or not package.isidentifier() or find_spec(package) is None:
             raise UsageError(f"packages: there is no top-level package {package!r}: give the name that `import` takes")
         name_service(package)
-    for place in (declared.main, declared.session):
+    for place in filter(None, (declared.main, declared.session, role)):
         name_service(place.module)
     simulated = System(
         name=name,
         summary=summary or f"the service {declared.main}",
         deploy=partial(_deploy, declared),
-        fault_model=FaultModel({"server": tolerance}, liveness=liveness, note=note, fifo=True, reliable=True),
+        fault_model=FaultModel(
+            {"server": tolerance},
+            liveness=liveness,
+            note=note,
+            fifo=True,
+            reliable=True,
+            leaders=role is not None,
+            failover=failover,
+        ),
         workloads=workloads,  # type: ignore[arg-type]  # one will do
         servers=servers,
         defaults=defaults,

@@ -3,6 +3,7 @@
 import asyncio
 import contextvars
 from collections.abc import Callable
+from functools import partial
 from inspect import iscoroutine
 from pathlib import Path
 from typing import Any, cast
@@ -100,6 +101,19 @@ class ServerNode(Service):
     """Runs `main(name, port, peers, directory)` of a service, which does not end by itself."""
 
     _visited = False
+    _leads = False
+
+    def role(self) -> str:
+        """`leader` if the service's `leads` was true after the last handler."""
+        return "leader" if self._leads else ""
+
+    def _note_role(self, leads: Callable[[], object]) -> None:
+        try:
+            self._leads = bool(leads())
+        except Exception as error:
+            failure = ContractError(f"`leads` raised {error!r}; return False while the server is starting")
+            failure.__cause__ = error
+            self.machine.fail(failure)
 
     def visited(self, ctx: Kernel, src: str) -> None:
         cluster = self.cluster
@@ -117,6 +131,8 @@ class ServerNode(Service):
             machine.files = self.cluster.directories.boot(machine.name, machine.kernel.storage, lambda: machine.date)
         try:
             main: Callable[..., Any] = self.load(self.cluster.service.main)
+            if self.cluster.service.leads is not None:
+                self.scheduler.last = partial(self._note_role, self.load(self.cluster.service.leads))
             running = main(machine.name, self.cluster.service.port, self.servers, str(machine.files.root))
             if iscoroutine(running):
                 asyncio.run(running)

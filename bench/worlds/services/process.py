@@ -8,7 +8,10 @@ import asyncio
 import os
 import socket
 import sys
-from collections.abc import Mapping
+import threading
+import time
+from collections.abc import Callable, Mapping
+from contextlib import suppress
 from inspect import iscoroutine
 from pathlib import Path
 from typing import Any, Final
@@ -20,6 +23,8 @@ from .import_path import Place
 from .machine.addresses import ANY
 
 LOOKUPS: Final = {name: vars(socket)[name] for name in ("getaddrinfo", "gethostbyname", "gethostbyname_ex")}
+LOOK: Final = 0.05
+"""Seconds between two calls of `leads`."""
 
 
 class Server(msgspec.Struct, frozen=True):
@@ -30,6 +35,7 @@ class Server(msgspec.Struct, frozen=True):
     port: int
     addresses: dict[str, str]
     directory: str
+    leads: Place | None = None
 
 
 def lookups(addresses: Mapping[Any, str]) -> dict[str, Any]:
@@ -47,6 +53,22 @@ def lookups(addresses: Mapping[Any, str]) -> dict[str, Any]:
 def udp_marker(directory: str | Path) -> Path:
     """The file with the process id of a server that has bound its port for UDP, which no connection could show."""
     return Path(f"{directory}.udp")
+
+
+def leader_marker(directory: str | Path) -> Path:
+    """The file that says `leader` while the server leads."""
+    return Path(f"{directory}.leads")
+
+
+def tell_role(leads: Callable[[], object], marker: Path) -> None:
+    """Keep the marker up to date. `leads` may raise while the server is starting, or is changing its state."""
+    led = None
+    while True:
+        with suppress(Exception):
+            if led != (now := bool(leads())):
+                marker.write_text("leader" if now else "")
+                led = now
+        time.sleep(LOOK)
 
 
 def live_at(server: Server) -> None:
@@ -88,6 +110,10 @@ def main() -> None:
     server = msgspec.json.decode(sys.argv.pop(), type=Server)
     live_at(server)
     run = server.main.load()
+    if server.leads is not None:
+        marker = leader_marker(server.directory)
+        marker.write_text("")
+        threading.Thread(target=tell_role, args=(server.leads.load(), marker), daemon=True).start()
     running = run(server.name, server.port, tuple(server.addresses), server.directory)
     if iscoroutine(running):  # else it has called `asyncio.run` itself
         asyncio.run(running)

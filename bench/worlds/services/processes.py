@@ -17,7 +17,7 @@ from ....systems.external.declare import external
 from ....systems.node import ClientNode, Node
 from ....systems.system import Deployment, System
 from .cluster import Declaration
-from .process import Server, lookups, udp_marker
+from .process import Server, leader_marker, lookups, udp_marker
 from .session import Session, asked, ended, opened, unready
 
 T = TypeVar("T")
@@ -30,7 +30,8 @@ class ServiceProcesses(Database):
         self.service = service
 
     def commands(self, site: Site) -> Sequence[Sequence[str]]:
-        server = Server(self.service.main, site.name, self.service.port, dict(site.addresses), str(site.directory))
+        service = self.service
+        server = Server(service.main, site.name, service.port, dict(site.addresses), str(site.directory), service.leads)
         return [[sys.executable, "-m", f"{__package__}.process", msgspec.json.encode(server).decode()]]
 
     def environment(self, site: Site) -> Mapping[str, str]:
@@ -51,6 +52,13 @@ class ServiceProcesses(Database):
     def connect(self, site: Site) -> "Connection":
         _resolve_names(site)
         return Connection(self.service.session.load(), site)
+
+
+class LedProcesses(ServiceProcesses):
+    """The processes of a service that tells who leads."""
+
+    def role(self, site: Site) -> str:
+        return leader_marker(site.directory).read_text()
 
 
 class Connection:
@@ -91,11 +99,12 @@ def as_processes(system: System, service: Declaration) -> System:
     made = external(
         system.name,
         system.summary,
-        ServiceProcesses(service),
+        ServiceProcesses(service) if service.leads is None else LedProcesses(service),
         note=model.note,
         workloads=system.workloads,
         tolerance=model.groups["server"],
         liveness=model.liveness,
+        failover=model.failover,
         servers=system.servers,
         defaults=system.defaults,
     )

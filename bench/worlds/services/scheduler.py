@@ -40,13 +40,15 @@ class Scheduler:
     """The process of one boot of a node. `program` is the function of its main thread."""
 
     __slots__ = (
-        "__dict__", "_busy", "_empty_reads", "_machine", "_power_cuts", "_timer", "_turns", "main", "running",
-        "started",
+        "__dict__", "_busy", "_empty_reads", "_machine", "_power_cuts", "_timer", "_turns", "last", "main",
+        "running", "started",
     )  # fmt: skip
 
     def __init__(self, machine: Machine, program: Callable[[], None]) -> None:
         self._machine = machine
         self.main = MainThread(lambda: self._run(program))
+        self.last: Callable[[], None] | None = None
+        """Is called as code of the node at the end of each handler."""
         self.started: list[StartedThread] = []
         """The other threads that have not ended."""
         self.running: Thread = self.main
@@ -82,6 +84,8 @@ class Scheduler:
                 main.resume()
             due = self._run_threads() if self.started else main.due
             if not machine.dead:
+                if self.last is not None:
+                    self.last()
                 if machine.files is not None and machine.files.open:
                     machine.files.written()
                 machine.network.flush()

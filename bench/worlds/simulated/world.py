@@ -1,6 +1,7 @@
 """The simulated world, as the runner drives it (bench/worlds/actions.py)."""
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from functools import partial
 from math import inf
@@ -106,7 +107,14 @@ class Simulation(BaseWorld[LeverInjector]):
             host.links = {
                 name: Link(host.name, name, ordered=model.fifo, reliable=model.reliable) for name in self._hosts
             }
-        levers = Levers(time=simulator, servers=simulator, links=simulator, clocks=simulator, admin=callers.get(ADMIN))
+        levers = Levers(
+            time=simulator,
+            servers=simulator,
+            links=simulator,
+            clocks=simulator,
+            admin=callers.get(ADMIN),
+            sent=partial(_classes_sent, self._hosts),
+        )
         self._injector = LeverInjector(
             levers,
             simulator.reports,
@@ -287,3 +295,12 @@ class Simulation(BaseWorld[LeverInjector]):
                 raise
             if platform is not None:
                 platform.__enter__()  # until `__exit__`: in a gap, the garbage collector would close sockets of nodes
+
+
+def _classes_sent(hosts: Mapping[str, Host]) -> Counter[str]:
+    """The number of messages so far, by the name of their class."""
+    sent = Counter[str]()
+    for host in hosts.values():
+        for link in host.links.values():
+            sent.update({message.__name__: count for message, (_, count) in link.keys.items()})
+    return sent

@@ -1,0 +1,238 @@
+"""The course of an outage, a fault for which the run waits (nemesis/outages.py).
+
+    calm ──▶ away ──▶ recovery
+
+It is calm until clients were served. Then the server is away until a failover was seen and somewhat longer, or until
+the bound. If the test has few operations, they are spread over the stages.
+"""
+
+from dataclasses import dataclass
+from typing import Final, Literal
+
+from ...nemesis.fault import Fault, Unit
+from ...support.units import MILLISECOND, SECOND
+from ...systems.database import READS
+from ..definition.generators import DONE, Context, Generator, Request, Step, Update, Wait
+from ..definition.test import Test
+from ..worlds.actions import Action, Inject, Undo
+
+SERVED: Final = 8
+"""This many operations must succeed before an outage begins."""
+STALL: Final = 250 * MILLISECOND
+"""A client that has waited this long for a success is not served."""
+GROWTH: Final = 4
+"""The gap between operations is at most this part of the time so far, so that a quick failover is seen quickly."""
+
+
+@dataclass(frozen=True)
+class Stage:
+    """By the time `end` clients may have used up all operations but `keep`. Gaps grow from the time `since`."""
+
+    name: Literal["calm", "away", "recovery"]
+    since: int | None
+    end: int
+    keep: int
+
+    def next_operation(self, last: int, left: int) -> int:
+        """The earliest time of the operation after the one at the time `last`, if `left` operations are left."""
+        gap = (self.end - last) // (max(0, left - self.keep) + 1)
+        return last + (gap if self.since is None else min(gap, (last - self.since) // GROWTH))
+
+
+def recovery(away: int) -> int:
+    """The time that a simulated system gets after an outage of this length: it notices the end as slowly."""
+    return away // 3
+
+
+class Outages:
+    """Carries out the outages of a run, one at a time. It is also the generator of the fault phase.
+
+    It passes on the requests of `generator` until the test's time is over, which comes later if the test is
+    `open_ended`. `warnings` tell of failovers that did not come.
+    """
+
+    def __init__(self, test: Test, generator: Generator, *, real_time: bool) -> None:
+        self.current: Outage | None = None
+        self.warnings: list[str] = []
+        self._test = test
+        self._generator = generator
+        self._real_time = real_time
+        self._left = test.operations
+        self._last = 0
+        """The time of the last request."""
+        self._end = test.time
+        self._wake: int | None = None
+        """The time of the next action; None while the world is carrying one out."""
+        self._cut = self._in_vain = False
+
+    def begin(self, now: int) -> None:
+        """The fault phase begins."""
+        self._last, self._end = now, now + self._test.time
+
+    @property
+    def away(self) -> bool:
+        """Whether an outage has taken a server away."""
+        return self.current is not None and self.current.stage.name == "away"
+
+    def wake(self, now: int) -> int | None:
+        """When to call `actions` again at the latest, if no operation completes before."""
+        return self._wake if self.current is not None and self._wake is not None and self._wake > now else None
+
+    def deadline(self, now: int) -> int:
+        """When the fault phase ends at the latest. The time of an open-ended test is never over during an outage."""
+        if self.current is not None and self.away and self._test.open_ended:
+            return max(self.current.stage.end, now) + self._test.time
+        return self._end
+
+    def is_due(self, fault: Fault, now: int) -> None:
+        """The time of an outage has come. Real servers get time to recover from the outage before it."""
+        calm = Stage("calm", now, self._end, self._left - self._left // 4)
+        self.current = Outage(fault, self._test.clients, calm)
+        self._wake = now + min(fault.linger if self._real_time else 0, (self._end - now) // 8)
+
+    def actions(self, now: int) -> list[Action]:
+        """The actions that are due."""
+        outage = self.current
+        if outage is None or self._wake is None or now < self._wake:
+            return []
+        if outage.stage.name == "recovery":
+            self.current = None
+        elif outage.stage.name == "away":
+            self._wake = None
+            self._warn(outage)
+            return [Undo(outage.fault.unit)]
+        elif outage.may_begin(self._left) or 2 * now > (outage.stage.since or 0) + self._end:
+            self._wake = None
+            return [Inject(outage.fault)]
+        return []
+
+    def began(self, unit: Unit, now: int) -> bool:
+        """A fault has begun. Returns whether it is an outage, whose end is decided here."""
+        fault = unit.fault
+        if fault.outage and self.current is None:
+            self.is_due(fault, now)  # It had a trigger.
+        if self.current is None or self.current.fault.unit != fault.unit:
+            return False
+        lasts = fault.lasts if unit.nodes or unit.grudge else 0
+        if self._in_vain:
+            lasts = min(lasts, fault.linger)
+        most = lasts if self._test.open_ended else max(fault.linger, (self._end - now) // 2)
+        self._cut = most < lasts
+        self.current.begin(unit, now, min(lasts, most), self._left)
+        self._wake = self.current.stage.end
+        return True
+
+    def failed_over(self, unit: int, now: int) -> None:
+        """Another server leads in place of the one that this unit has hit."""
+        if self.current is not None and self.current.fault.unit == unit:
+            self.current.failed_over(now, self._left)
+            self._follow(self.current)
+
+    def ended(self, unit: int, now: int) -> int:
+        """A fault has ended. Returns how long it lasted if it was the outage, else 0."""
+        outage = self.current
+        if outage is None or outage.fault.unit != unit or outage.start is None:
+            return 0
+        away = now - outage.start
+        self._wake = now + (0 if self._real_time else recovery(away))
+        outage.stage = Stage("recovery", None, self._wake, 0)
+        if self._test.open_ended:
+            self._end += max(0, self._wake - outage.start - outage.fault.linger)
+        return away
+
+    def next(self, context: Context) -> Step:
+        stage, end = self.current and self.current.stage, self.deadline(context.now)
+        if context.now >= end:
+            return DONE
+        if stage and not self._test.requests and (due := stage.next_operation(self._last, self._left)) > context.now:
+            return Wait(min(due, end))
+        step = self._generator.next(context)
+        if isinstance(step, Request):
+            self._last, self._left = context.now, self._left - 1
+        elif isinstance(step, Wait) and (step.until is None or step.until > end):
+            return Wait(end)
+        return step
+
+    def update(self, update: Update) -> None:
+        self._generator.update(update)
+        if self.current is not None:
+            self.current.update(update, self._left)
+            self._follow(self.current)
+
+    def _follow(self, outage: "Outage") -> None:
+        """A failover moves the end of the outage."""
+        if outage.stage.name == "away" and self._wake is not None:
+            self._wake = outage.stage.end
+
+    def _warn(self, outage: "Outage") -> None:
+        """The outage ends. If it has waited in vain, later ones do not wait."""
+        waited, unit = outage.stage.end - (outage.start or 0), outage.fault.unit
+        if outage.seen or self._in_vain or not waited or not outage.fault.linger:
+            return
+        self._in_vain = True
+        if self._cut and (self._real_time or outage.by_roles):
+            self.warnings.append(
+                f"--time was too short: fault {unit} had to end after {waited / SECOND:.3g} s, before a failover was "
+                "seen; leave out --time, and the run waits for the failover"
+            )
+        elif outage.by_roles:
+            self.warnings.append(
+                f"no other server led within {waited / SECOND:.3g} s after fault {unit} took the leader away; if the "
+                "system needs longer, state its failover time (docs/faults.md)"
+            )
+
+
+class Outage:
+    """One outage from the time when it is due. `stage` says how far it is. Times are nanoseconds.
+
+    `start` is when its fault began, `seen` whether there was a failover since, `by_roles` whether roles show it.
+    """
+
+    def __init__(self, fault: Fault, clients: int, calm: Stage) -> None:
+        self.fault = fault
+        self.stage = calm
+        self.start: int | None = None
+        self.seen = False
+        self.by_roles = False
+        self._clients = clients
+        self._successes = 0
+        self._unserved: dict[int, tuple[int, str]] = {}
+        """For each thread, the time and the f of its first operation that no success has followed."""
+
+    def may_begin(self, left: int) -> bool:
+        """Whether clients were served, or have tried for long enough."""
+        return self._successes >= SERVED or left <= self.stage.keep
+
+    def begin(self, unit: Unit, now: int, lasts: int, left: int) -> None:
+        """The fault has begun, and lasts this long at most."""
+        self.start, self.by_roles = now, unit.deposes
+        self.stage = Stage("away", now, now + lasts, left // 4)
+
+    def failed_over(self, now: int, left: int) -> None:
+        """Another server has taken over. The fault goes on for half as long again, and for its `linger` at least."""
+        if self.stage.name == "away" and self.start is not None and self.fault.linger and not self.seen:
+            self.seen = True
+            end = now + max(self.fault.linger, (now - self.start) // 2)
+            self.stage = Stage("away", None, min(end, self.stage.end), left // 3)
+
+    def update(self, update: Update, left: int) -> None:
+        """Watch the clients: without roles, a failover is when most of them were not served, and one is again."""
+        op, completion = update.op, update.completion
+        if completion is None:
+            if self.stage.name == "away":
+                self._unserved.setdefault(update.thread, (op.time, op.f))
+        elif completion.outcome == "ok":
+            self._succeeded(update.thread, op.f, completion.time or op.time, left)
+
+    def _succeeded(self, thread: int, f: str, now: int, left: int) -> None:
+        self._successes += 1
+        if self.stage.name == "calm":
+            self.stage = Stage("calm", now, self.stage.end, self.stage.keep)
+        since, first = self._unserved.get(thread, (now, f))
+        if f in READS and first not in READS:
+            return  # A server may answer reads without a leader.
+        if not self.by_roles and now - since >= STALL:
+            stalled = sum(now - time >= STALL for time, _ in self._unserved.values())
+            if 2 * stalled > self._clients:
+                self.failed_over(now, left)
+        self._unserved.pop(thread, None)
