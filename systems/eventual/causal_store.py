@@ -33,7 +33,7 @@ class CausalStore(LastWriter):
     def start(self, ctx: Context) -> None:
         super().start(ctx)
         for entry in cast("tuple[Entry, ...]", ctx.storage.get("news", ())):
-            self.recover(entry)
+            self.recover(ctx, entry)
 
     def on_Ask(self, ctx: Context, src: str, msg: Ask) -> None:
         if not self.shows(msg.context):

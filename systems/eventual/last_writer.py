@@ -34,20 +34,22 @@ class LastWriter(Node):
 
     def start(self, ctx: Context) -> None:
         for place in ctx.storage.keys("entry/"):
-            self.recover(cast("Entry", ctx.storage.get(place)))
+            self.recover(ctx, cast("Entry", ctx.storage.get(place)))
         for place in ctx.storage.keys("written/"):
             number, entries = cast("tuple[int, tuple[Entry, ...]]", ctx.storage.get(place))
             self.written[place.removeprefix("written/")] = number, entries
             for entry in entries:
-                self.recover(entry)
+                self.recover(ctx, entry)
         ctx.set_timer("hand_over", HINT_INTERVAL)
         ctx.set_timer("compare", COMPARE_INTERVAL)
 
-    def recover(self, entry: Entry) -> None:
-        """Take over an entry from disk."""
+    def recover(self, ctx: Context, entry: Entry) -> None:
+        """Take over an entry from disk. Finish its write if a kill came between, before its only copy is replaced."""
         self.count = max(self.count, entry.stamp.count)
         if self.wins(entry.stamp, self.stamp(entry.key)):
             self.data[entry.key] = entry
+            if ctx.storage.get(f"entry/{entry.key}") != entry:
+                ctx.storage.put(f"entry/{entry.key}", entry)
 
     def role(self) -> str:
         return "server"

@@ -56,6 +56,7 @@ class TransactionManager(Node):
             self.deciding[transaction] = participants
             if client not in self.outcomes or self.outcomes[client].number < outcome.number:
                 self.outcomes[client] = outcome
+                ctx.storage.put(f"client/{client}", outcome)  # A kill came before this write, and the decision will go.
         self.on_timer_repeat(ctx)
 
     def role(self) -> str:
