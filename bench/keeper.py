@@ -126,6 +126,8 @@ class Keeper:
         try:
             PRESSES.hear()
             self._complete_journal(played.history)
+            if world.spans:  # the journal has the times of the bench, and the verdict is about those of the clients
+                self._write(lambda place: place.write(HISTORY, jsonl.write(played.history).decode()))
             from ..reports.page import render  # Most runs of a series are not kept, and do without Jinja.
 
             compressed = world.trace.compressed

@@ -36,6 +36,7 @@ from .driving.preparation import Prepared, prepare
 from .driving.replay_command import again
 from .driving.result import record_of, unpromised, warnings_of
 from .driving.runner import Runner, Summary
+from .driving.spans import narrowed
 from .exits import of_grade
 from .inquiry.servers import servers_of
 from .judging.guarded_checker import Guarded
@@ -229,11 +230,12 @@ def _drive(
         except SystemExit:
             raise ContractError(f"the code of {test.system} called sys.exit") from None
     with PRESSES.held():
-        history = History.from_events(events.events)
+        seen = world.record()
+        history = History.from_events(narrowed(events.events, seen.spans))
         summary = replace_data(runner.summary, findings=(*runner.summary.findings, *ending.findings))
         scripted = tuple(unit.fault for unit in summary.units)
         faults = scripted if workload.script else _come_to(prepared, summary, bool(ending.interrupted))
-        played = Played(history, summary, faults, world.record(), ending.interrupted)
+        played = Played(history, summary, faults, seen, ending.interrupted)
         warnings = (
             *unpromised(system, prepared.deployment),
             *warnings_of(test, system, played, watch, watched),

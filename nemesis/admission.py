@@ -69,7 +69,7 @@ def _too_many(family: Family, name: str, cluster: Cluster, model: FaultModel) ->
     starting = cluster.starting - {name}  # which takes programs of others longer than it takes until the next fault
     down, stopped = members - cluster.up | members & starting, members & cluster.paused
     whom = f"the {len(members)} servers" if members == {*cluster.groups} else f"the {len(members)} in group {group}"
-    if family in ("power", "upgrade"):
+    if family in ("power", "upgrade", "members"):
         most = limit(family, tolerance)
         return f"only {most} of {whom} may be away at once" if len(down | stopped | {name}) > most else ""
     if not (pause if family == "pause" else kill):

@@ -37,6 +37,7 @@ Family = Literal[
     "upgrade",
     "old-messages",
     "patient-clients",
+    "members",
 ]
 
 
@@ -205,6 +206,11 @@ FAMILIES: Final[Mapping[Family, About]] = {
         "clients never give up, and each of their operations must be answered after the heal",
         ("operation awaited beyond its timeout", "operations awaited beyond their timeouts"),
     ),
+    "members": About(
+        "a server is removed from the cluster, and later added again without its data (databases only)",
+        ("member removed and added", "members removed and added"),
+        kills=True,
+    ),
 }
 """Every family. Seeds depend on their order: add new ones at the end of their kind."""
 
@@ -227,7 +233,15 @@ LOSSY: Final[tuple[Family, ...]] = ("messages.loss", "messages.duplicate")
 PACKETS: Final[Sequence[Family]] = tuple(family for family in FAMILIES if family.startswith("packets."))
 """The families that need a network of packets. They are never part of the swarm."""
 
-BY_NAME: Final[Sequence[Family]] = (*PROCESSES, *PACKETS, "links.hold", "clients.timeout", "power", "upgrade")
+BY_NAME: Final[Sequence[Family]] = (
+    *PROCESSES,
+    *PACKETS,
+    "links.hold",
+    "clients.timeout",
+    "power",
+    "upgrade",
+    "members",
+)
 """The families that the swarm never draws by themselves."""
 
 KILLS: Final[Sequence[Family]] = tuple(family for family, about in FAMILIES.items() if about.kills)

@@ -94,6 +94,7 @@ def limit(family: Family, tolerance: Tolerance) -> int:
         "disk.torn": kill * tolerance.torn,
         "power": _number(tolerance.power),
         "upgrade": 1,
+        "members": min(_number(tolerance.members), kill),
     }.get(family, 0)
 
 

@@ -17,6 +17,7 @@ _DONE: Final = {
     "disk.loss": "killed with the loss of all data on disk",
     "disk.reorder": "killed, and any of the unsynced writes may survive",
     "disk.torn": "killed, and an unsynced write may be torn",
+    "members": "removed from the cluster",
     "power": "cut off from power",
 }
 """For each family of faults, the words for a server that it hits."""

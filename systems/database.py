@@ -320,6 +320,12 @@ class Database:
         return error
 
 
+def changes_members(database: Database) -> bool:
+    """Whether the database has the two methods for the fault `members`."""
+    kind = type(database)
+    return kind.add_member is not Database.add_member and kind.remove_member is not Database.remove_member
+
+
 def ports_of(database: Database) -> dict[str, int]:
     """The port of each group, where it has one."""
     usual = next(iter(database.ports), 0)

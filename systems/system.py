@@ -64,6 +64,7 @@ class Tolerance:
     and be wrong for a while, in nanoseconds.
 
     `power`: how many servers of a database may be without power at once. This may be more than `kill`.
+    `members`: how many may be removed from its cluster at once; they count as killed.
 
     `away`: how many may stay away while the others go on serving, once the system had `FaultModel.repair` after the
     heal. A system that declares `crash` makes this promise already.
@@ -80,6 +81,7 @@ class Tolerance:
     jump: int = 0
     power: Share = 0
     away: Share = 0
+    members: Share = 0
 
     def among(self, servers: int) -> "Tolerance":
         """This tolerance for a group of so many servers, with numbers in place of functions such as `minority`."""
@@ -94,6 +96,7 @@ class Tolerance:
             crash=number(self.crash),
             lose=number(self.lose),
             power=number(self.power),
+            members=number(self.members),
             away=number(self.away),
         )
 

@@ -32,7 +32,7 @@ COLOURS = ("FORCE_COLOR", "TTY_COMPATIBLE")
 
 ANSI = {"bold": "1", "dim": "2", "red": "31", "green": "32", "yellow": "33", "cyan": "36"}
 
-RUNNING = ("faults", "probes", "away", "final")
+RUNNING = ("warm-up", "faults", "probes", "away", "final")
 """The phases in which clients ask."""
 
 

@@ -39,6 +39,7 @@ def measure(prepared: Prepared, played: Played) -> Measured:
     effective = [each for each in played.effects if each.count and each.started is not None and each.unit in disturbed]
     active = _Active(effective, end)
     succeeded = [each for each in operations if each.outcome == "ok"]
+    operations = tuple(each for each in operations if each.invoked >= summary.warmed_at)
     writes = acknowledged_writes(operations, prepared.workload.checkers)
     servers = played.world.servers
     roles = played.world.roles if servers is None else servers.roles

@@ -68,6 +68,7 @@ from .fault_phase import NEVER, fault_phase
 from .liveness import Probes
 from .patience import Patience
 from .phase import Phase
+from .warm_up import first_writes
 
 T = TypeVar("T")
 R = TypeVar("R")
@@ -97,6 +98,7 @@ class Summary:
     waited: int = 0
     """For how long faults waited until clients were served again (nanoseconds)."""
     started_at: int = 0
+    warmed_at: int = 0  # the end of the warm-up, if there was one
     left: frozenset[int] = frozenset()
     """The units that it did not come to, or whose moment never came."""
     awaited: Mapping[int, int] = field(default_factory=dict)
@@ -114,7 +116,7 @@ class Runner:
         "_absences", "_answered", "_begun", "_bound", "_clients", "_count", "_crashes", "_drawn", "_faults",
         "_findings", "_free", "_healed_at", "_healing", "_journal", "_lost", "_next_deadline", "_now", "_open",
         "_outbox", "_patience", "_phases", "_probed", "_probes", "_process", "_promised", "_threads",
-        "_timeouts", "_wait", "_workload", "script",
+        "_timeouts", "_wait", "_warmed_at", "_workload", "script",
     )  # fmt: skip
 
     def __init__(self, test: Test, system: System, workload: Workload, plan: Sequence[Fault], journal: Journal) -> None:
@@ -136,6 +138,9 @@ class Runner:
         self._probes = Probes(probes, self._bound)
         self._faults, requests = fault_phase(test, system, workload, calls, plan)
         self._phases = self._plan_phases(test, calls, requests)
+        self._warmed_at = 0
+        if first := first_writes(test, system, workload, calls, self._bound):
+            self._phases.insert(0, Phase("warm-up", first, first.deadline))
         self._process = list(range(test.clients))
         self._free = list(range(test.clients))
         self._open: dict[int, Open] = {}
@@ -168,7 +173,7 @@ class Runner:
 
     @property
     def phase(self) -> str:
-        """`faults`, `probes`, `away`, `final`, or `done`."""
+        """`warm-up`, `faults`, `probes`, `away`, `final`, or `done`."""
         return self._phases[0].name if self._phases else "done"
 
     @property
@@ -181,7 +186,7 @@ class Runner:
         """When to call `next` again at the latest, if nothing is reported before (nanoseconds)."""
         if not self._phases:
             return self._now
-        wake = min(self._next_deadline, self._faults.wake)
+        wake = min(self._next_deadline, NEVER if self.phase == "warm-up" else self._faults.wake)
         if self._wait is not None and self._wait < wake:
             wake = self._wait
         return None if wake == NEVER else wake
@@ -200,6 +205,7 @@ class Runner:
             crashes=tuple(self._crashes),
             waited=self._faults.waited,
             started_at=self._begun,
+            warmed_at=self._warmed_at,
             left=self._faults.left,
             awaited=self._patience.counts,
             warnings=self._faults.warnings,
@@ -210,7 +216,7 @@ class Runner:
         self._pass(now)
         if self._next_deadline <= now:
             self._expire(now)
-        if not self._healing and self._healed_at is None:
+        if not self._healing and self._healed_at is None and self.phase != "warm-up":
             self._outbox += self._faults.next(now)
         if not self._healing:
             self._invoke(now)
@@ -378,6 +384,9 @@ class Runner:
             del self._phases[0]
         if self._phases and self._phases[0].away is not None:
             self._outbox.append(Inject(self._phases[0].away))
+        if ended.name == "warm-up":
+            self._warmed_at = self._now
+            self._faults.begin(self._now)
         if ended.name == "faults":
             self._healing = True
             self._faults.end()

@@ -75,6 +75,8 @@ def require_families(able: Abilities, test: Test, families: Collection[str]) -> 
         raise UsageError(
             f"faults: {able.name} cannot hold data: use --world local with --network namespaces or proxies"
         )
+    if "members" in families and not (able.database and able.local):
+        raise UsageError("faults: members is for databases that the bench starts on this machine: leave it out")
     if "upgrade" in families and not test.upgrade:
         raise UsageError("faults: upgrade needs two versions: give --upgrade OLD:NEW")
     disks = [family for family in (*DISKS, "power") if family in families]

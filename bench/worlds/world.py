@@ -47,6 +47,8 @@ class WorldRecord(Struct, frozen=True, kw_only=True):
     """The server of each operation, and the servers' roles and logs."""
     roles: tuple[RoleSpan, ...] = ()
     """The servers' roles, from a world that has no record of `servers`."""
+    spans: Mapping[int, tuple[int, int]] = {}
+    """When operations began and ended, by their numbers, where clients take their own times."""
     trace: Trace = Trace()
 
 

@@ -8,9 +8,9 @@ from types import MappingProxyType
 
 from ...errors import UsageError
 from ...support.units import SECOND
-from ..database import SERVER, Database, Group, Site
+from ..database import SERVER, Database, Group, Site, changes_members
 from ..node import ClientNode, Node
-from ..system import Deployment, FaultModel, System, Tolerance, everyone, one_or_minority
+from ..system import Deployment, FaultModel, System, Tolerance, everyone, one_of_many, one_or_minority
 
 DEFAULTS: Mapping[str, int] = MappingProxyType(
     {"time": 30 * SECOND, "operations": 1_000_000, "rate": 300, "timeout": 2 * SECOND, "clients": 6, "keys": 5}
@@ -45,6 +45,8 @@ def external(
     See `System` and `FaultModel` for the arguments. Raises UsageError for groups or exceptions that make no sense.
     """
     _require_sense(database)
+    if changes_members(database) and not tolerance.members:
+        tolerance = replace(tolerance, members=one_of_many)
     groups = {name: group.tolerance or tolerance for name, group in database.groups.items()} or {SERVER: tolerance}
     return System(
         name=name,

@@ -90,15 +90,18 @@ class Locked(Plain):
         self.lock = threading.Lock()
 
 
-class Remembering(Plain):
-    def set_up(self, site):
-        self.token = "made by set_up"
+class Tiring(Plain):
+    """Takes the first write of each client, and refuses the others among the next 20 operations."""
 
     def connect(self, site):
-        return self if hasattr(self, "token") else Client(site)
+        self.client, self.writes = Client(site), 0
+        return self
 
     def invoke(self, op):
-        raise Unknown(self.token)
+        self.writes += op.f == "write"
+        if op.f == "write" and self.writes > 1 and op.operation < 22:
+            raise NotYetError
+        return self.client.invoke(op)
 
 
 class Broken(Plain):

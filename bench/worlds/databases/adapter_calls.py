@@ -34,3 +34,11 @@ def set_up(database: Database, site: Site) -> str:
 
 def differences(database: Database, sites: Sequence[Site]) -> str:
     return database.differences(sites)
+
+
+def remove_member(database: Database, site: Site, member: Site) -> None:
+    database.remove_member(site, member)
+
+
+def add_member(database: Database, site: Site, member: Site) -> None:
+    database.add_member(site, member)

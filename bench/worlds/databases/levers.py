@@ -1,9 +1,10 @@
 """The levers of a database's world (nemesis/levers.py): its servers, their clocks and files, and the network."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 
 from ....nemesis.family import DISKS, Family
 from ....nemesis.fault import Effect, Fault
+from ..machine.clients.launcher import Caller
 from ..machine.networks.network import Network
 from ..machine.networks.round_trips import RoundTrips
 from ..machine.recorder import Recorder
@@ -11,14 +12,18 @@ from ..machine.shims.power import Outage, written_through
 from ..machine.supervisor import Supervisor
 from ..machine.workspace import Workspace
 from ..nodes.clock import Clock
+from .members import Members
 from .server import Server
 
 
 class DatabaseSupervisor(Supervisor[Server]):
     """Also records when a server has no role, and uses the shims for the levers `Clocks` and `Power` and for disks."""
 
-    def __init__(self, servers: Mapping[str, Server], workspace: Workspace, recorder: Recorder) -> None:
+    def __init__(
+        self, servers: Mapping[str, Server], workspace: Workspace, recorder: Recorder, caller: Callable[[str], Caller]
+    ) -> None:
         super().__init__(servers)
+        self.members = Members(servers, caller, self.start)
         self._workspace = workspace
         self._recorder = recorder
         self._failing: dict[tuple[str, int], tuple[Effect, int]] = {}
@@ -31,8 +36,15 @@ class DatabaseSupervisor(Supervisor[Server]):
             self._workspace.own(pid)
 
     def kill(self, name: str, family: Family) -> None:
-        super().kill(name, family)
+        if family == "members":
+            self.members.remove(name)
+        else:
+            super().kill(name, family)
         self._recorder.role(name, "")
+
+    def close(self) -> None:
+        self.members.close()
+        super().close()
 
     def pause(self, name: str) -> None:
         super().pause(name)

@@ -37,6 +37,8 @@ class Server:
     if it does not start any more. `tries` is how often it was started since it was ready last.
     `error` is what went wrong while it was looked at, `waits` why it is not ready.
 
+    It is `outside` from the beginning of its removal from the cluster until it is added, and then `joining`.
+
     `clock` and `disk` are what its clocks are made wrong with, and its files, where they may be.
     """
 
@@ -51,6 +53,7 @@ class Server:
         self.ready = False
         self.tries = 0
         self.lost = False
+        self.outside = self.joining = False
         self.error: Exception | None = None
         self.waits = ""
         self.role = ""
@@ -97,6 +100,9 @@ class Server:
         self.ready = False
         self.tries += 1
         self._starts += 1
+        if self.outside:  # its processes start when it has been added
+            self.up = True
+            return
         if self.pids:  # the version before an upgrade has had its time to shut down
             self.kill()
         prefix = (*(self.interceptor.prefix if self.interceptor else ()), *self._prefix)
@@ -122,9 +128,18 @@ class Server:
             self._upgrade()
             return
         self.up = self.blocked = self.ready = False
+        self.end_processes()
+        self.role = ""
+
+    def withdraw(self) -> None:
+        """Count as down, although its processes still run."""
+        self.up = self.ready = False
+        self.outside = True
+        self.role = ""
+
+    def end_processes(self) -> None:
         self._processes.kill()
         self.pids = []
-        self.role = ""
 
     def pause(self) -> None:
         """Stop its processes."""
@@ -139,7 +154,12 @@ class Server:
     @property
     def ended(self) -> int | None:
         """The exit code of a process that has ended by itself, None while all run that must."""
-        return self._processes.ended if self.up else None
+        return self.exit_code if self.up and not (self.outside or self.joining) else None
+
+    @property
+    def exit_code(self) -> int | None:
+        """The same, also where that is no crash."""
+        return self._processes.ended
 
     def watch(self, call: Caller, tell: Callable[["Server | BaseException"], None]) -> None:
         """From now on look at it again and again through `call`, and tell of changes and errors."""
@@ -160,7 +180,7 @@ class Server:
 
     def _watch(self, call: Caller, tell: Callable[["Server | BaseException"], None]) -> None:
         while not self._closed.wait(LOOK):
-            if not self.up or self.blocked:
+            if not self.up or self.blocked or self.outside:
                 continue
             starts = self._starts
             try:

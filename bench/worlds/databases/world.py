@@ -20,7 +20,7 @@ from ....nemesis.levers import Levers
 from ....reports.record import Finding
 from ....support.interrupts import PRESSES
 from ....support.units import SECOND
-from ....systems.database import Group, Refused, Site, Unknown, ports_of, programs_of
+from ....systems.database import Group, Refused, Site, Unknown, changes_members, ports_of, programs_of
 from ....systems.random_streams import derive
 from ....systems.system import Deployment, System
 from ...definition.test import Test
@@ -84,6 +84,10 @@ class ExternalWorld(BaseWorld[LeverInjector]):
         assert database is not None
         if start_of(os.getpid()) is None:
             raise UsageError("databases are run on Linux only, with /proc")
+        if _wanted(test, ["members"]) and not changes_members(database):
+            raise UsageError(
+                f"faults: members needs the methods add_member and remove_member, which {system.name} lacks"
+            )
         clean()
         self._database = database
         self._facts = settings_and_limits(system, test)
@@ -122,7 +126,7 @@ class ExternalWorld(BaseWorld[LeverInjector]):
         """The server that each client is given."""
         self._clients: Sequence[Client] = ()
         self._reports, self._recorder, self._trips = Reports(), Recorder(self._clock), RoundTrips(self._names)
-        self._supervisor = supervisor = DatabaseSupervisor(self._servers, self._workspace, self._recorder)
+        self._supervisor = supervisor = DatabaseSupervisor(self._servers, self._workspace, self._recorder, self._caller)
         timers, links = Timers(self._clock), PacketLinks(self._network, self._trips, self._clock)
         levers = Levers(timers, supervisor, links, clocks=supervisor, resources=supervisor, power=supervisor)
         self._injector = LeverInjector(
@@ -199,12 +203,13 @@ class ExternalWorld(BaseWorld[LeverInjector]):
         problem = self._workspace.problem
         old = " ".join(name for name, server in self._servers.items() if server.newer)
         unfinished = old and f"the run ended before the upgrade of {old}: give it more --time, or fewer faults"
-        notes = (*self._notes, *filter(None, (problem, unfinished)))
+        notes = (*self._notes, *self._supervisor.members.notes, *filter(None, (problem, unfinished)))
         logs = {name: server.log for name, server in self._servers.items()}
         return WorldRecord(
             effects=self.effects,
             facts=self._facts,
             warnings=(*self._trips.warnings, *notes),
+            spans=self._recorder.spans,
             servers=self._recorder.record(logs, self._ended or self.now),
         )
 
@@ -373,6 +378,7 @@ class ExternalWorld(BaseWorld[LeverInjector]):
 
     def _look(self) -> None:
         """Report servers that have ended by themselves, or whose hosts cannot be reached."""
+        self._supervisor.members.advance()
         for name, server in self._servers.items():
             if server.unreachable and not server.lost:
                 self._lose(server, server.unreachable)
@@ -389,6 +395,7 @@ class ExternalWorld(BaseWorld[LeverInjector]):
         limit = self._database.starts_within
         end = time.monotonic() + limit
         while waiting := [server for server in self._servers.values() if server.up and not server.ready]:
+            self._supervisor.members.advance()
             for server in waiting:
                 if server.error is not None:
                     raise server.error

@@ -166,6 +166,7 @@ class RunningWorld(BaseWorld[CommandInjector]):
             facts=self._facts(),
             warnings=self._warnings(),
             objection=self._injector.objection,
+            spans=self._recorder.spans,
             servers=self._recorder.record({site.name: self._log(site.name) for site in self._sites}, self._ended),
         )
 

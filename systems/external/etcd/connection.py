@@ -52,6 +52,11 @@ class Gateway:
         """What the member knows of itself."""
         return self.ask("maintenance/status", {})
 
+    def members(self) -> dict[str, str]:
+        """The identities of the members, by their URLs for peers."""
+        self.ask("kv/range", {"key": encoded("members")})  # the list is up to date only after a linearizable read
+        return {url: each["ID"] for each in self.ask("cluster/member/list", {})["members"] for url in each["peerURLs"]}
+
     def hash(self, revision: int) -> int:
         """A hash of the run's keys at that revision. Not every version of etcd computes one."""
         everything = {**_under(self._prefix), "revision": revision, "serializable": True}

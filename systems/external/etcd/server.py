@@ -33,7 +33,8 @@ class Etcd(Database):
                 *("--listen-peer-urls", peers[site.name], "--initial-advertise-peer-urls", peers[site.name]),
                 *("--listen-client-urls", clients, "--advertise-client-urls", clients),
                 *("--initial-cluster", ",".join(f"{name}={url}" for name, url in peers.items())),
-                *("--initial-cluster-state", "new", "--heartbeat-interval", "100", "--election-timeout", "1000"),
+                *("--initial-cluster-state", "existing" if site.joins else "new"),
+                *("--heartbeat-interval", "100", "--election-timeout", "1000"),
             ]
         ]
 
@@ -51,6 +52,16 @@ class Etcd(Database):
 
     def connect(self, site: Site) -> Connection:
         return Gateway(site)
+
+    def remove_member(self, site: Site, member: Site) -> None:
+        with closing(Gateway(site)) as gateway:
+            if identity := gateway.members().get(f"http://{member.address}:{PEERS}"):
+                gateway.ask("cluster/member/remove", {"ID": identity})
+
+    def add_member(self, site: Site, member: Site) -> None:
+        with closing(Gateway(site)) as gateway:
+            if (url := f"http://{member.address}:{PEERS}") not in gateway.members():
+                gateway.ask("cluster/member/add", {"peerURLs": [url]})
 
     def differences(self, sites: Sequence[Site]) -> str:
         """Members must have had the same keys at the latest revision that all of them have come to."""

@@ -11,7 +11,7 @@ from pathlib import Path
 import adapters
 import pytest
 
-from splitbrain import Test, UsageError, load, run
+from splitbrain import Database, Group, Test, UsageError, external, load, run
 from splitbrain.bench.definition.network_names import CARRIED
 from splitbrain.bench.worlds.machine.networks.network import missing
 
@@ -104,3 +104,49 @@ def test_clients_of_an_adapter_that_shares_memory_are_threads():
     assert adapters.Shared.seen == {os.getpid()}
     with pytest.raises(UsageError, match=r"shares memory with the bench.*use --network proxies or loopback"):
         run(of("Shared", network="namespaces"))
+
+
+@pytest.mark.slow
+def test_the_run_begins_when_the_cluster_takes_a_write():
+    """Declared errors of `set_up` mean "not yet", and the first writes do not count as operations of the test."""
+    result = run(of("Late"))
+    outcomes = [each.outcome for each in result.history.operations]
+    assert result, result.record.sentence
+    assert outcomes[-20:] == ["ok"] * 20
+    assert len(outcomes) - outcomes.count("fail") == 2 + 20 + 2 * 2 + 5  # first writes, the test, probes, last reads
+
+
+def test_the_first_writes_do_not_make_a_run_without_writes_valid():
+    assert run(of("Tiring")).record.grade == "vacuous"
+
+
+@pytest.mark.slow
+def test_groups_start_in_order_and_only_a_server_that_a_client_names_is_recorded(tmp_path):
+    result = run(of("Tiers", servers=2), tmp_path / "run", keep_data=True)
+    assert result, result.record.sentence
+    before = {path.parent.name: path.read_text() for path in (tmp_path / "run" / "data").glob("*/before")}
+    assert before == {"store1": "", "gateway1": "store1", "gateway2": "store1 gateway1"}
+    asked = json.loads((tmp_path / "run" / "servers.json").read_text())["asked"]
+    assert asked == {str(each.index): "gateway2" for each in result.history.operations if each.node == "c1"}
+    assert load(tmp_path / "run" / "history.jsonl").operations == result.history.operations
+
+
+@pytest.mark.parametrize(
+    ("declared", "error"),
+    [
+        ({"refused": KeyError}, "give a tuple of exception classes"),
+        ({"groups": (Group(),)}, "give groups by name"),
+        ({"groups": {"c": Group()}}, "cannot name servers"),
+        ({"groups": {"store": Group(0)}}, "give 1 or more"),
+        ({"groups": {"store": Group(clients=False)}}, "clients have no server to ask"),
+    ],
+)
+def test_declarations_that_make_no_sense_are_refused(declared, error):
+    with pytest.raises(UsageError, match=error):
+        external("mine", "", type("Mine", (Database,), declared)(), workloads=("register",))
+
+
+def test_members_change_only_where_the_adapter_has_the_methods():
+    for more in ({}, {"beyond_tolerance": True}):
+        with pytest.raises(UsageError, match="faults: members "):
+            run(of("Plain", faults="members", **more))

@@ -62,6 +62,18 @@ def test_an_upgrade_replaces_one_server_after_the_other(tmp_path: Path) -> None:
     assert times == sorted(times)
 
 
+def test_a_member_of_etcd_is_removed_and_joins_again_without_its_data(tmp_path: Path) -> None:
+    etcd = wrapped(tmp_path / "etcd", program("etcd"))
+    leaves = Fault(unit=0, family="members", at=SECOND, lasts=SECOND, on="primaries")
+    given = {**SHORT, "rate": 30, "binaries": {"etcd": str(etcd)}}
+    result = run(Test(system="etcd", workload="set", schedule=leaves, **given), tmp_path / "run")
+    assert result, result.record.sentence
+    [(name,)] = (effect.targets for effect in result.record.effects)
+    joined = {line.split()[1] for line in (tmp_path / "etcd.starts").read_text().splitlines() if "existing" in line}
+    assert joined == {name}
+    assert "removed member" in (tmp_path / "run" / "nodes" / f"{name}.log").read_text()
+
+
 def test_versions_tell_which_server_survives_a_power_failure(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

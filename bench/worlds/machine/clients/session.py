@@ -47,11 +47,14 @@ class Session:
         self._asked = now
         if now - before > self._database.longest_silence:
             self.renew()
+        started = monotonic_ns()
         try:
-            connection = self._connection = self._connection or self._connect()
+            if self._connection is None:
+                self._connection = self._connect()
+            connection = self._connection
         except Exception as error:
             reason = self._reason(error)
-            self.server, self.span = self._server(), (monotonic_ns(),) * 2
+            self.server, self.span = self._server(), (started, monotonic_ns())
             sleep(REST)
             return Completed(op.operation, "fail", error=f"no connection: {_words(reason)}")
         self.server = "" if self._reconnects else self._server()

@@ -1,0 +1,35 @@
+"""Gives operations the times that their workers took, in place of the times at which the bench handed them over.
+
+The bench records an invocation before a worker gets it, and a completion after it has read the answer. On a busy
+machine that adds milliseconds, in which operations seem to overlap, and a stale read can hide there.
+"""
+
+from collections.abc import Mapping, Sequence
+
+from msgspec.structs import replace
+
+from ...histories.event import Completion, Event, Invocation, NemesisEvent
+
+
+def narrowed(events: Sequence[Event], spans: Mapping[int, tuple[int, int]]) -> Sequence[Event]:
+    """The events in the order of the workers' times. `spans` has the start and the end of operations, by number.
+
+    An operation is never made shorter than its span. Invocations keep their order, because it numbers the operations.
+    """
+    if not spans:
+        return events
+    starts: dict[int, int] = {}
+    timed: list[Invocation | Completion] = []
+    next_start = max(event.time for event in events)
+    for event in reversed(events):
+        if isinstance(event, Completion):
+            start, end = spans.get(event.operation, (0, event.time + 1))
+            if end <= event.time:  # else the answer came after the timeout
+                starts[event.operation] = start
+            timed.append(replace(event, time=min(end, event.time)))
+        elif isinstance(event, Invocation):
+            next_start = max(event.time, min(next_start, starts.get(event.operation, 0)))
+            timed.append(replace(event, time=next_start))
+    timed.reverse()
+    timed.sort(key=lambda event: event.time)
+    return [*timed, *(event for event in events if isinstance(event, NemesisEvent))]

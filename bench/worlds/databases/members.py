@@ -1,0 +1,118 @@
+"""The fault `members`: a server is removed from its cluster, and later added again without its data."""
+
+import shutil
+import threading
+import time
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import closing
+from dataclasses import replace
+from itertools import cycle
+from typing import Final
+
+from ....errors import ContractError, SplitbrainError
+from ....systems.database import Database, Refused, Site, Unknown
+from ..crash import ending
+from ..machine.clients.launcher import Caller
+from . import adapter_calls
+from .server import Server
+
+ANSWER: Final = 5.0
+"""Seconds that a server has for a change of members."""
+AGAIN: Final = 0.25
+"""Seconds between two attempts."""
+
+
+class Members:
+    """Changes go on while clients and other faults do, so the world calls `advance` often.
+
+    `caller` calls the database from the network of a server. `start` starts the processes of a server.
+    """
+
+    def __init__(
+        self, servers: Mapping[str, Server], caller: Callable[[str], Caller], start: Callable[[str], None]
+    ) -> None:
+        self.notes: list[str] = []
+        self._servers = servers
+        self._caller = caller
+        self._start = start
+        self._changes: dict[str, Iterator[None]] = {}
+        self._closed = threading.Event()
+
+    def remove(self, name: str) -> None:
+        """Begin to remove a server. It counts as down from now on, and is added again once it counts as up."""
+        server = self._servers[name]
+        if server.outside:
+            server.up = False
+        else:
+            server.withdraw()
+            self._changes[name] = self._change(server)
+        self.advance()
+
+    def advance(self) -> None:
+        """Take the next steps. Raises ContractError if the database's code goes wrong."""
+        for name, change in list(self._changes.items()):
+            try:
+                next(change)
+            except StopIteration:
+                del self._changes[name]
+
+    def close(self) -> None:
+        self._closed.set()
+
+    def _change(self, server: Server) -> Iterator[None]:
+        """The steps for one server. Yields whenever it has to wait."""
+        yield from self._request(adapter_calls.remove_member, server, "removed")
+        server.end_processes()
+        while not server.up:
+            yield
+        yield from self._request(adapter_calls.add_member, server, "added")
+        shutil.rmtree(server.site.directory)
+        server.site.directory.mkdir()
+        server.site = replace(server.site, joins=True)
+        server.prepare()
+        while not server.up or server.blocked:
+            yield
+        server.outside, server.joining = False, True
+        self._start(server.name)
+        while not server.ready:  # many servers give up if a fault keeps them from the others while they join
+            if server.up and (code := server.exit_code) is not None:
+                note = f"{server.name} ended {ending(code)} while it joined the cluster, and was started again"
+                self.notes += [note] * (note not in self.notes)
+                again = time.monotonic() + 4 * AGAIN
+                while time.monotonic() < again or server.blocked:
+                    yield
+                if server.up and server.exit_code is not None:
+                    self._start(server.name)
+            yield
+        server.joining = False
+
+    def _request(self, call: Callable[[Database, Site, Site], None], server: Server, done: str) -> Iterator[None]:
+        """Ask the other servers in turn, until one has made the change."""
+        errors: list[Exception] = []
+        peers = [each for each in self._servers.values() if each is not server]
+        peers = [each for each in peers if each.site.group == server.site.group] or peers
+
+        def ask() -> None:
+            for peer in cycle(peers or [server]):
+                try:
+                    if peer.ready and not peer.blocked:
+                        with closing(self._caller(peer.name)) as caller:
+                            caller(call, replace(peer.site, timeout=ANSWER), server.site)
+                        return
+                except (OSError, Refused, Unknown) as error:
+                    server.waits = f"it cannot be {done} by {peer.name}: {error}"
+                except Exception as error:
+                    errors.append(error)
+                    return
+                if self._closed.wait(AGAIN):
+                    return
+
+        server.waits = f"no other server is ready, so it cannot be {done}"
+        thread = threading.Thread(target=ask, daemon=True)
+        thread.start()
+        while thread.is_alive():
+            yield
+        for error in errors:
+            if isinstance(error, SplitbrainError):
+                raise error
+            raise ContractError(f"{call.__name__} for {server.name}: {type(error).__name__}: {error}") from error
