@@ -15,7 +15,7 @@ from ...nemesis.fault import Effect
 from ...reports.record import Grade
 from ...reports.tested import Tested
 from ...reports.words import counted, duration
-from ..definition.test import Test
+from ..definition.catalogue import bundled
 from .driver import Played
 from .leaders import Leaders
 from .preparation import Prepared
@@ -60,7 +60,7 @@ def measure(prepared: Prepared, played: Played) -> Measured:
     if prepared.test.requests or prepared.workload.script:
         return Measured(tested)
     longest = max((_stop(each, end) - (each.started or 0) for each in on_leaders), default=0)
-    caveat = _caveat(prepared.test, tested, longest, ", ".join(leaders.at(end)))
+    caveat = _caveat(prepared, tested, longest, ", ".join(leaders.at(end)))
     if tested.writes == 0:
         return Measured(tested, ("vacuous", _no_write([each for each in operations if each.invoked < end], writes)))
     if effective and not any(map(active.meets, operations)):
@@ -116,14 +116,22 @@ def _no_write(before_heal: list[Operation], after_heal: list[Operation] | None) 
     return f"no write was acknowledged{told}: check that the system accepts writes, with --faults none"
 
 
-def _caveat(test: Test, tested: Tested, longest: int, leader: str) -> str:
+def _caveat(prepared: Prepared, tested: Tested, longest: int, leader: str) -> str:
     """What to say of a run without a failover. The `longest` fault that took a leader away lasted so long."""
+    test, model = prepared.test, prepared.system.fault_model
     if test.probe is not None and tested.failovers == 0:
         advice = (
             f"to test a failover, let the command keep {leader} away for longer than the cluster takes to replace it"
         )
         return f"the leader never changed: {advice}"
-    if not tested.failover_missed:
+    if not tested.failover_missed or model.failover == 0:
         return ""
-    advice = "let the faults of the plan last longer" if test.schedule else "try a longer --time, or other seeds"
+    if test.schedule:
+        advice = "let the faults of the plan last longer"
+    elif prepared.system.cluster is not None:
+        advice = "raise fault_time in the cluster file, and --time"
+    elif model.failover is None and not bundled(test.system):
+        advice = "try other seeds or a longer --time, and state the system's `failover` time"
+    else:
+        advice = "try other seeds or a longer --time"
     return f"the leader never changed, although faults took it away for up to {duration(longest)}: {advice}"

@@ -17,6 +17,7 @@ from splitbrain.nemesis.fault import Effect, Unit
 from splitbrain.reports.server_record import RoleSpan
 from splitbrain.reports.tested import Tested
 from splitbrain.support.units import MILLISECOND, SECOND
+from splitbrain.systems.raft import system as raft
 
 
 class Ask(Message, frozen=True):
@@ -76,6 +77,16 @@ def test_the_headline_says_that_the_leader_never_changed() -> None:
         "let the faults of the plan last longer"
     )
     assert "never" not in run(Test(system="raft", seed=1, schedule=[kill("followers", SECOND, SECOND)])).record.sentence
+
+
+never_fails_over = replace(raft, fault_model=replace(raft.fault_model, failover=0))
+
+
+def test_no_failover_is_expected_of_a_system_that_promises_none() -> None:
+    pause = Fault(unit=0, family="pause", on="leader", at=SECOND, lasts=60 * MILLISECOND)
+    record = run(Test(system=f"{__name__}:never_fails_over", seed=1, schedule=[pause])).record
+    assert record.tested.failover_missed
+    assert record.sentence.endswith("0 failovers")
 
 
 def test_a_store_in_which_no_write_succeeds_is_vacuous() -> None:
