@@ -87,7 +87,8 @@ def _begun(plan: Sequence[Fault], effects: Mapping[int, Effect], began: int) -> 
             if not effect.writes:
                 continue
             # Which sequence is rare changes with the requests, so the trigger names the one that it has hit.
-            at = replace(at, type=effect.writes, n=1, after=(effect.started or 0) - began, node=effect.targets[0])
+            armed = max(0, (effect.started or 0) - began - 1)
+            at = replace(at, type=effect.writes, n=1, after=armed, node=effect.targets[0])
         yield replace(fault, at=at, lasts=max(1, min(fault.lasts, most)), by=0, until=fault.until if ends else None)
 
 

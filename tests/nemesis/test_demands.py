@@ -1,0 +1,222 @@
+"""Service while servers are away, patient clients, kills between two writes, and old messages."""
+
+from dataclasses import replace
+
+import pytest
+
+import splitbrain as sb
+from splitbrain.bench.definition import catalogue
+from splitbrain.bench.driving.preparation import plan_of
+from splitbrain.bench.shrinking.recorded import chosen
+from splitbrain.nemesis.fault import Fault, Trigger
+from splitbrain.systems.primary_backup.view_service import ViewService
+
+SECOND = 10**9
+
+
+class Ask(sb.Message):
+    number: int
+    key: str
+    value: int | None
+
+
+class Answer(sb.Message):
+    number: int
+    value: int | None
+
+
+class Compacting(sb.Node):
+    """Logs each write, and sometimes replaces its log by a snapshot, in an order that survives a kill."""
+
+    def start(self, ctx):
+        self.count, data = ctx.storage.get("snapshot", (0, ()))
+        self.data = dict(data)
+        for place in ctx.storage.keys("log/"):
+            number, key, value = ctx.storage.get(place)
+            if number > self.count:
+                self.count, self.data[key] = number, value
+
+    def on_Ask(self, ctx, src, msg: Ask):
+        if msg.value is not None:
+            self.count += 1
+            self.data[msg.key] = msg.value
+            ctx.storage.put(f"log/{self.count:05}", (self.count, msg.key, msg.value))
+            ctx.storage.put("count", self.count)
+            if self.count % 15 == 0:
+                self.compact(ctx)
+            ctx.storage.sync()
+        ctx.send(src, Answer(msg.number, self.data.get(msg.key)))
+
+    def compact(self, ctx):
+        self.keep_snapshot(ctx)
+        self.drop_log(ctx)
+
+    def keep_snapshot(self, ctx):
+        ctx.storage.put("snapshot", (self.count, tuple(self.data.items())))
+
+    def drop_log(self, ctx):
+        for place in ctx.storage.keys("log/"):
+            ctx.storage.delete(place)
+
+
+class DropsLogFirst(Compacting):
+    def compact(self, ctx):
+        self.drop_log(ctx)
+        self.keep_snapshot(ctx)
+
+
+class AsksOnce(sb.ClientNode):
+    op = None
+
+    def on_invoke(self, ctx, op):
+        self.op = op
+        ctx.send("s1", Ask(op.operation, op.key, op.input))
+
+    def on_Answer(self, ctx, src, msg: Answer):
+        if self.op is not None and self.op.operation == msg.number:
+            ctx.complete(self.op, "ok", msg.value if self.op.f == "read" else None)
+
+
+def store(server, **promises):
+    return sb.System(
+        name="store",
+        summary="registers on one server",
+        deploy=lambda servers, bug: sb.Deployment({"s1": server}, {"s1": "server"}, AsksOnce),
+        fault_model=sb.FaultModel({"server": sb.Tolerance(kill=1)}, SECOND, "", reliable=True, **promises),
+        workloads=("read_write",),
+        servers=1,
+    )
+
+
+correct, loses_log, claims_retries = store(Compacting), store(DropsLogFirst), store(Compacting, retries=True)
+_backup = catalogue.system("primary_backup")
+_no_away = {group: replace(its, away=0) for group, its in _backup.fault_model.groups.items()}
+no_failover_promised = replace(_backup, fault_model=replace(_backup.fault_model, groups=_no_away))
+
+
+def run(system, seed=1, **options):
+    return sb.run(sb.Test(system=system, seed=seed, **options))
+
+
+def repeats(result):
+    """The tests with fixed requests and faults, from which shrinking begins, that fail as the run did."""
+    return [test for test in chosen(result, plan_of(result.test)) if sb.run(test).found_by == result.found_by]
+
+
+@pytest.fixture
+def deaf_view_service(monkeypatch):
+    monkeypatch.setattr(ViewService, "take_report", lambda self, msg: None)
+
+
+@pytest.mark.usefixtures("deaf_view_service")
+def test_a_store_that_never_fails_over_fails_only_if_it_promised_to(tmp_path):
+    result = sb.run(sb.Test(system="primary_backup", seed=1, operations=20), tmp_path)
+    assert result.found_by == ("liveness",)
+    (away,) = (each for each in result.record.effects if (each.started or 0) > result.record.healed_at)
+    assert result.record.liveness.sentence.endswith(f"while {away.targets[0]} was away")
+    assert f"{away.targets[0]} is paused" in [each.text for each in result.record.story.sentences]
+    assert not run(no_failover_promised, operations=20).found_by
+    assert not run("primary_backup", operations=20, planner=1).found_by
+
+
+def test_the_repeat_of_a_missed_failover_passes_once_the_system_is_repaired(monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(ViewService, "take_report", lambda self, msg: None)
+        repeat, *_ = repeats(run("primary_backup", faults="away", operations=10))
+    record = sb.run(repeat).record
+    assert record.liveness.met
+    assert [each.count for each in record.effects] == [1]
+
+
+@pytest.mark.parametrize(("servers", "most"), [(3, 1), (5, 2)])
+def test_a_minority_goes_away_with_its_leader_and_then_another(servers, most):
+    result = run("raft", faults="away", servers=servers, operations=10)
+    first, second = result.record.effects
+    assert (len(first.targets), len(second.targets)) == (most, most)
+    assert set(first.targets).isdisjoint(second.targets)
+    served = [each for each in result.history.operations if first.started <= each.invoked < first.stopped]
+    assert served[0].completed - served[0].invoked > SECOND // 20, "there was no election"
+    assert result.record.grade == "valid"
+
+
+def test_a_server_that_has_crashed_counts_as_away():
+    crash = Fault(unit=0, family="crash", at=SECOND // 10, lasts=1, on="one")
+    away = Fault(unit=1, family="kill", at=Trigger(moment="served"), until=Trigger(moment="served"), lasts=10 * SECOND)
+    record = run("raft", servers=3, schedule=[crash, away], operations=20).record
+    assert record.liveness.met
+    assert [each.count for each in record.effects] == [1, 0]
+
+
+def test_faults_after_the_heal_do_not_save_an_inert_run():
+    idle = Fault(unit=0, family="kill", at=Trigger(moment="deliver", type="Nothing"), lasts=1)
+    away = Fault(unit=1, family="kill", at=Trigger(moment="served"), until=Trigger(moment="served"), lasts=10 * SECOND)
+    assert run("raft", schedule=[idle, away], operations=20).record.grade == "inert"
+
+
+PATIENT = [
+    Fault(unit=0, family="kill", at=SECOND // 10, lasts=2 * SECOND, on="all"),
+    Fault(unit=1, family="patient-clients", at=0, lasts=60 * SECOND),
+]
+
+
+def test_patient_clients_of_a_system_that_retries_get_every_answer():
+    result = run("exactly_once", schedule=PATIENT, operations=40)
+    assert result.record.grade == "valid"
+    assert {each.outcome for each in result.history.operations} <= {"ok", "fail"}
+    assert result.record.effects[1].count == result.test.clients
+
+
+def test_a_request_that_is_never_repeated_breaks_the_promise_of_retries():
+    result = run(claims_retries, schedule=PATIENT, operations=40)
+    assert result.found_by == ("liveness",)
+    assert "from before the heal got no answer within 1 s" in result.record.liveness.sentence
+    assert repeats(result)
+
+
+def test_a_promise_that_was_not_made_is_not_tested():
+    drawn = [fault for seed in range(20) for fault in plan_of(sb.Test(system=correct, seed=seed))]
+    assert not [each for each in drawn if each.until_served or each.family in ("patient-clients", "old-messages")]
+    for name in ("away", "patient-clients", "old-messages"):
+        with pytest.raises(sb.UsageError, match=name):
+            run(correct, faults=name)
+
+
+def test_kills_find_the_wrong_order_of_writes_in_a_rare_compaction():
+    wrong = [result for seed in range(6) if (result := run(loses_log, seed, faults="between-writes")).found_by]
+    assert len(wrong) >= 3
+    assert any("delete log/#, put snapshot" in each.writes for each in wrong[0].record.effects)
+    triggers = [fault.at for fault in repeats(wrong[0])[0].schedule]
+    assert all(each.type for each in triggers if each.moment == "writes")
+    assert {run(correct, seed, faults="between-writes").record.grade for seed in range(6)} == {"valid"}
+
+
+def test_the_first_planner_draws_none_of_these_faults():
+    for seed in range(10):
+        old, new = (plan_of(sb.Test(system="raft", seed=seed, planner=planner)) for planner in (1, 2))
+        assert any(fault.until_served for fault in new)
+        assert not [each for each in old if each.after_heal or each.family in ("patient-clients", "old-messages")]
+
+
+def test_old_messages_expose_a_proposer_that_counts_old_promises():
+    options = {"faults": "old-messages,leaders", "servers": 3}
+    failed = (
+        result for seed in range(40) if (result := run("paxos", seed, bug="counts-old-promises", **options)).found_by
+    )
+    result = next(failed)
+    assert any(each.family == "old-messages" and each.count for each in result.record.effects)
+    assert not run("paxos", result.test.seed, **options).found_by
+
+
+@pytest.mark.parametrize("name", ["old-messages", "between-writes"])
+def test_real_processes_refuse_the_faults_of_the_simulator(name):
+    with pytest.raises(sb.UsageError, match="needs the simulator"):
+        run("raft", world="local", faults=name)
+
+
+@pytest.mark.slow
+def test_kills_fall_between_the_file_operations_of_a_service():
+    results = (run("compacting_service:wrong", seed, faults="between-writes") for seed in range(6))
+    result = next(each for each in results if each.found_by)
+    assert any("remove log, create log.new" in each.writes for each in result.record.effects)
+    grades = {run("compacting_service:correct", seed, faults="between-writes").record.grade for seed in range(6)}
+    assert grades == {"valid"}
