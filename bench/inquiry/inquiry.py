@@ -112,7 +112,8 @@ class Inquiry:
         is_steered = prepared.test.trace or prepared.workload.script
         if tried and not is_steered and (self._verdicts or self._record.findings or self._record.crashes):
             found = self._confirmed(found, seen.effects, minimal)
-        needed = [each for each in seen.effects if each.unit in found.needs]
+        away = self._last_absence(seen.effects)
+        needed = [each for each in seen.effects if each.unit in found.needs or each is away]
         return detailed(found, narrator, self._history, evidence, needed, self._end)
 
     def _window(self, suspects: Sequence[Evidence]) -> tuple[float, float]:
@@ -183,6 +184,14 @@ class Inquiry:
         if since is None:
             return None
         return next((each for each in self._history.operations if each.invoked >= since and each.outcome != "ok"), None)
+
+    def _last_absence(self, effects: Sequence[Effect]) -> Effect | None:
+        """The fault after the heal during or after which clients were not served, if that is the failure."""
+        healed, since = self._record.healed_at, self._record.liveness.since
+        if healed is None or since is None or self._verdicts:
+            return None
+        later = [each for each in effects if each.count and each.started is not None and healed < each.started <= since]
+        return later[-1] if later else None
 
     def _with_invariant(self, told: tuple[Sentence, ...], narrator: Narrator) -> tuple[Sentence, ...]:
         """The sentences, with the first invariant that was broken before clients could see anything."""

@@ -51,7 +51,7 @@ def detailed(
     changes = list(_state_changes(narrator, [*faults, *story.sentences], best))
     sentences = [*faults, *story.sentences[:-1], *changes]
     complete = sorted((*shortened(sentences, 1), final), key=lambda each: each.time)  # `final` is last at its time
-    told = [_with_lost_writes(narrator, each) for each in _without_echoes(narrator, complete)]
+    told = [_with_lost_writes(narrator, each, needed) for each in _without_echoes(narrator, complete)]
     anchors = [step for each in complete if (step := anchor(narrator, each)) and step.kind not in ("send", "pass")]
     answers = [step for each in concerned for step in trace.chain(each)[-1:]]
     chosen = list(dict.fromkeys(step.position for step in (*anchors, *answers, *best)))[:MOST_EVENTS]
@@ -85,11 +85,16 @@ def _without_echoes(narrator: Narrator, sentences: Sequence[Sentence]) -> Iterat
             yield each
 
 
-def _with_lost_writes(narrator: Narrator, sentence: Sentence) -> Sentence:
+def _with_lost_writes(narrator: Narrator, sentence: Sentence, needed: Sequence[Effect]) -> Sentence:
     """The sentence. If it only says that a server is killed, it also gets the writes that the disk lost."""
     step = anchor(narrator, sentence)
     is_bare = step is not None and step.kind == "kill" and sentence.text == f"{step.node} is killed"
-    return replace(sentence, text=narrator.brief(step)) if step and is_bare else sentence
+    if step is None or not is_bare:
+        return sentence
+    cut = next(
+        (each for each in needed if each.writes and (each.started, *each.targets) == (step.time, step.node)), None
+    )
+    return replace(sentence, text=narrator.brief(step) if cut is None else fault_sentence(cut.family, cut.detail))
 
 
 def _faults(narrator: Narrator, told: Sequence[Sentence], needed: Sequence[Effect]) -> Iterator[Sentence]:
