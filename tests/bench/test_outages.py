@@ -1,0 +1,155 @@
+"""Outages wait for a failover, however slow the system's timers are, and say so when it did not come."""
+
+import sys
+from dataclasses import replace
+from random import Random
+
+import pytest
+import standby_service
+from click.testing import CliRunner
+
+from splitbrain import ContractError, Fault, FaultModel, Test, Tolerance, UsageError, run, service
+from splitbrain.bench.cli import replay
+from splitbrain.bench.driving.preparation import plan_of
+from splitbrain.bench.driving.replay_command import command
+from splitbrain.bench.shrinking.search import shrink
+from splitbrain.nemesis.outages import LONGEST, Target, outages
+
+SECOND = 10**9
+DATABASE = FaultModel({"server": Tolerance(kill=1, pause=1)}, None, "", leaders=True, foreign=True, tempo=4)
+
+
+def made(name, seed=1, **options):
+    return Test(system=f"standby_service:{name}", seed=seed, **options)
+
+
+def outage(family="partition", on="leader", lasts=LONGEST, linger=SECOND, **fields):
+    shape = "isolate" if family == "partition" else ""
+    return Fault(unit=0, family=family, shape=shape, on=on, at=1, lasts=lasts, outage=True, linger=linger, **fields)
+
+
+def seconds(result):
+    effect = result.record.effects[0]
+    return (effect.stopped - effect.started) / SECOND
+
+
+@pytest.mark.slow
+def test_the_default_faults_find_a_slow_takeover_without_roles():
+    assert any(run(made("unseen", seed)).record.grade == "invalid" for seed in range(40))
+
+
+@pytest.mark.slow
+def test_a_system_that_never_takes_over_passes_its_outages():
+    tests = [made("correct", seed) for seed in range(20)]
+    tests = [test for test in tests if any(fault.outage for fault in plan_of(test))]
+    assert {run(test).record.grade for test in tests} == {"valid"}
+
+
+def test_an_outage_ends_some_time_after_another_server_leads():
+    result = run(made("seen", schedule=outage()))
+    assert 30 <= seconds(result) <= 33
+    assert result.record.grade == "invalid"
+    assert result.record.tested.failovers == 1
+
+
+def test_without_roles_an_outage_ends_some_time_after_clients_are_served_again():
+    result = run(made("unseen", schedule=outage("pause", on="s3")))
+    assert 30 <= seconds(result) <= 40
+    assert result.record.grade == "invalid"
+
+
+def test_an_outage_that_stalls_no_client_lasts_to_its_bound():
+    assert seconds(run(made("unseen", schedule=outage(on="s2", lasts=25 * SECOND)))) == 25
+
+
+def test_the_operations_of_the_test_are_spread_over_the_outage():
+    result = run(made("correct", schedule=outage(on="s3", linger=0), operations=40))
+    asked = [each.invoked for each in result.history.operations if each.invoked < result.record.healed_at]
+    assert len(asked) == 40
+    assert {time // (20 * SECOND) for time in asked} >= {0, 1, 2, 3, 4}
+
+
+def test_clients_wait_longer_under_a_fault_with_a_timeout():
+    result = run(made("correct", schedule=outage("pause", on="s3", lasts=5 * SECOND, linger=0, timeout=9 * SECOND)))
+    assert {each.outcome for each in result.history.operations} == {"ok"}
+
+
+def test_a_given_time_is_kept_and_said_to_be_too_short():
+    test = made("seen", schedule=outage(), time=20 * SECOND)
+    record = run(test).record
+    assert record.healed_at <= 21 * SECOND
+    assert any(warning.startswith("--time was too short") for warning in record.warnings)
+
+
+def test_the_command_of_a_test_has_a_time_only_if_it_was_given():
+    assert "--time 20s" in command(made("seen", time=20 * SECOND))
+    assert "--time" not in command(made("seen"))
+
+
+def test_a_stated_failover_time_lifts_the_bound():
+    record = run(made("too_slow", schedule=outage())).record
+    assert any("no other server led within 80 s" in warning for warning in record.warnings)
+    assert run(made("stated", faults="partition")).record.grade == "invalid"
+
+
+def test_a_run_with_an_outage_replays(tmp_path):
+    result = run(made("stated", faults="partition"), tmp_path / "run", trials=False)
+    output = CliRunner().invoke(replay.command, [str(result.directory), "--runs-dir", str(tmp_path)]).output
+    assert "the event logs are equal" in output
+
+
+@pytest.mark.slow
+def test_an_outage_shrinks_to_a_plain_fault():
+    result = run(made("stated", faults="partition", operations=40))
+    small = shrink(result, plan_of(result.test), lambda each: each.found_by).result.test
+    [fault] = small.schedule
+    assert not fault.outage
+    assert fault.lasts > 100 * SECOND
+    assert len(small.requests) <= 4
+
+
+def test_the_pattern_leaders_needs_a_service_that_tells_who_leads():
+    assert any(run(made("seen", seed, faults="leaders")).record.grade == "invalid" for seed in range(10))
+    with pytest.raises(UsageError, match="give a service `leads=`"):
+        run(made("unseen", faults="leaders"))
+
+
+def test_mistakes_in_leads_are_named():
+    with pytest.raises(ContractError, match="`leads` raised KeyError"):
+        run(made("raising"))
+    with pytest.raises(UsageError, match="must not wait"):
+        service("x", standby_service.never, standby_service.Session, leads=standby_service.never)
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="Linux")
+def test_processes_of_a_service_tell_who_leads():
+    result = run(made("quick", world="local", faults="leaders", rate=20, operations=200, timeout=SECOND // 4))
+    assert result.record.tested.failovers >= 1
+    assert result.record.grade == "invalid"
+
+
+def test_faults_of_a_class_aim_at_packets_that_a_service_sends():
+    effects = [each for seed in range(3) for each in run(made("correct", seed, faults="kinds")).record.effects]
+    assert not any(name in effect.detail for effect in effects for name in ("WindowUpdate", "Datagram", "*"))
+    assert sum(bool(effect.count) for effect in effects) > len(effects) / 2
+
+
+def drawn(names, model=DATABASE, swarm=False):
+    target = Target(model.among({"n1": "server"}), ("n1", "n2", "n3"), roles=True)
+    return outages(names, target, swarm=swarm, first=0, duration=30 * SECOND, random=Random(1))
+
+
+def test_each_named_family_takes_the_leader_of_a_database_away():
+    faults = drawn(("partition", "kill", "pause"))
+    assert [(fault.family, fault.on) for fault in faults] == [
+        (each, "leader") for each in ("partition", "kill", "pause")
+    ]
+    assert not drawn(("clock.jump",))
+    assert not drawn(("kill",), replace(DATABASE, failover=0))
+    assert drawn(("kill",), replace(DATABASE, failover=60 * SECOND))[0].lasts == 180 * SECOND
+
+
+def test_a_failover_time_in_seconds_is_refused():
+    with pytest.raises(UsageError, match="give nanoseconds"):
+        replace(DATABASE, failover=30)
