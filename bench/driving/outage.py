@@ -20,8 +20,8 @@ SERVED: Final = 8
 """This many operations must succeed before an outage begins."""
 STALL: Final = 250 * MILLISECOND
 """A client that has waited this long for a success is not served."""
-GROWTH: Final = 4
-"""The gap between operations is at most this part of the time so far, so that a quick failover is seen quickly."""
+GROWTH: Final = 0.25
+"""Gaps between operations grow with this part of the time so far, so that a quick failover is seen quickly."""
 
 
 @dataclass(frozen=True)
@@ -35,8 +35,13 @@ class Stage:
 
     def next_operation(self, last: int, left: int) -> int:
         """The earliest time of the operation after the one at the time `last`, if `left` operations are left."""
-        gap = (self.end - last) // (max(0, left - self.keep) + 1)
-        return last + (gap if self.since is None else min(gap, (last - self.since) // GROWTH))
+        steps = max(0, left - self.keep) + 1
+        even = (self.end - last) // steps
+        if self.since is None or even <= 0:
+            return last + even
+        so_far = max(last - self.since, MILLISECOND)
+        growth: float = (1 + (self.end - last) / so_far) ** (1 / steps) - 1  # the least that reaches the end
+        return last + min(even, int(so_far * max(GROWTH, growth)))
 
 
 def recovery(away: int) -> int:
@@ -178,7 +183,7 @@ class Outages:
         elif outage.by_roles:
             self.warnings.append(
                 f"no other server led within {waited / SECOND:.3g} s after fault {unit} took the leader away; if the "
-                "system needs longer, state its failover time (docs/faults.md)"
+                "system needs longer, state its failover time (`failover`)"
             )
 
 

@@ -71,7 +71,9 @@ def test_the_operations_of_the_test_are_spread_over_the_outage():
 
 def test_clients_wait_longer_under_a_fault_with_a_timeout():
     result = run(made("correct", schedule=outage("pause", on="s3", lasts=5 * SECOND, linger=0, timeout=9 * SECOND)))
-    assert {each.outcome for each in result.history.operations} == {"ok"}
+    during = [each for each in result.history.operations if each.invoked > result.record.effects[0].started]
+    assert {each.outcome for each in during} == {"ok"}
+    assert max(each.completed - each.invoked for each in during) > 4 * SECOND
 
 
 def test_a_given_time_is_kept_and_said_to_be_too_short():

@@ -41,10 +41,11 @@ async def serve(name, port, peers, heartbeat, most_missed):
     await asyncio.start_server(answer, port=port)
     while name == peers[0] and missed < most_missed:
         missed += 1
+        pause = asyncio.create_task(asyncio.sleep(heartbeat))
         with suppress(OSError, EOFError):
             await asyncio.wait_for(ask(peers[-1], ["heartbeat"]), heartbeat)
             missed = 0
-            await asyncio.sleep(heartbeat)
+        await pause
     leader = leader or name == peers[0]
     await asyncio.Future()
 
