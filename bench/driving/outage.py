@@ -140,7 +140,8 @@ class Outages:
             return 0
         away = now - outage.start
         self._wake = now + (0 if self._real_time else recovery(away))
-        outage.stage = Stage("recovery", None, self._wake, 0)
+        # If no client has noticed the outage, the remaining operations are better spent on the other faults.
+        outage.stage = Stage("recovery", None, self._wake, self._left // 3 if outage.noticed else self._left)
         if self._test.open_ended:
             self._end += max(0, self._wake - outage.start - outage.fault.linger)
         return away
@@ -203,6 +204,11 @@ class Outage:
         self._successes = 0
         self._unserved: dict[int, tuple[int, str]] = {}
         """For each thread, the time and the f of its first operation that no success has followed."""
+
+    @property
+    def noticed(self) -> bool:
+        """Whether there was a failover, or a client is not served."""
+        return self.seen or bool(self._unserved)
 
     def may_begin(self, left: int) -> bool:
         """Whether clients were served, or have tried for long enough."""

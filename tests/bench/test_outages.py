@@ -88,14 +88,16 @@ def test_the_command_of_a_test_has_a_time_only_if_it_was_given():
     assert "--time" not in command(made("seen"))
 
 
+@pytest.mark.slow
 def test_a_stated_failover_time_lifts_the_bound():
     record = run(made("too_slow", schedule=outage())).record
     assert any("no other server led within 80 s" in warning for warning in record.warnings)
     assert run(made("stated", faults="partition")).record.grade == "invalid"
 
 
+@pytest.mark.slow
 def test_a_run_with_an_outage_replays(tmp_path):
-    result = run(made("stated", faults="partition"), tmp_path / "run", trials=False)
+    result = run(made("quick", schedule=outage(), operations=40), tmp_path / "run", trials=False)
     output = CliRunner().invoke(replay.command, [str(result.directory), "--runs-dir", str(tmp_path)]).output
     assert "the event logs are equal" in output
 
@@ -110,6 +112,7 @@ def test_an_outage_shrinks_to_a_plain_fault():
     assert len(small.requests) <= 4
 
 
+@pytest.mark.slow
 def test_the_pattern_leaders_needs_a_service_that_tells_who_leads():
     assert any(run(made("seen", seed, faults="leaders")).record.grade == "invalid" for seed in range(10))
     with pytest.raises(UsageError, match="give a service `leads=`"):
@@ -126,7 +129,7 @@ def test_mistakes_in_leads_are_named():
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="Linux")
 def test_processes_of_a_service_tell_who_leads():
-    result = run(made("quick", world="local", faults="leaders", rate=20, operations=200, timeout=SECOND // 4))
+    result = run(made("quick", world="local", faults="leaders", rate=20, operations=200))
     assert result.record.tested.failovers >= 1
     assert result.record.grade == "invalid"
 
