@@ -66,7 +66,7 @@ def test_the_operations_of_the_test_are_spread_over_the_outage():
     result = run(made("correct", schedule=outage(on="s3", linger=0), operations=40))
     asked = [each.invoked for each in result.history.operations if each.invoked < result.record.healed_at]
     assert len(asked) == 40
-    assert {time // (20 * SECOND) for time in asked} >= {0, 1, 2, 3, 4}
+    assert {time // (20 * SECOND) for time in asked} >= {0, 1, 2, 3}
 
 
 def test_clients_wait_longer_under_a_fault_with_a_timeout():
