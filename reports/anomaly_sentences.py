@@ -256,7 +256,7 @@ def _nothing_wrote(case: Case, value: Value, after: Operation, until: Operation)
     """To be said where what may have written the value precedes `after`, or is preceded by `until`."""
     attempts = case.try_to_install(value)
     if not attempts:
-        return f"nothing ever wrote {show(value, 40)}"
+        return "nothing emptied the key" if value is None else f"nothing ever wrote {show(value, 40)}"
     when = "between the two" if any(until.precedes(attempt) for attempt in attempts) else "after it"
     if any(not attempt.precedes(after) and not until.precedes(attempt) for attempt in attempts):
         return f"nothing wrote {show(value, 40)} {when}, except operations that were refused"

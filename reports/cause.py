@@ -56,6 +56,15 @@ def cause(result: Graded) -> str:
     return f"liveness: {alike(_first(record.liveness.sentence))}"
 
 
+def title(cause: str) -> str:
+    """A cause as it is shown to people. The cause itself is stored and compared, so its wording stays."""
+    if found := re.fullmatch(r"linearizable: (.+), of (\S+)", cause):
+        return found[1] if found[2] in ("read", "get") else f"{found[1]}, seen by {found[2]}"
+    if cause.startswith("vacuous: hardly anything"):
+        return "too few operations succeeded under faults"
+    return "no fault had an effect" if re.match(r"inert: … faults? w\w+ planned", cause) else cause
+
+
 def alike(sentence: str, names: Iterable[str] = ()) -> str:
     """The sentence without what differs from run to run: numbers, values, these names, what stands in brackets."""
     sentence = sentence[:LOOKED_AT]

@@ -92,8 +92,10 @@ def _sentences(record: RunRecord, history: History) -> Iterator[str]:
     yield f"faults were active for {part} of the fault phase; the longest time without one was {duration(longest)}"
     if record.waited:
         yield f"faults were delayed by {duration(record.waited)} in all, until clients were served again"
-    counts = " ".join(f"{count:,}" for count in found.succeeded)
-    yield (
-        f"the fault phase was divided into {PARTS} equal slices, and operations succeeded in {found.parts} of them "
-        f"(successes per slice: {counts})"
-    )
+    yield f"successes during the fault phase: |{_sparkline(found.succeeded)}| (in {found.parts} of {PARTS} slices)"
+
+
+def _sparkline(counts: Sequence[int]) -> str:
+    """A bar for each count, and a gap only for 0."""
+    most = max(counts) or 1
+    return "".join(" ▁▂▃▄▅▆▇█"[-(-8 * count // most)] for count in counts)

@@ -65,7 +65,7 @@ def details(
         *_facts(record),
         *_evidence(record, history, verdicts),
         *_beyond(record),
-        *_verdicts(verdicts),
+        *_verdicts(record, verdicts),
         *finding_lines(record),
         *_liveness(record),
         *_operations(history),
@@ -159,11 +159,13 @@ def _beyond(record: "RunRecord") -> Iterator[Line]:
         yield from (Line(plain(text)) for text in record.beyond)
 
 
-def _verdicts(verdicts: Sequence[Verdict]) -> Iterator[Line]:
+def _verdicts(record: "RunRecord", verdicts: Sequence[Verdict]) -> Iterator[Line]:
     tones: dict[Validity, Tone] = {Validity.VALID: "good", Validity.INVALID: "bad", Validity.UNKNOWN: "unsure"}
+    nothing = record.tested is not None and not record.tested.succeeded
     yield Line("")
     for verdict in verdicts:
-        yield Line(f"{verdict.checker}: {verdict.validity}. {verdict.reason}", tones[verdict.validity])
+        said = "nothing to check" if nothing and verdict.validity is Validity.VALID else verdict.reason
+        yield Line(f"{verdict.checker}: {verdict.validity}. {said}", tones[verdict.validity])
 
 
 def _liveness(record: "RunRecord") -> Iterator[Line]:

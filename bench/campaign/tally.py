@@ -9,6 +9,7 @@ from functools import cached_property
 from typing import Final, NamedTuple
 
 from ...reports.branches import Branches
+from ...reports.cause import title
 from ...reports.tested import Tested
 from ..exits import INVALID
 from .former_causes import former_cause
@@ -39,7 +40,7 @@ class Group:
 
     @property
     def name(self) -> str:
-        return f"{self.system}: {self.cause}"
+        return f"{self.system}: {title(self.cause)}"
 
     @property
     def failed(self) -> bool:
@@ -89,7 +90,7 @@ class Tally:
         first = group is None
         if group is None:
             group = self.groups[row.system, row.cause] = Group(row.system, row.cause)
-            causes = (row.cause, former_cause(row.cause))
+            causes = (row.cause, former_cause(row.cause), title(row.cause))
             names = [f"{row.system}: {cause}" for cause in causes]
             group.new = self._before is not None and not any(name in self._before for name in names)
             group.known = any(_is(name, each) for name in (*names, *causes) for each in self._known)

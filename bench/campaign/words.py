@@ -1,5 +1,6 @@
 """The progress and the summary of a campaign, as text for the terminal."""
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Final
 
@@ -65,6 +66,32 @@ def summary(tally: Tally) -> Iterator[Line]:
         yield Line("  ".join(cells).rstrip(), "dim" if place == 0 else "plain")
     yield Line("")
     yield from totals(tally)
+    yield from _causes(tally)
+
+
+def digest(tally: Tally) -> Iterator[Line]:
+    """The summary without the table. The totals of many systems are left out, unless they ask for attention."""
+    few = len(tally.by_system) <= 2
+    yield from (line for line in totals(tally) if few or tally.coverage or line.tone == "unsure")
+    yield from _causes(tally)
+    yield from (Line(""),) if tally.groups else ()
+
+
+def last_line(tally: Tally, seconds: float, interrupted: bool = False) -> Line:
+    """The outcome of many tests, such as `680 passed, 2 failed in 20 s`."""
+    counts = Counter({"passed": sum(grades["valid"] for grades in tally.kinds.values()), "failed": 0})
+    for group in tally.groups.values():
+        grade = group.examples[0].grade
+        other = "inconclusive" if grade in ("unknown", "vacuous", "inert") else grade
+        counts["known" if group.known else "failed" if group.failed else other] += group.count
+    said = ", ".join(f"{count:,} {word}" for word, count in counts.items() if count) or "no test finished"
+    passed = tally.count and counts["passed"] + counts["known"] == tally.count and not interrupted
+    tone: Tone = "bad" if counts["failed"] else "good" if passed else "unsure"
+    time = f"{seconds:.1f} s" if seconds < 10 else length(seconds)
+    return Line(f"{said} in {time}{', then interrupted' if interrupted else ''}", tone, verdict=True)
+
+
+def _causes(tally: Tally) -> Iterator[Line]:
     groups = list(tally.sorted())
     for group in groups[:MOST]:
         yield Line("")

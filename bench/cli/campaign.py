@@ -4,7 +4,7 @@ import re
 import shlex
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
@@ -18,7 +18,6 @@ from ...errors import RunDirectoryError, UsageError
 from ...reports.overview import render_overview
 from ...reports.summary import Line
 from ...reports.words import printable
-from ...support import output_file
 from ...support.interrupts import PRESSES
 from ...support.units import SECOND
 from ...systems.running.names import public
@@ -36,14 +35,18 @@ from ..campaign.row import Row
 from ..campaign.store import ROWS, About, Store, campaigns, create, read_about, read_rows
 from ..campaign.tally import Tally
 from ..definition import catalogue
-from ..directories.directory import explained, place
+from ..directories.directory import link_latest, place
 from ..exits import BAD_INPUT, NOT_A_PASS, worst
+from . import completion
 from .campaign_file import Contents, of_tests, read
-from .common_options import runs_dir
+from .common_options import isolation, runs_dir
+from .help import OF_TESTS, Command
 from .json_output import Document, Output, json_option, path_of, tally_document
 from .option_types import length, number, size
+from .result_files import WRITTEN, require_folder, written
 from .run_options import Requested, run_options
-from .terminal import Status, show, shown_path
+from .terminal import Status, announce, show, shown_path
+from .verbosity import verbosity, verbosity_options
 
 if TYPE_CHECKING:
     from ..campaign.dask_pool import Cluster
@@ -51,13 +54,20 @@ if TYPE_CHECKING:
 SEEDS: Final = 100
 """How many each test gets if nothing is said."""
 LONGEST_NAME: Final = 40
-WRITTEN: Final = click.Path(dir_okay=False, path_type=Path)
-LIVE_EVERY, PLAIN_EVERY, SELDOM = 0.2, 5.0, 60.0
+LIVE_EVERY, PLAIN_EVERY, SELDOM = 0.2, 60.0, 600.0
 """Seconds between two reports of progress: on a terminal, and elsewhere at first and later."""
 
 
-@click.command()
-@click.argument("what", nargs=-1, required=True, metavar="FILE.toml | SYSTEM...")
+@click.command(
+    cls=Command,
+    examples=(
+        "splitbrain campaign raft paxos --for 1m",
+        "splitbrain campaign nightly.toml --junit results.xml",
+        "splitbrain campaign nightly.toml --resume",
+    ),
+    groups=OF_TESTS,
+)
+@click.argument("what", nargs=-1, required=True, metavar="FILE.toml | SYSTEM...", shell_complete=completion.systems)
 @length("--for", help="Length of the campaign. Tests run with one seed after the other until this time is over.")
 @number("--seeds", help=f"Number of seeds for each test. [default: {SEEDS}]")
 @number("--seed", low=0, help="The first seed. [default: 0]")
@@ -82,6 +92,8 @@ LIVE_EVERY, PLAIN_EVERY, SELDOM = 0.2, 5.0, 60.0
 @size("--test-memory", default="4G", help="Memory limit for one test.")
 @run_options
 @runs_dir
+@isolation
+@verbosity_options
 @json_option
 def command(
     what: tuple[str, ...],
@@ -111,8 +123,7 @@ def command(
     if seeds and more["for"]:
         raise UsageError("--seeds and --for exclude each other: leave one out")
     for path in (junit, markdown):
-        if path is not None and not path.parent.is_dir():  # known before hours of tests, not after them
-            raise UsageError(f"{path}: there is no directory {path.parent}")
+        require_folder(path)
     plan = Plan(
         tests=tuple(dict.fromkeys(wanted.tests)),
         seeds=None if time_for else seeds or wanted.seeds or SEEDS,
@@ -142,15 +153,16 @@ def command(
             tally.add(row)
             done.add(row.number)
         campaign = _Campaign(plan, store, tally, max_failures)
-        click.echo(campaign.beginning(name, len(done), where), err=True)
+        announce(campaign.beginning(name, len(done), where))
         with executor, campaign.shown():
             interrupted = campaign.run(executor, done, keep)
-        show([Line(""), *words.summary(tally)])
+        link_latest(runs_dir, _newest_failure(directory, plan, tally))
+        show([Line(""), *words.summary(tally)] if verbosity() == "verbose" else [*words.digest(tally)])
         page = directory / PAGE
-        reported = _written(page, lambda: render_overview(overview(directory, plan, tally, _origin(about))))
+        reported = written(page, lambda: render_overview(overview(directory, plan, tally, _origin(about))))
     asked_for = [
-        junit is None or _written(junit, lambda: junit_of(name, tally)),
-        markdown is None or _written(markdown, lambda: markdown_of(name, tally)),
+        junit is None or written(junit, lambda: junit_of(name, tally)),
+        markdown is None or written(markdown, lambda: markdown_of(name, tally)),
         not campaign.problem,
     ]
     codes = [*tally.codes, *([] if all(asked_for) else [BAD_INPUT])]
@@ -167,8 +179,19 @@ def command(
         )
         codes.append(NOT_A_PASS)
     where = f"Report: {shown_path(page)}" if reported else f"Results: {shown_path(directory / ROWS)}"
-    show([Line(""), Line(where, "dim")])
+    show([Line(where, "dim"), words.last_line(tally, campaign.seconds, interrupted)])
     return worst(codes), lambda: _document(directory, plan, tally, interrupted)
+
+
+def _newest_failure(directory: Path, plan: Plan, tally: Tally) -> Path | None:
+    """The kept run that failed last, if possible one with an unknown cause. Without failures, another kept run."""
+    kept = [
+        ((group.failed, not group.known, row.at, row.number), where)
+        for group in tally.groups.values()
+        for row in group.examples
+        if (where := place_of(directory, plan, row)).is_dir()
+    ]
+    return max(kept)[1] if kept else None
 
 
 def _document(directory: Path, plan: Plan, tally: Tally, interrupted: bool) -> Document:
@@ -203,10 +226,10 @@ class _Campaign:
         many = (
             f"{size:,} test{'s' * (size != 1)}"
             if size is not None
-            else f"{words.length(self._plan.seconds or 0)} of tests"
+            else f"new seeds for {words.length(self._plan.seconds or 0)}"
         )
         goes_on = f", {done:,} of them done" if done else ""
-        each = f", {tests} with each seed" if tests > 1 else ""
+        each = f", {tests} kinds of tests" if tests > 1 else ""
         return f"campaign {name}: {many}{goes_on}{each}, {where}"
 
     def run(self, executor: Executor, done: set[int], keep: int) -> bool:
@@ -250,7 +273,7 @@ class _Campaign:
         if row.directory and row.passed:
             rmtree(row.directory, ignore_errors=True)
         kept = Path(row.directory).name if row.directory and not row.passed else ""
-        row = replace(row, at=round(self._at, 3), directory=kept, arcs=self._tally.new_arcs(row))
+        row = replace(row, at=round(self.seconds, 3), directory=kept, arcs=self._tally.new_arcs(row))
         self._store.write(row)
         first = self._tally.add(row)
         if first is not None:
@@ -272,15 +295,15 @@ class _Campaign:
             self._next = now + self._often
         if self._max_failures is not None and self._tally.failures >= self._max_failures:
             return False
-        return self._plan.seconds is None or self._at < self._plan.seconds
+        return self._plan.seconds is None or self.seconds < self._plan.seconds
 
     def _progress(self) -> str:
         seconds = time.monotonic() - self._begun
-        left = None if self._plan.seconds is None else self._plan.seconds - self._at
+        left = None if self._plan.seconds is None else self._plan.seconds - self.seconds
         return words.progress(self._tally, self._tally.count - self._counted, self._plan.size, seconds, left)
 
     @property
-    def _at(self) -> float:
+    def seconds(self) -> float:
         """For how long the campaign has run, all sittings together, in seconds."""
         return self._before + time.monotonic() - self._begun
 
@@ -327,17 +350,6 @@ def _origin(about: About) -> str:
     ours = next(iter(about.provenance.values()))
     commit = "".join(f", commit {commit}" for commit in ours.commits.values())
     return f"Splitbrain {ours.splitbrain}, Python {ours.python}{commit}"
-
-
-def _written(path: Path, text: Callable[[], str]) -> bool:
-    """Write a page. Whether that could be; if not, the user is told why: no verdict depends on it."""
-    try:
-        with explained(path):
-            output_file.write(path, [text().encode("utf-8", "backslashreplace")])
-    except RunDirectoryError as error:
-        click.echo(printable(f"splitbrain: {error}"), err=True)
-        return False
-    return True
 
 
 def _causes(directory: Path) -> set[str]:

@@ -1,5 +1,6 @@
 """`splitbrain check`"""
 
+import os
 from typing import Any, Final
 
 import click
@@ -7,15 +8,32 @@ import click
 from ...checkers.checker import BYTES, CONFIGURATIONS, SECONDS, Budget
 from ...checkers.linearizability.engines.table import BY_NAME
 from ...checkers.models import NAMES
+from ...errors import RunDirectoryError
 from ...histories.formats.detect import FORMATS
 from ...support.units import SECOND
 from .checking import check_paths
+from .help import Command
 from .option_types import length, number, size
+from .verbosity import verbosity_options
 
 _GIBIBYTE: Final = 2**30
 
 
-@click.command()
+@click.command(
+    cls=Command,
+    examples=(
+        "splitbrain check history.edn",
+        "splitbrain check history.jsonl --model register --report report.html",
+        "splitbrain check transactions.edn --level serializable",
+        "splitbrain check latest",
+    ),
+    groups={
+        "Meaning of the history": "--model --level --workload --initial",
+        "Reading the files": "--format --fields --answers --f --runs-dir",
+        "Search": "--engine --time --memory --configurations",
+        "Output": "--verbose --quiet --json --report",
+    },
+)
 @click.argument("paths", nargs=-1, required=True, metavar="HISTORY...")
 @click.option(
     "--model",
@@ -85,10 +103,30 @@ _GIBIBYTE: Final = 2**30
 @click.option(
     "--report", type=click.Path(dir_okay=False), help="Write an HTML report to this file. Needs a single HISTORY."
 )
-def command(paths: tuple[str, ...], time: int, memory: int, configurations: int, **options: Any) -> int:
+@click.option(
+    "--runs-dir", type=click.Path(file_okay=False), default="runs", help="Directory in which `latest` is looked up."
+)
+@verbosity_options
+def command(paths: tuple[str, ...], time: int, memory: int, configurations: int, runs_dir: str, **options: Any) -> int:
     """Judge each HISTORY, a file, a run directory, or a folder of them: is it linearizable? `-` is standard input.
 
     Prints one line for each history, and the evidence if there is only one history. A history that is not decided
-    within --time, --memory and --configurations is unknown.
+    within --time, --memory and --configurations is unknown. HISTORY may also be `latest`, or the id of a run.
     """
+    paths = tuple(_located(path, runs_dir) for path in paths)
     return check_paths(paths, Budget(time / SECOND, configurations, memory), **options)
+
+
+def _located(path: str, runs: str) -> str:
+    """The path itself, or the directory of the run if no file has that name."""
+    if path == "-" or os.path.exists(path) or not path.replace("-", "").isalnum():
+        return path
+    from pathlib import Path  # A check of a file does without these modules.
+
+    from ..directories.directory import find_run
+    from .terminal import shown_path
+
+    try:
+        return shown_path(find_run(path, Path(runs)))
+    except RunDirectoryError:
+        return path

@@ -11,11 +11,12 @@ from ...errors import RunDirectoryError
 from ...histories.reading import Reading, command_line
 from ...reports.clients import client_names, names_in_file, renamed
 from ...reports.summary import TONES, Line
-from ...reports.words import printable
+from ...reports.words import counted, printable
 from ...support import output_file
 from ..judging.checker_choice import assumed
 from ..judging.grades import beyond
 from ..judging.judge import CheckResult
+from .verbosity import verbosity
 
 _Said = TypeVar("_Said")
 _VALUES: Final = ("key", "keys", "value")
@@ -28,12 +29,12 @@ def headline(checked: CheckResult) -> Line:
     by = "; ".join((*dict.fromkeys(map(judge_of, judged)), *assumed(checked.judges.checkers))) if judged else ""
     sentence = _as_in_file(checked, checked.sentence)
     text = f"{checked.grade.upper():7}  {checked.path}  {sentence}{f' ({by})' if by else ''}"
-    return Line(text, TONES.get(checked.grade, "unsure"))
+    return Line(text, TONES.get(checked.grade, "unsure"), verdict=True)
 
 
 def details(checked: CheckResult, first: CheckResult) -> Sequence[Line]:
     """What follows the line that was shown `first`: evidence, what it still is, warnings."""
-    found = []
+    found, ends = list[str](), list[int]()
     for verdict in checked.verdicts:
         if not verdict.evidence:
             continue
@@ -42,8 +43,11 @@ def details(checked: CheckResult, first: CheckResult) -> Sequence[Line]:
         for explanation in explanations(verdict, checked.history, checked.began):
             sentence, *rest = explanation.lines()
             found += [f"{explanation.anomaly}: {sentence}", *rest]
+            ends.append(len(found))
+    if verbosity() != "verbose" and ends[1:]:
+        found[ends[0] :] = [f"… and {counted(len(ends) - 1, 'more violation')}: run with -v"]
     if not found and checked.sentence != first.sentence:
-        found = [_as_in_file(checked, checked.sentence.removeprefix(first.sentence).removeprefix("; "))]
+        found = [_as_in_file(checked, checked.sentence.removeprefix(first.sentence).lstrip(";: "))]
     found += _named_rows(checked)
     if checked.judged.interrupted:
         found.append("interrupted; the verdict holds")
@@ -192,10 +196,10 @@ def write_report(checked: CheckResult, report: str) -> None:
 
 
 def judge_of(verdict: Verdict) -> str:
-    """The model and the engines that decided, or the checker."""
+    """The model or the checker that decided, and with `-v` the engines."""
     if "model" not in verdict.details:
         return f"checker {verdict.checker}"
-    return f"model {model_of(verdict)}; {engines_of(verdict)}"
+    return f"model {model_of(verdict)}" + (f"; {engines_of(verdict)}" if verbosity() == "verbose" else "")
 
 
 def model_of(verdict: Verdict) -> str:

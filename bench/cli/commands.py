@@ -10,9 +10,11 @@ from ... import __version__
 from ...support.garbage_collection import loading_modules
 from ...support.loading import resolve
 from ..exits import BAD_INPUT
+from .help import write_examples
+from .project_defaults import defaults_for
 
 COMMANDS: Final = {
-    "demo": "Find a planted split-brain bug, then test the same store without the bug.",
+    "demo": "Find a planted split-brain bug, then test the same cluster without the bug.",
     "new": "Write a small project that works, to plug in a system of your own.",
     "run": "Run a system under a workload while faults are injected, and judge what happened.",
     "probe": "Judge a cluster that already runs while a command of yours disturbs it.",
@@ -31,6 +33,20 @@ COMMANDS: Final = {
     "list": "List systems, their options, workloads, faults, models, checkers, bugs, or the runs that are kept.",
 }
 
+SECTIONS: Final = {
+    "Start here": ("demo", "new", "list"),
+    "Test a system": ("run", "campaign", "explore", "probe", "check"),
+    "Look into a failure": ("explain", "replay", "shrink", "serve", "versions"),
+}
+"""The headings of the help. The remaining commands follow them."""
+
+EXAMPLES: Final = (
+    "splitbrain demo",
+    "splitbrain run raft --bug reads-locally --until-failure",
+    "splitbrain campaign raft paxos --for 1m",
+    "splitbrain check history.edn",
+)
+
 
 class LazyGroup(click.Group):
     """A group whose commands are modules of this package, imported when they are used."""
@@ -39,15 +55,34 @@ class LazyGroup(click.Group):
         return list(COMMANDS)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        if cmd_name not in COMMANDS:
-            return None
-        with loading_modules():
-            command: click.Command = resolve(f".{cmd_name.replace('-', '_')}:command", __package__)
-        return command
+        return _load(cmd_name) if cmd_name in COMMANDS else None
+
+    def resolve_command(
+        self, ctx: click.Context, args: list[str]
+    ) -> tuple[str | None, click.Command | None, list[str]]:
+        if args[0] == "help" and not ctx.resilient_parsing:
+            if not args[1:]:
+                click.echo(ctx.get_help())
+                ctx.exit()
+            args = [*args[1:], "--help"]
+        name, command, rest = super().resolve_command(ctx, args)
+        if name is not None and not ctx.resilient_parsing and "--help" not in rest:
+            ctx.default_map = {name: defaults_for(name, rest, COMMANDS, _load)}
+        return name, command, rest
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        with formatter.section("Commands"):
-            formatter.write_dl(list(COMMANDS.items()))
+        listed = {name for names in SECTIONS.values() for name in names}
+        others = [name for name in COMMANDS if name not in listed]
+        for heading, names in {**SECTIONS, "Other commands": others}.items():
+            with formatter.section(heading):
+                formatter.write_dl([(name, COMMANDS[name]) for name in names])
+        write_examples(EXAMPLES, formatter)
+
+
+def _load(name: str) -> click.Command:
+    with loading_modules():
+        command: click.Command = resolve(f".{name.replace('-', '_')}:command", __package__)
+    return command
 
 
 @click.group(
@@ -56,7 +91,7 @@ class LazyGroup(click.Group):
     epilog="Exit codes: 0 valid; 1 invalid or crashed; 2 unknown, vacuous, inert or interrupted; "
     "254 bad arguments or input, or a system that does not start; 255 an error of Splitbrain's own.",
 )
-@click.version_option(__version__, message="splitbrain %(version)s")
+@click.version_option(__version__, "-V", "--version", message="splitbrain %(version)s")
 def cli() -> None:
     """Test distributed systems: inject faults, record what clients saw, and judge whether it was allowed."""
 

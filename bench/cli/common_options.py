@@ -1,6 +1,8 @@
 """Options that several commands share, and the random default of `--seed`."""
 
+import os
 from collections.abc import Callable
+from contextlib import suppress
 from functools import wraps
 from pathlib import Path
 from typing import Any, TypeVar, cast
@@ -10,6 +12,7 @@ import click
 from ...checkers.checker import BYTES, CONFIGURATIONS, SECONDS, Budget
 from ...support.units import SECOND
 from ..definition.hosts import PYTHON, Remote, parse_host, read_hosts
+from ..definition.project import ISOLATED
 from .option_types import length, number, size
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -22,7 +25,30 @@ def runs_dir(command: F) -> F:
         type=click.Path(file_okay=False, path_type=Path),
         default=Path("runs"),
         show_default=True,
+        callback=_ignored_if_new,
         help="Directory in which runs are kept.",
+    )(command)
+
+
+def _ignored_if_new(context: click.Context, option: click.Parameter, runs: Path) -> Path:
+    """A directory that the command creates tells git to ignore it. One that exists may hold other files."""
+
+    def ignore() -> None:
+        with suppress(OSError), open(runs / ".gitignore", "x", encoding="utf-8") as file:
+            file.write("*\n")
+
+    if not context.resilient_parsing and not os.path.exists(runs):
+        context.call_on_close(ignore)
+    return runs
+
+
+def isolation(command: F) -> F:
+    """The option that ignores defaults. `project_defaults.py` looks for it before the command line is parsed."""
+    return click.option(
+        ISOLATED,
+        is_flag=True,
+        expose_value=False,
+        help="Ignore the defaults in [tool.splitbrain] of pyproject.toml that change the test.",
     )(command)
 
 
@@ -64,7 +90,7 @@ def shrinking(command: F) -> F:
         show_envvar=True,
         help="Shrink a failing simulated run before explaining it, which is the default.",
     )
-    @length("--shrink-time", default="10s", help="Maximum processor time for this shrinking.")
+    @length("--shrink-time", default="10s", help="Maximum CPU time for this shrinking.")
     @wraps(command)
     def combined(shrink: bool, shrink_time: int, **others: object) -> object:
         return command(shrink_seconds=shrink_time / SECOND if shrink else 0.0, **others)

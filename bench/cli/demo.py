@@ -12,7 +12,7 @@ from ...nemesis.fault import Fault
 from ...reports.summary import Line, headline
 from ...support.units import MILLISECOND
 from ..definition.test import Test
-from ..directories.directory import link_latest, place
+from ..directories.directory import link_latest
 from ..exits import OWN_ERROR, VALID
 from ..run import Recording, run
 from .common_options import runs_dir
@@ -55,7 +55,7 @@ def command(runs_dir: Path) -> int:
     without the bug. Afterwards, `splitbrain explain` shows the events of the failure.
     """
     show([*map(Line, INTRODUCTION)])
-    where = place(runs_dir, CAMPAIGN, DEMO)
+    where = runs_dir / CAMPAIGN / "with-bug"
     recording = Recording(DEMO.schedule, shlex.join(["splitbrain", "replay", shown_path(where)]))
     broken = run_and_show(DEMO, where, "the demo", budget=Budget(), recording=recording, shrink_seconds=SHRINK_SECONDS)
     link_latest(runs_dir, broken.directory)
@@ -63,8 +63,7 @@ def command(runs_dir: Path) -> int:
         raise KeyboardInterrupt
     if broken.record.grade != "invalid" or not any(verdict.evidence for verdict in broken.verdicts):
         return _disappointed(f"the planted bug was not found with seed {DEMO.seed}")
-    twin = replace(DEMO, bug=None)
-    correct = run(twin, place(runs_dir, CAMPAIGN, twin))
+    correct = run(replace(DEMO, bug=None), runs_dir / CAMPAIGN / "without-bug")
     show([Line(""), Line("The same test, seed and plan of faults, with the bug taken out:"), headline(correct.record)])
     if correct.record.grade != "valid":
         return _disappointed(f"the correct system is {correct.record.grade} with seed {DEMO.seed}")

@@ -22,13 +22,20 @@ from ..keeper import results_of
 from ..run import Recording, run
 from ..worlds.choice import kind_of_test
 from .common_options import runs_dir, shrinking
+from .help import Command
 from .json_output import Output, json_option, run_document
 from .run_output import brief, explain_hint, shrunk
 from .terminal import reporter, show, shown_path
 from .verbosity import verbosity, verbosity_options
 
 
-@click.command()
+@click.command(
+    cls=Command,
+    examples=(
+        "splitbrain explain",
+        "splitbrain explain runs/default/c8dfa8ae7e38 --json",
+    ),
+)
 @click.argument("recorded", metavar="[RUN]", default="latest")
 @shrinking
 @runs_dir

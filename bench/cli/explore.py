@@ -22,7 +22,9 @@ from ..exploring.problem import Bounds, Problem
 from ..exploring.traces import as_test, described
 from ..run import Recording
 from ..shrinking.emit import emitted
+from . import completion
 from .common_options import runs_dir
+from .help import Command
 from .option_types import length, number, size
 from .run_output import run_and_show
 from .terminal import reporter, show, shown_path
@@ -86,10 +88,21 @@ def search_options(command: F) -> F:
     return command
 
 
-@click.command()
-@click.argument("system")
-@click.option("--bug", metavar="NAME", help="Plant a bug of `splitbrain list bugs`.")
-@click.option("--workload", metavar="NAME", help="Operations that clients request. [default: the system's first]")
+@click.command(
+    cls=Command,
+    examples=(
+        "splitbrain explore raft --bug reads-locally",
+        "splitbrain explore paxos --operations 2 --timers 1",
+    ),
+)
+@click.argument("system", shell_complete=completion.systems)
+@click.option("--bug", metavar="NAME", help="Plant a bug of `splitbrain list bugs`.", shell_complete=completion.bugs)
+@click.option(
+    "--workload",
+    metavar="NAME",
+    help="Operations that clients request. [default: the system's first]",
+    shell_complete=completion.workloads,
+)
 @search_options
 def command(system: str, bug: str | None, workload: str | None, **options: Any) -> int:
     """Try the orders of messages, timers and restarts of SYSTEM, and show a shortest trace that fails.
@@ -97,7 +110,9 @@ def command(system: str, bug: str | None, workload: str | None, **options: Any) 
     With a bound, all traces within the bounds are checked. Without, the bounds grow for a while, and random walks
     follow. Exit codes: 0 exhausted, 1 found, 2 vacuous, out of time or out of memory.
     """
-    return explore_and_show(Test(system=system, bug=bug, workload=workload, seed=options["seed"]), options)
+    return explore_and_show(
+        Test(system=catalogue.canonical(system), bug=bug, workload=workload, seed=options["seed"]), options
+    )
 
 
 def explore_and_show(usual: Test, options: dict[str, Any]) -> int:

@@ -80,7 +80,7 @@ def _walk(folder: str) -> Iterator[tuple[str, str]]:
                 yield path, path
             else:
                 yield from _walk(path)
-        elif os.path.isfile(path) and CAMPAIGN not in names:
+        elif os.path.isfile(path) and CAMPAIGN not in names and name != ".gitignore":
             yield path, path
 
 

@@ -12,34 +12,60 @@ from ...checkers.transactions.levels import MEANINGS
 from ...errors import UsageError
 from ...nemesis.family import FAMILIES
 from ...nemesis.selection import PATTERNS
+from ...reports.summary import Line
 from ...reports.words import printable
+from ...systems.external.catalogue import DATABASES
 from ...systems.system import System
 from ..definition import catalogue
 from ..directories.kept_runs import KeptRun, kept_runs
 from ..exits import SEVERITY, VALID
+from . import completion
 from .common_options import runs_dir
+from .help import Command
 from .json_output import Document, Output, json_option
-from .terminal import shown_path, width
+from .terminal import show, shown_path, width
 
 KINDS = ("systems", "options", "workloads", "faults", "models", "levels", "checkers", "bugs", "runs")
 
+ORIGINS = {
+    "teaching": "Teaching systems (written for Splitbrain, with planted bugs; they run in the simulator)",
+    "database": "Real databases (they run as processes, and must be installed)",
+    "maelstrom": "Your own programs for Maelstrom",
+    "installed": "Systems of installed packages",
+}
 
-@click.command()
+
+@click.command(
+    cls=Command,
+    examples=(
+        "splitbrain list systems",
+        "splitbrain list bugs raft",
+        "splitbrain list options etcd",
+        "splitbrain list runs",
+    ),
+)
 @click.argument("kind", type=click.Choice(KINDS))
-@click.argument("system", required=False)
+@click.argument("system", required=False, shell_complete=completion.systems)
 @runs_dir
 @json_option
 def command(kind: str, system: str | None, runs_dir: Path) -> Output:
     """List the names that other commands take. Runs are listed with failures first, and the newest first.
 
-    `list options SYSTEM` shows the options of a system, and the settings for a cluster of it that already runs.
+    With a SYSTEM, only its bugs, workloads or options are listed. The options include the settings for a cluster of
+    it that already runs.
     """
-    if (kind == "options") != (system is not None):
-        raise UsageError("a system belongs after `options` only, as in: splitbrain list options etcd")
-    if system is not None:
-        items = options(system)
+    if system is None and kind == "options":
+        raise UsageError("options belong to a system: name it, as in: splitbrain list options etcd")
+    if system is not None and kind not in ("options", "bugs", "workloads"):
+        raise UsageError(f"{kind} are not listed by system: leave out {system}, or list its bugs, workloads or options")
+    if kind == "options":
+        items = options(str(system))
     elif kind == "bugs":
-        items = bugs()
+        items = bugs(loaded() if system is None else [(catalogue.canonical(system), catalogue.system(system))])
+    elif kind == "systems":
+        items = systems()
+    elif system is not None:
+        items = shown(workloads(catalogue.served(catalogue.system(system))))
     elif kind == "runs":
         items = runs(runs_dir)
     else:
@@ -49,16 +75,40 @@ def command(kind: str, system: str | None, runs_dir: Path) -> Output:
 
 def names(kind: str) -> list[Document]:
     """Show the names of one kind with their summaries, and return them as items."""
-    tables = {each.__name__: each for each in (systems, workloads, faults, models, levels, checkers)}
+    tables = {each.__name__: each for each in (workloads, faults, models, levels, checkers)}
     rows = list(tables[kind]())
+    if kind != "models":
+        return shown(rows)
     echo(rows)
-    if kind == "models":
-        return [{"name": name, "operations": known.split(", "), "summary": text} for name, known, text in rows]
-    return [{"name": name, "summary": text} for name, text in rows]
+    return [{"name": name, "operations": known.split(", "), "summary": text} for name, known, text in rows]
 
 
-def systems() -> Iterable[Sequence[str]]:
-    return ((name, system.summary) for name, system in loaded())
+def shown(rows: Iterable[Sequence[str]]) -> list[Document]:
+    """Show names with their summaries, and return them as items."""
+    table = list(rows)
+    if table:
+        echo(table)
+    return [{"name": name, "summary": text} for name, text in table]
+
+
+def systems() -> list[Document]:
+    """Show the systems by their origin, and return them as items."""
+    items: list[Document] = [
+        {"name": name, "summary": system.summary, "origin": _origin(name)} for name, system in loaded()
+    ]
+    gap: list[Line] = []
+    for origin, heading in ORIGINS.items():
+        if rows := [(f"  {each['name']}", str(each["summary"])) for each in items if each["origin"] == origin]:
+            show([*gap, Line(heading, "strong")])
+            echo(rows)
+            gap = [Line("")]
+    return items
+
+
+def _origin(name: str) -> str:
+    if name in catalogue.SYSTEMS:
+        return "teaching"
+    return "database" if name in DATABASES else "maelstrom" if name in catalogue.PROGRAMS else "installed"
 
 
 def options(name: str) -> list[Document]:
@@ -87,8 +137,8 @@ def options(name: str) -> list[Document]:
     return [{"name": option, "values": values} for option, values in system.options.items()]
 
 
-def workloads() -> Iterable[Sequence[str]]:
-    return ((name, catalogue.workload(name).summary) for name in catalogue.WORKLOADS)
+def workloads(chosen: Iterable[str] = catalogue.WORKLOADS) -> Iterable[Sequence[str]]:
+    return ((name, catalogue.workload(name).summary) for name in chosen)
 
 
 def faults() -> Iterable[Sequence[str]]:
@@ -153,15 +203,17 @@ def _row(run: KeptRun) -> Sequence[str]:
     return shown_path(run.directory), when, run.grade, f"{run.system}, seed {run.seed}: {run.sentence}"
 
 
-def bugs() -> list[Document]:
+def bugs(chosen: Iterable[tuple[str, System]]) -> list[Document]:
     """Show the planted bugs by system, and return them as items."""
     items: list[Document] = []
-    for name, system in loaded():
+    for name, system in chosen:
         planted = system.bugs.values()
         if planted:
             click.echo(printable(name))
             echo([(f"  {bug.name}", bug.breaks) for bug in planted])
             items += ({"system": name, "name": bug.name, "summary": bug.breaks} for bug in planted)
+    if not items:
+        click.echo("there are no planted bugs", err=True)
     return items
 
 

@@ -12,6 +12,7 @@ from ...systems.running.description import cluster_of
 from ...systems.running.names import is_cluster
 from ..definition.probe import Probe
 from .common_options import draw_seed, runs_dir
+from .help import Command
 from .option_types import length, number
 from .run import run_one
 from .run_options import Requested, client_options
@@ -20,7 +21,10 @@ from .verbosity import verbosity_options
 EXAMPLE: Final = "splitbrain probe etcd://127.0.0.1:2379 -- docker restart etcd1"
 
 
-@click.command(epilog=f"Example: {EXAMPLE}")
+@click.command(
+    cls=Command,
+    examples=("splitbrain probe etcd://127.0.0.1:2379 -- docker restart etcd1",),
+)
 @click.argument("cluster")
 @click.argument("words", nargs=-1, metavar="-- COMMAND...")
 @length("--before", default="3s", help="Time for which clients work before COMMAND starts.")

@@ -18,6 +18,7 @@ from ..driving.preparation import provenance_of
 from ..run import Recording
 from ..worlds.provenance import differences
 from .common_options import budget, runs_dir
+from .help import Command
 from .json_output import Output, json_option, result_document
 from .run_output import run_and_show
 from .terminal import shown_path
@@ -27,7 +28,13 @@ CAMPAIGN = "replay"
 """Replays are kept here, so that what was recorded stays as it is."""
 
 
-@click.command()
+@click.command(
+    cls=Command,
+    examples=(
+        "splitbrain replay",
+        "splitbrain replay runs/default/c8dfa8ae7e38 --exact",
+    ),
+)
 @click.argument("recorded", metavar="[RUN]", default="latest")
 @click.option("--exact", is_flag=True, help="Refuse if the code is not the same as when RUN was recorded.")
 @budget

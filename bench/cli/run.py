@@ -1,10 +1,12 @@
 """`splitbrain run`"""
 
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial
 from itertools import islice
 from pathlib import Path
+from time import monotonic
 from typing import Final
 
 import click
@@ -16,25 +18,29 @@ from ...reports.summary import TONES, Line
 from ...support.interrupts import PRESSES
 from ..campaign.in_process import Here
 from ..campaign.job import Job
+from ..campaign.junit import junit as junit_of
 from ..campaign.loop import work_off
 from ..campaign.plan import Plan
 from ..campaign.pool import Pool, cores
 from ..campaign.row import NOT_STARTED, Row
 from ..campaign.tally import Tally
-from ..campaign.words import totals
+from ..campaign.words import counted, last_line, totals
 from ..definition.catalogue import SYSTEMS
 from ..definition.test import Test
 from ..directories.directory import link_latest, place
-from ..exits import INVALID, NOT_A_PASS, worst
+from ..exits import BAD_INPUT, INVALID, NOT_A_PASS, worst
 from ..run import Progress, RunResult
-from .common_options import draw_seed, runs_dir, shrinking
+from . import completion
+from .common_options import draw_seed, isolation, runs_dir, shrinking
 from .explain import explain_run
+from .help import OF_TESTS, Command
 from .json_output import Document, Output, json_option, result_document, tally_document
 from .option_types import number
+from .result_files import WRITTEN, require_folder, written
 from .run_options import Requested, run_options
 from .run_output import run_and_show
-from .terminal import announce, reporter, show
-from .verbosity import verbosity_options
+from .terminal import announce, reporter, rows, show
+from .verbosity import verbosity, verbosity_options
 
 CAMPAIGN = "default"
 SEARCHED: Final = 1000
@@ -43,9 +49,21 @@ SEARCHED: Final = 1000
 FEW: Final = 20
 """So many tests are over sooner than processes for them have started."""
 
+LISTED: Final = {True: 8, False: 3}
+"""How many seeds that failed (True), and how many others that did not pass, are listed without `-v`."""
 
-@click.command()
-@click.argument("system")
+
+@click.command(
+    cls=Command,
+    examples=(
+        "splitbrain run raft",
+        "splitbrain run raft --bug reads-locally --until-failure",
+        "splitbrain run registers.py --seeds 100 --junit results.xml",
+        "splitbrain run etcd --faults kill,partition --time 30s",
+    ),
+    groups=OF_TESTS,
+)
+@click.argument("system", shell_complete=completion.systems)
 @number(
     "--seed",
     low=0,
@@ -59,9 +77,11 @@ FEW: Final = 20
 @click.option(
     "--until-failure", is_flag=True, help="End at the first seed that is invalid or crashes, and show that run."
 )
+@click.option("--junit", type=WRITTEN, help="Write the results to this file as JUnit XML, for a CI server.")
 @shrinking
 @run_options
 @runs_dir
+@isolation
 @verbosity_options
 @json_option
 def command(
@@ -69,29 +89,35 @@ def command(
     seed: int | None,
     seeds: int | None,
     until_failure: bool,
+    junit: Path | None,
     shrink_seconds: float,
     requested: Requested,
     runs_dir: Path,
 ) -> Output:
     """Run SYSTEM under a workload while faults are injected, and judge what happened.
 
-    SYSTEM is a name (see `splitbrain list systems`) or module:attribute. For a cluster that already runs, it is a
-    compose file or a cluster file (.toml).
+    SYSTEM is a name (see `splitbrain list systems`), a Python file, or module:attribute. For a cluster that already
+    runs, it is a compose file or a cluster file (.toml).
     """
     test = requested.test(system, draw_seed() if seed is None else seed)
     drawn = " (drawn)" if seed is None else ""
-    if (seeds or 1) == 1 and not until_failure and not requested.coverage:
+    if (seeds or 1) == 1 and not until_failure and not requested.coverage and junit is None:
         result = run_one(test, runs_dir, drawn, requested.budget, requested.pcap, requested.keep_data, shrink_seconds)
         return result.exit_code, lambda: result_document(result)
+    require_folder(junit)
     series = Series(runs_dir, seeds or (SEARCHED if until_failure else 1), until_failure)
     run_many(requested.job(test), series, runs_dir, drawn)
     failure: Document | None = None
     if series.failure is not None and series.failure.directory and not series.failure.warnings:
-        show([Line("")])
         with suppress(KeyboardInterrupt):  # the verdict holds
-            failure = explain_run(Path(series.failure.directory), shrink_seconds, events=False)[1]()
-    counted = partial(tally_document, series.tally, lambda row: Path(row.directory) if row.directory else None)
-    return series.exit_code, lambda: {"kind": "series", **counted(), "failure": failure}
+            spare = series.printed + 1
+            failure = explain_run(Path(series.failure.directory), shrink_seconds, events=False, spare=spare)[1]()
+    with PRESSES.held():
+        show([last_line(series.tally, series.seconds)])
+        stored = junit is None or written(junit, lambda: junit_of(test.system, series.tally))
+    code = series.exit_code if stored else worst([series.exit_code, BAD_INPUT])
+    document = partial(tally_document, series.tally, lambda row: Path(row.directory) if row.directory else None)
+    return code, lambda: {"kind": "series", **document(), "failure": failure}
 
 
 def run_one(
@@ -147,8 +173,8 @@ def run_many(job: Job, series: "Series", runs: Path, drawn: str) -> None:
 class Series:
     """Shows the results of tests in the order of their seeds, whichever test ends first.
 
-    With `until_failure`, valid tests are only counted, and `failure` is the first one that failed. `has_failed` is set
-    as soon as any test has failed, so that no further test begins.
+    Valid tests are only counted, unless the user wants details. With `until_failure`, `failure` is the first test that
+    failed, and `has_failed` is set as soon as any test has failed, so that no further test begins.
     """
 
     def __init__(self, runs: Path, seeds: int, until_failure: bool) -> None:
@@ -156,6 +182,10 @@ class Series:
         self.tally = Tally(keep=3)
         self.failure: Row | None = None
         self.has_failed = False
+        self.printed = 0
+        self._begun = monotonic()
+        self._verbose = verbosity() == "verbose"
+        self._unpassed: Counter[bool] = Counter()
         self._runs = runs
         self._until_failure = until_failure
         self._early: dict[int, Row] = {}
@@ -164,6 +194,10 @@ class Series:
     def count(self) -> int:
         """The number of tests that were counted."""
         return self.tally.count
+
+    @property
+    def seconds(self) -> float:
+        return monotonic() - self._begun
 
     @property
     def exit_code(self) -> int:
@@ -182,19 +216,38 @@ class Series:
         """Show those that were over before one that never was, and how many there were of each grade."""
         for _, row in sorted(self._early.items()):
             self._show(row)
-        show(list(totals(self.tally)))
-        show([Line(", ".join(f"{count} {grade}" for grade, count in sorted(self.tally.grades.items())), "strong")])
+        if self._verbose:
+            show([*totals(self.tally), Line(counted(self.tally), "strong")])
+            return
+        unlisted = sum(max(0, count - LISTED[failed]) for failed, count in self._unpassed.items())
+        if unlisted:
+            self._print([Line(f"… and {unlisted:,} more: see `splitbrain list runs`, or run with -v", "dim")])
+        if self.failure is None or self.tally.coverage:
+            self._print(list(totals(self.tally)))
+        if self._unpassed[True] and self.failure is None:
+            self._print([Line("The story of the last failure: splitbrain explain latest", "dim")])
 
     def _show(self, row: Row) -> None:
         if self.failure is not None:
             return
-        self.tally.add(row)
-        if self._until_failure and row.exit_code == INVALID:
+        self.tally.add(replace(row, at=self.seconds))
+        failed = row.exit_code == INVALID
+        if self._until_failure and failed:
             self.failure = row
-        if row.directory:
+        if row.directory and (failed or not self._unpassed[True]):
             link_latest(self._runs, Path(row.directory))
-        if not (self._until_failure and row.passed):
-            show(list(_lines(row)))
+        self._unpassed[failed] += not row.passed
+        if self._verbose:
+            listed = not (self._until_failure and row.passed)
+        else:
+            explained = row is self.failure and row.directory and not row.warnings
+            listed = not row.passed and not explained and self._unpassed[failed] <= LISTED[failed]
+        if listed:
+            self._print(list(_lines(row)))
+
+    def _print(self, lines: list[Line]) -> None:
+        self.printed += sum(map(rows, lines))
+        show(lines)
 
 
 def _lines(row: Row) -> Iterator[Line]:

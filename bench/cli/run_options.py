@@ -16,6 +16,7 @@ from ..definition import arguments, catalogue
 from ..definition.arguments import Option
 from ..definition.test import OPTIONS, Test
 from ..driving.preparation import deploy, families, resolve, scheduled
+from . import completion
 from .common_options import budget, hosts
 from .option_types import length, number
 
@@ -112,6 +113,7 @@ def _option(name: str, option: Option) -> Callable[[F], F]:
         type=click.Choice(option.choices) if option.choices else str,
         multiple=option.convert is arguments.pairs,
         metavar=option.metavar,
+        shell_complete=completion.OF_OPTIONS.get(name),
         help=option.help,
     )
 

@@ -83,7 +83,7 @@ def run_and_show(
             show((*whole_run, *remarks, Line(""), *_files(result)))
         else:
             results = results_of(result.record, result.history, result.verdicts)
-            small = smallest and results_of(smallest.record, smallest.history, smallest.verdicts)
+            small = None if smallest is None else results_of(smallest.record, smallest.history, smallest.verdicts)
             show(brief(results, small, remarks, _files(result), result.history.warnings, spare))
     return result
 

@@ -24,6 +24,7 @@ from ..shrinking.history import smallest
 from ..shrinking.search import shrink
 from ..worlds.choice import kind_of_test
 from .common_options import budget, runs_dir
+from .help import Command
 from .json_output import Output, json_option, path_of, result_document
 from .run_output import run_and_show
 from .terminal import reporter, show, shown_path
@@ -32,7 +33,13 @@ from .verbosity import verbosity_options
 CAMPAIGN = "shrunk"
 
 
-@click.command()
+@click.command(
+    cls=Command,
+    examples=(
+        "splitbrain shrink",
+        "splitbrain shrink --emit-test test_stale_read.py",
+    ),
+)
 @click.argument("recorded", metavar="[RUN]", default="latest")
 @click.option(
     "--emit-test",

@@ -24,14 +24,18 @@ from ..run import Recording, run
 from ..worlds.choice import kind_of_test
 from ..worlds.databases.programs import find, versions
 from .common_options import budget, runs_dir
+from .help import Command
 from .option_types import number
 from .terminal import show, shown_path
 
 CAMPAIGN = "versions"
 
 
-@click.command()
-@click.argument("recorded", metavar="RUN")
+@click.command(
+    cls=Command,
+    examples=("splitbrain versions --binary 3.5=/opt/etcd-3.5/etcd --binary 3.6=/opt/etcd-3.6/etcd",),
+)
+@click.argument("recorded", metavar="[RUN]", default="latest")
 @click.option(
     "--binary",
     "binaries",
@@ -49,7 +53,8 @@ def command(
 ) -> int:
     """Repeat the failed RUN of a database with each version, and report how often each one fails the same check.
 
-    RUN is a run directory, a run id, or `latest`. The versions take turns. Ctrl-C shows the counts so far.
+    RUN is a run directory, a run id, or `latest`, which is the default. The versions take turns. Ctrl-C shows the
+    counts so far.
     """
     path = find_run(recorded, runs_dir)
     tests = _tests(read_recorded(path).test, binaries, program)

@@ -1,9 +1,11 @@
 """Systems and workloads by name, or as `module:attribute`."""
 
 import importlib
+import os
 import sys
 from collections.abc import Mapping
 from difflib import get_close_matches
+from types import ModuleType
 from typing import Final, TypeVar
 
 from ...errors import UsageError
@@ -113,8 +115,11 @@ def system(name: str) -> System:
     if is_solution(name) or is_cluster(name):
         described: System = resolve(SOLUTIONS if is_solution(name) else CLUSTERS)(name)
         return described
-    known = OWN if bundled(name) or ":" in name else system_names()  # which looks through all packages
-    return load(canonical(name), known, "system", System)
+    name = canonical(name)
+    known = OWN if name in OWN or ":" in name else system_names()  # which looks through all packages
+    if name not in known and os.path.isfile(f"{name}.py"):
+        raise UsageError(f"no system named {name!r}: did you mean {name}.py?")
+    return load(name, known, "system", System)
 
 
 def is_solution(name: str) -> bool:
@@ -124,7 +129,7 @@ def is_solution(name: str) -> bool:
 
 def bundled(name: str) -> bool:
     """Whether a system has that name that is one of ours."""
-    return canonical(name) in OWN
+    return name.replace("-", "_") in OWN
 
 
 def has_bundled_client(name: str, tested: System) -> bool:
@@ -133,7 +138,12 @@ def has_bundled_client(name: str, tested: System) -> bool:
 
 
 def canonical(name: str) -> str:
-    """The one spelling of a system's name: `primary-backup` means `primary_backup`."""
+    """The one spelling of a system's name: `primary-backup` means `primary_backup`, `store.py` means `store:system`.
+
+    Raises UsageError for a Python file that does not have exactly one system.
+    """
+    if name.endswith(".py") and ":" not in os.path.basename(name) and not is_solution(name):
+        return _in_file(name)
     return name if ":" in name or name.replace("-", "_") not in OWN else name.replace("-", "_")
 
 
@@ -175,13 +185,53 @@ def load(name: str, names: Mapping[str, str], what: str, kind: type[T]) -> T:
     """The object with one of these names, or at `module:attribute`. Raises UsageError if there is none."""
     if ":" not in name and name not in names:
         raise UsageError(_unknown(f"no {what} named", name, names) + ", or give module:attribute")
-    module_name, _, attribute = names.get(name, name).partition(":")
+    module_name, _, attribute = names.get(name, name).rpartition(":")
     if not module_name or not attribute:
         raise UsageError(f"{what} {name!r}: give module:attribute, both of them")
+    module = _imported(module_name, name, what)
+    found = getattr(module, attribute, None)
+    if not isinstance(found, kind):
+        reason = "does not exist" if found is None else f"is a {type(found).__name__}"
+        there = [name for name, value in vars(module).items() if isinstance(value, kind)]
+        close = (get_close_matches(attribute, there, 1) or there)[:1]
+        advice = f"did you mean {module_name}:{close[0]}?" if close else f"it must be a splitbrain.{kind.__name__}"
+        raise UsageError(f"{what} {name}: {attribute!r} in {module_name} {reason}: {advice}")
+    return found
+
+
+def _in_file(path: str) -> str:
+    """The full name of the system in a Python file: the one called `system`, or else the only one."""
+    if not os.path.isfile(path):
+        raise UsageError(f"{path}: no such file")
+    found = [name for name, value in vars(_imported(path, path, "system")).items() if isinstance(value, System)]
+    if not found:
+        raise UsageError(f"{path} has no system: assign one to a variable, as in system = splitbrain.service(...)")
+    if len(found) > 1 and "system" not in found:
+        raise UsageError(f"{path} has several systems: choose {' or '.join(f'{path}:{name}' for name in found)}")
+    path = os.path.normpath(path)
+    return f"{path if os.path.dirname(path) else path.removesuffix('.py')}:{'system' if found[1:] else found[0]}"
+
+
+def _imported(module_name: str, name: str, what: str) -> ModuleType:
+    """The module with that name, or in that file. Errors speak of the system or workload `name`."""
+    if not (module_name.endswith(".py") and os.path.isfile(module_name)):
+        return _module(module_name, name, what)
+    folder, file = os.path.split(os.path.abspath(module_name))
+    if "." in file.removesuffix(".py"):
+        raise UsageError(f"{module_name}: Python cannot import a file with a dot in its name: rename it")
+    if folder not in sys.path:
+        sys.path.insert(0, folder)  # as `python FILE` does, so that the file finds its neighbours
+    module = _module(file.removesuffix(".py"), name, what)
+    if os.path.realpath(getattr(module, "__file__", None) or "") != os.path.realpath(module_name):
+        raise UsageError(f"{module_name}: another module is already called {module.__name__}: rename the file")
+    return module
+
+
+def _module(module_name: str, name: str, what: str) -> ModuleType:
     if "" not in sys.path and ":" in name:
         sys.path.insert(0, "")  # a module beside the user, as `python -m` would find it
     try:
-        module = importlib.import_module(module_name)
+        return importlib.import_module(module_name)
     except ModuleNotFoundError as error:
         if error.name is None or not f"{module_name}.".startswith(f"{error.name}."):
             raise UsageError(f"{what} {name}: {module_name} needs the module {error.name}: install it") from error
@@ -191,14 +241,6 @@ def load(name: str, names: Mapping[str, str], what: str, kind: type[T]) -> T:
         raise UsageError(
             f"{what} {name}: importing {module_name} failed: {type(error).__name__}: {error}{line}"
         ) from error
-    found = getattr(module, attribute, None)
-    if not isinstance(found, kind):
-        reason = "does not exist" if found is None else f"is a {type(found).__name__}"
-        there = [name for name, value in vars(module).items() if isinstance(value, kind)]
-        close = (get_close_matches(attribute, there, 1) or there)[:1]
-        advice = f"did you mean {module_name}:{close[0]}?" if close else f"it must be a splitbrain.{kind.__name__}"
-        raise UsageError(f"{what} {name}: {attribute!r} in {module_name} {reason}: {advice}")
-    return found
 
 
 def _unknown(problem: str, name: str, names: Mapping[str, object]) -> str:

@@ -14,6 +14,7 @@ from ..definition.arguments import Option
 from ..definition.catalogue import SYSTEMS, workload
 from ..definition.defaults import defaults_of
 from ..definition.hosts import PYTHON, Remote
+from ..definition.project import ISOLATED, changes_tests
 from ..definition.test import OPTIONS, Test
 from ..worlds.choice import kind_of_test
 
@@ -28,10 +29,11 @@ def command(test: Test) -> str:
     """
     if test.system.startswith("__main__:") or test.trace or (test.schedule and not is_plan(test.faults)):
         return f"from splitbrain import *; run({test!r})"
+    isolated = (ISOLATED,) if test.probe is None and changes_tests() else ()
     if implied := kind_of_test(test).implied:
-        return shlex.join(_on_cluster(test, implied))
+        return shlex.join([*_on_cluster(test, implied), *isolated])
     words = ["splitbrain", "run", test.system, *_options(test)]
-    return shlex.join([*words, *(() if test.remote is None else _reached(test.remote))])
+    return shlex.join([*words, *(() if test.remote is None else _reached(test.remote)), *isolated])
 
 
 def _on_cluster(test: Test, implied: tuple[str, ...]) -> list[str]:

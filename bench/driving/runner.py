@@ -462,7 +462,7 @@ class Runner:
         if self._lost:
             return Liveness(promised=False, met=False, sentence="servers were lost, so that liveness was not judged")
         if not self._promised:
-            return Liveness(promised=False, met=False, sentence="liveness after heal is not promised")
+            return Liveness(promised=False, met=False, sentence="not checked: the system promises none (liveness=)")
         if (unserved := self._unserved()) is not None:
             return unserved
         if not self._probed:
@@ -473,7 +473,8 @@ class Runner:
             return Liveness(promised=False, met=False, sentence="the run ended before liveness was tried")
         away = [" ".join(unit.nodes) for unit in self._faults.units.values() if unit.fault.until_served and unit.nodes]
         also = f", and one without {', then without '.join(away)}" if away else ""
-        return Liveness(promised=True, met=True, sentence=f"every client was served again within {bound} of heal{also}")
+        sentence = f"every client was served within {bound} after the faults ended{also}"
+        return Liveness(promised=True, met=True, sentence=sentence)
 
     def _unserved(self) -> Liveness | None:
         """The first failure to serve clients after the heal, if there was one."""

@@ -44,7 +44,7 @@ class Watch:
                 self._failed += (f"the check during the run ended early: {type(error).__name__}: {error}",)
                 continue
             if violation is not None and not self.stopped:
-                self.stopped = f"stopped at the first violation: {violation}"
+                self.stopped = f"stopped at the first violation, at {event.time / 1e9:.3f} s"
 
     def report(self, report: Report, now: int) -> None:
         """Take in what happened in the world."""

@@ -30,7 +30,7 @@ def emitted(result: RunResult) -> str:
     renamed = "" if attribute == "system" else " as system"
     used = {type(each).__name__ for each in _parts(test)}
     names = "".join(f", {name}" for name in sorted(used - {"Trigger"}) + sorted(used & {"Trigger"}))
-    system = [] if is_solution(test.system) else [f"from {module} import {attribute}{renamed}"]
+    system = [] if _by_name(test) else [f"from {module} import {attribute}{renamed}"]
     imports = sorted([f"from splitbrain import {f'{names}, verify'[2:]}", *system])
     call = "\n".join(folded(Bracketed("verify(", tuple(_arguments(test)), ")"), LINE, indent=4))
     return f'''"""{_docstring(result)}"""
@@ -52,6 +52,11 @@ def subject(result: RunResult) -> str:
     anomalies = [evidence.anomaly for verdict in result.verdicts for evidence in verdict.evidence]
     found = ["crash"] if record.grade == "crashed" else [*monitors, *anomalies, *result.found_by]
     return re.sub(r"\W+", "_", found[0]).strip("_").lower()
+
+
+def _by_name(test: Test) -> bool:
+    """Whether the test has to name its system, because no import finds it."""
+    return is_solution(test.system) or ".py:" in canonical(test.system)
 
 
 def _docstring(result: RunResult) -> str:
@@ -91,7 +96,7 @@ def _parts(test: Test) -> Iterator[Fault | Trigger | Request]:
 
 def _arguments(test: Test) -> Iterator[Code]:
     """The arguments of `verify`, without what is usual."""
-    yield _named("system", test.system) if is_solution(test.system) else "system=system"
+    yield _named("system", test.system) if _by_name(test) else "system=system"
     yield _named("workload", test.workload)
     yield _named("seed", test.seed)
     usual = Test(system=test.system, workload=test.workload, seed=test.seed)

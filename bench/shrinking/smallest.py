@@ -35,7 +35,7 @@ def keep_smallest(
         return None, False
 
     def tell(smaller: RunResult) -> None:
-        progress(Progress(f"shrinking (at most {seconds:g} s of processor time)", 0, len(smaller.history)))
+        progress(Progress(f"shrinking (at most {seconds:g} s of CPU time)", 0, len(smaller.history)))
 
     tell(result)
     plan, end = read_plan(directory), process_time() + seconds

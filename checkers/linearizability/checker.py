@@ -406,9 +406,12 @@ def _summary(judgements: Sequence[KeyVerdict], evidence: Sequence[Evidence] | No
     unknown = [each for each in judgements if each.validity is Validity.UNKNOWN]
     of = f"of {_count(len(judgements), 'key')}"
     if invalid:
-        sentence = f"{len(invalid)} {of} not linearizable"
+        sentence = f"{len(invalid)} {of} not linearizable" if judgements[1:] else "not linearizable"
         if evidence:
-            return Validity.INVALID, f"{sentence}; first: {_named(evidence[0])}{on_key(evidence[0].key)}"
+            return (
+                Validity.INVALID,
+                f"{sentence}{'; first:' if judgements[1:] else ':'} {_named(evidence[0])}{on_key(evidence[0].key)}",
+            )
         if evidence is not None:
             sentence += next((f";{on_key(each.key)} {each.reason}" for each in invalid if each.reason), "")
             sentence += "; no evidence was found in the time for it, 2 s or a thirtieth of the budget"

@@ -151,10 +151,10 @@ def test_the_report_names_the_engine() -> None:
 
 def test_help_states_the_default_budgets(capsys: pytest.CaptureFixture[str]) -> None:
     assert check("--help") == 0
-    out = capsys.readouterr().out
+    out = " ".join(capsys.readouterr().out.split())
     assert "[default: 60s]" in out
     assert "[default: 2G]" in out
-    assert "[default: 20000000;" in out
+    assert "[default: 20000000]" in out
 
 
 @pytest.mark.parametrize(

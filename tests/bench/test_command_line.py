@@ -261,7 +261,7 @@ def test_a_campaign_tells_what_it_knows_when_the_disk_is_full(room: int, lost: s
     assert count == 4 or "the finished tests are kept: make room, and go on with --resume" in err
     assert f"{count} × ping_pong: echo: " in out
     assert not Path("runs/ping_pong/index.html").exists()
-    assert out.endswith("Results: runs/ping_pong/results.jsonl\n")
+    assert out.splitlines()[-2] == "Results: runs/ping_pong/results.jsonl"
 
 
 @pytest.mark.parametrize(("text", "code"), [(VALID, 254), (INVALID, 1)])
@@ -289,7 +289,7 @@ def test_an_error_of_our_own_costs_its_seed_only(
     assert splitbrain("run", "ping_pong", "--seed", 1, "--seeds", 3) == 255
     out = capsys.readouterr().out
     assert "KeyError: 'never' (test_command_line.py:" in out
-    assert out.endswith("1 error, 2 valid\n")
+    assert out.splitlines()[-1].startswith("2 passed, 1 error in ")
 
 
 def test_a_project_is_written_whole_or_not_at_all() -> None:
@@ -354,7 +354,7 @@ def test_a_crash_ends_no_series_of_seeds(capsys: pytest.CaptureFixture[str]) -> 
     assert [int(words[2]) for words in told] == [*range(1, 11)]
     crashed = [words[2] for words in told if words[0] == "CRASHED"]
     assert 0 < len(crashed) < 10
-    assert f"{len(crashed)} crashed, {10 - len(crashed)} valid" == out[-1]
+    assert f"{len(crashed)} crashed, {10 - len(crashed)} valid" == out[-2]
     assert len(list(Path("runs/default").iterdir())) == len(crashed)
 
 
@@ -363,7 +363,7 @@ def test_a_system_that_fails_to_start_now_and_then_ends_no_series(capsys: pytest
     out = capsys.readouterr().out
     assert "FAILED   seed " in out
     assert "KeyError: 'no luck'" in out
-    assert " valid" in out.splitlines()[-1]
+    assert " passed, " in out.splitlines()[-1]
 
 
 @pytest.mark.parametrize(
@@ -433,7 +433,7 @@ def test_replay_warns_of_fields_that_it_does_not_know(capsys: pytest.CaptureFixt
     recorded.write_text(recorded.read_text().replace('"clients": 5', '"clients": 5, "sped\\u001b": 7'))
     capsys.readouterr()
     assert splitbrain("replay", "latest") == 0
-    assert "latest/test.json: there is no test.sped\\x1b in this version: left out" in capsys.readouterr().err
+    assert "/test.json: there is no test.sped\\x1b in this version: left out" in capsys.readouterr().err
     assert splitbrain("replay", "latest", "--exact") == 254
 
 
@@ -518,7 +518,7 @@ def test_several_seeds_one_line_each(capsys: pytest.CaptureFixture[str]) -> None
     assert splitbrain("run", "ping_pong", "--seed", 5, "--seeds", 3, "--faults", "none") == 0
     out = capsys.readouterr().out.splitlines()
     assert [line.split()[:3] for line in out[:3]] == [["VALID", "seed", str(seed)] for seed in (5, 6, 7)]
-    assert out[3:] == ["3 valid"]
+    assert out[-2] == "3 valid"
     assert not Path("runs").exists()
     bug = ("--bug", "previous-ping", "--faults", "none")
     assert splitbrain("run", "ping_pong", "--seed", 5, "--seeds", 2, *bug) == 1
@@ -660,7 +660,7 @@ def test_one_broken_plug_in_hides_no_other(capsys: pytest.CaptureFixture[str], m
     monkeypatch.setattr("splitbrain.bench.definition.catalogue.system_names", lambda: known)
     assert splitbrain("list", "systems") == 0
     out, err = capsys.readouterr()
-    assert out.startswith("echo  ")
+    assert out.startswith("Systems of installed packages\n  echo  ")
     assert "there is no module nowhere" in err
 
 

@@ -236,7 +236,7 @@ def test_an_interrupted_series_counts_what_it_found() -> None:
         process.send_signal(signal.SIGINT)
         out, _ = process.communicate()
     assert process.returncode == 1
-    assert "invalid" in out.splitlines()[-1]
+    assert " failed" in out.splitlines()[-1]
 
 
 @pytest.mark.parametrize("place", ["_started", "cpu_of", "_Worker.begin", "Pool._over"])

@@ -23,7 +23,9 @@ Ask = Callable[[str], Any]
 def field_names(data: object) -> Iterator[str]:
     if isinstance(data, dict):
         yield from data
-        data = [value for name, value in data.items() if name not in ("fields", "verdicts")]
+        data = [
+            value for name, value in data.items() if name not in ("fields", "verdicts", "tested", "tested_by_system")
+        ]
     for each in data if isinstance(data, list) else ():
         yield from field_names(each)
 
@@ -86,7 +88,7 @@ def test_seeds_are_not_shrunk_until_one_is_explained(ask: Ask) -> None:
 
 @pytest.mark.parametrize("seeds", [10, pytest.param(200, marks=pytest.mark.slow)])
 def test_a_search_ends_at_the_first_failing_seed(ask: Ask, seeds: int) -> None:
-    series = ask(f"run exactly_once --bug volatile-table --seed 0 --seeds {seeds} --until-failure")
+    series = ask(f"run exactly_once --bug volatile-table --seed 0 --seeds {seeds} --until-failure --planner 1")
     assert (series["verdicts"], series["failure"]["seed"], series["exit_code"]) == ({"valid": 2, "invalid": 1}, 2, 1)
     assert ask("explain")["seed"] == 2
 

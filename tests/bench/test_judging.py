@@ -33,7 +33,7 @@ def stale(tmp_path: Path) -> str:
 def test_each_stage_says_more(stale: str) -> None:
     decided, shown, graded = judging(load(stale), (linearizable(by_name("register")),), Budget())
     assert [each.verdicts[0].validity for each in (decided, shown, graded)] == [Validity.INVALID] * 3
-    assert decided.verdicts[0].reason == "1 of 1 key not linearizable"
+    assert decided.verdicts[0].reason == "not linearizable"
     assert not decided.verdicts[0].evidence
     assert shown.verdicts[0].evidence
     assert shown.graded is None

@@ -22,10 +22,7 @@ def test_a_run_ends_with_the_completion_that_shows_the_violation() -> None:
     assert first == list(stopped.history.events())
     last = first[-1]
     assert isinstance(last, Completion)
-    assert stopped.record.sentence.endswith(
-        f'stopped at the first violation: not linearizable on key "{KEY}" since the completion of operation '
-        f"{last.operation} at {last.time / SECOND:.3f} s"
-    )
+    assert stopped.record.sentence.endswith(f'"{KEY}"; stopped at the first violation, at {last.time / SECOND:.3f} s')
     assert stopped.record.healed_at is None
     assert not stopped.record.liveness.promised
 

@@ -1,6 +1,7 @@
 """The world of a database whose servers the bench starts on remote hosts, one on each."""
 
 import errno
+import os
 import socket
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -41,7 +42,8 @@ class RemoteDatabaseWorld(ExternalWorld):
             raise UsageError(f"each server of {system.name} needs its own host: give {len(names)} hosts, or --servers")
         if unknown := sorted(dict(test.binaries).keys() - programs_of(system.database).keys()):
             raise UsageError(f"--binary: {system.name} has no program {unknown[0]!r}")
-        code = archive(system, test.system.rpartition(":")[0], type(system.database).__module__)
+        module = os.path.basename(test.system.rpartition(":")[0]).removesuffix(".py")
+        code = archive(system, module, type(system.database).__module__)
         with ExitStack() as stack:
             agents, problems = reach(hosts[: len(names)], test.remote, code)
             self._agents = dict(zip(names, agents, strict=False))

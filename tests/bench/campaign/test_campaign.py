@@ -89,7 +89,7 @@ def test_old_campaigns_may_be_removed() -> None:
         assert campaign("ping_pong", "--seeds", 1) == 0
     rmtree("runs/ping_pong")
     assert campaign("ping_pong", "--seeds", 1) == 0
-    assert sorted(path.name for path in Path("runs").iterdir()) == ["ping_pong-2", "ping_pong-3"]
+    assert sorted(path.name for path in Path("runs").glob("[!.]*")) == ["ping_pong-2", "ping_pong-3"]
 
 
 def test_equal_tests_are_one(capsys: pytest.CaptureFixture[str]) -> None:

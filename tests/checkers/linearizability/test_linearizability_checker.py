@@ -118,7 +118,7 @@ def test_anomalies_are_named_and_shown(anomaly: str) -> None:
     (evidence,) = verdict.evidence
     assert verdict.validity is Validity.INVALID
     named = f"no order explains operation {culprit}" if anomaly == "not linearizable" else anomaly
-    assert verdict.reason == f'1 of 1 key not linearizable; first: {named} on key "x"'
+    assert verdict.reason == f'not linearizable: {named} on key "x"'
     assert evidence.anomaly == anomaly
     assert [operation.index for operation in evidence.operations] == shown
     assert evidence.culprit == culprit

@@ -1,0 +1,54 @@
+"""Completes the names of systems, bugs, workloads and faults in a shell."""
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import suppress
+from glob import escape, glob
+from typing import Final
+
+import click
+
+from ...errors import SplitbrainError
+from ...nemesis.family import FAMILIES
+from ...nemesis.selection import NONE, PATTERNS, SWARM
+from ...systems.system import System
+from ..definition import catalogue
+
+Completer = Callable[[click.Context, click.Parameter, str], list[str]]
+
+
+def systems(context: click.Context, parameter: click.Parameter, begun: str) -> list[str]:
+    """The systems that have a name, and the files that can describe one."""
+    files = (file for suffix in ("py", "toml", "yaml", "yml") for file in glob(f"{escape(begun)}*.{suffix}"))
+    return _matching((*catalogue.system_names(), *files), begun)
+
+
+def bugs(context: click.Context, parameter: click.Parameter, begun: str) -> list[str]:
+    """The bugs of the systems that the command names."""
+    return _matching((name for system in _named(context) for name in system.bugs), begun)
+
+
+def workloads(context: click.Context, parameter: click.Parameter, begun: str) -> list[str]:
+    """The workloads of the systems that the command names, or else all workloads."""
+    served = [name for system in _named(context) for name in catalogue.served(system)]
+    return _matching(served or catalogue.WORKLOADS, begun)
+
+
+def faults(context: click.Context, parameter: click.Parameter, begun: str) -> list[str]:
+    """The last of the names that are joined by commas."""
+    before, comma, last = begun.rpartition(",")
+    return [before + comma + name for name in _matching((*FAMILIES, *PATTERNS, SWARM, NONE), last)]
+
+
+OF_OPTIONS: Final[Mapping[str, Completer]] = {"bug": bugs, "workload": workloads, "faults": faults}
+
+
+def _named(context: click.Context) -> Iterator[System]:
+    """The bundled systems on the command line. Others are left out: a key press must not run the user's code."""
+    for name in (context.params.get("system"), *(context.params.get("what") or ()), *context.args):
+        if isinstance(name, str) and catalogue.bundled(name):
+            with suppress(SplitbrainError):
+                yield catalogue.system(name)
+
+
+def _matching(names: Iterable[str], begun: str) -> list[str]:
+    return sorted({name for name in names if name.startswith(begun)})

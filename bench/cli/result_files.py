@@ -1,0 +1,31 @@
+"""Writes the files that sum up many tests, such as JUnit XML."""
+
+from collections.abc import Callable
+from pathlib import Path
+from typing import Final
+
+import click
+
+from ...errors import RunDirectoryError, UsageError
+from ...reports.words import printable
+from ...support import output_file
+from ..directories.directory import explained
+
+WRITTEN: Final = click.Path(dir_okay=False, path_type=Path)
+
+
+def require_folder(path: Path | None) -> None:
+    """Raises UsageError if the file has no folder. The user should learn this before hours of tests."""
+    if path is not None and not path.parent.is_dir():
+        raise UsageError(f"{path}: there is no directory {path.parent}")
+
+
+def written(path: Path, text: Callable[[], str]) -> bool:
+    """Write a file, and return whether that worked. If not, print the reason: no verdict depends on the file."""
+    try:
+        with explained(path):
+            output_file.write(path, [text().encode("utf-8", "backslashreplace")])
+    except RunDirectoryError as error:
+        click.echo(printable(f"splitbrain: {error}"), err=True)
+        return False
+    return True

@@ -1,0 +1,55 @@
+"""Reads `[tool.splitbrain]` of the nearest `pyproject.toml`, which holds defaults for the command line."""
+
+import os
+from collections.abc import Mapping
+from functools import lru_cache
+from typing import Any, Final
+
+from ...errors import UsageError
+
+ISOLATED: Final = "--isolated"
+
+SHARED: Final = ("runs-dir", "verbose", "quiet", "shrink", "shrink-time", "check-time", "memory", "configurations")
+"""The keys that every command with such an option takes from the main table. They do not change a test."""
+
+HARMLESS: Final = (*SHARED, "processes", "keep", "markdown", "max-failures", "test-time", "test-memory")
+"""All keys that do not change which tests a command runs."""
+
+
+def project_table() -> tuple[str, Mapping[str, Any]]:
+    """The path of the file, and its table, which is empty if there is none. Raises UsageError if it is not TOML."""
+    folder = os.path.abspath(".")
+    while not os.path.isfile(path := os.path.join(folder, "pyproject.toml")):
+        if folder == os.path.dirname(folder):
+            return "", {}
+        folder = os.path.dirname(folder)
+    try:
+        with open(path, "rb") as file:
+            content = file.read()
+    except OSError:
+        return "", {}
+    return path, _table(path, content) if b"tool.splitbrain" in content else {}
+
+
+def changes_tests() -> bool:
+    """Whether the defaults change the test of `splitbrain run`, so that a printed command has to ignore them."""
+    try:
+        table = project_table()[1]
+    except (UsageError, OSError):
+        return False
+    own = table.get("run")
+    keys = (key for key, value in table.items() if key == "option" or not isinstance(value, dict))
+    return any(key not in HARMLESS for key in (*keys, *(own if isinstance(own, dict) else ())))
+
+
+@lru_cache(maxsize=1)
+def _table(path: str, content: bytes) -> Mapping[str, Any]:
+    import tomllib  # A small check does without it.
+
+    try:
+        table = tomllib.loads(content.decode()).get("tool", {}).get("splitbrain", {})
+    except (UnicodeDecodeError, tomllib.TOMLDecodeError) as error:
+        raise UsageError(f"{path}: is not TOML: {error}") from None
+    if not isinstance(table, dict):
+        raise UsageError(f"{path}: tool.splitbrain must be a table: write [tool.splitbrain] above its keys")
+    return table

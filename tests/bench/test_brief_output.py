@@ -1,0 +1,151 @@
+"""The output of commands without `-v`: its length, its order, and the run that `latest` means."""
+
+import json
+import re
+import shlex
+import sys
+from pathlib import Path
+from xml.etree import ElementTree
+
+import pytest
+from msgspec.structs import replace
+
+from splitbrain.bench.cli import main
+from splitbrain.bench.cli.run_output import brief as lines_of
+from splitbrain.bench.cli.terminal import rows
+from splitbrain.bench.directories.directory import find_run, read_results
+from splitbrain.reports.cause import title
+from splitbrain.reports.summary import Line
+
+BUG = ("ping_pong", "--bug", "previous-ping", "--faults", "none")
+STALE = ("raft", "--bug", "reads-locally", "--planner", 1)
+
+
+@pytest.fixture(autouse=True)
+def somewhere(brief, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("COLUMNS", "80")
+
+
+@pytest.fixture
+def printed(capsys):
+    def run(code, *arguments):
+        """The lines of standard error, then those of standard output."""
+        assert main.run(list(map(str, arguments))) == code
+        out, err = capsys.readouterr()
+        return (err + out).splitlines()
+
+    return run
+
+
+@pytest.fixture
+def terminal(capsys, monkeypatch):
+    monkeypatch.setattr(type(sys.stdout), "isatty", lambda stream: stream is sys.stdout)
+    monkeypatch.setenv("TERM", "xterm")
+
+
+@pytest.mark.parametrize("system", ["ping_pong", "raft", "lock_service"])
+def test_a_pass_takes_at_most_6_lines(printed, terminal, system):
+    lines = printed(0, "run", system, "--seed", 1)
+    assert len(lines) <= 6
+    assert "VALID  " in lines[1]
+    assert f"Again: splitbrain run {system} --seed 1" in lines[-2]
+    assert not any("warning" in line for line in lines)
+
+
+def test_a_failure_ends_with_its_verdict_its_command_and_its_report(printed):
+    lines = printed(1, "run", *STALE, "--seed", 3)
+    assert len(lines) <= 30
+    assert sum(line.startswith("stale read: ") for line in lines) == 1
+    assert "How it came about:" in lines
+    assert lines[-5] == "INVALID  not linearizable: stale read on key y"
+    assert printed(1, *shlex.split(lines[-3])[1:], "-q") == [f"{lines[-5]} (raft, bug reads-locally, seed 3)"]
+    assert Path(lines[-1].removeprefix("Report: ")).is_file()
+
+
+@pytest.mark.slow
+def test_a_shrunk_failure_shows_only_the_smallest_run_in_30_rows(printed, terminal):
+    lines = printed(1, "run", "exactly_once", "--bug", "no-table", "--until-failure", "--seed", 1, "--shrink")
+    assert len(lines) <= 30
+    smallest = read_results(find_run("latest", Path("runs")) / "smallest")
+    assert f"Shrunk to {smallest.operations} of " in lines[1]
+    assert sum("How it came about" in line for line in lines) == 1
+    assert "1 failed in " in lines[-1]
+
+
+def test_long_evidence_and_many_warnings_are_cut(printed, terminal):
+    printed(1, "run", *STALE, "--seed", 3)
+    results = read_results(find_run("latest", Path("runs")))
+    record = replace(results.record, warnings=("word " * 60,) * 9)
+    violation = replace(results.violation, evidence=tuple(f"row {number}" for number in range(200)))
+    lines = lines_of(replace(results, record=record, violation=violation), None, [], [Line("Report: r")])
+    assert sum(map(rows, lines)) <= 29
+    text = "\n".join(line.text for line in lines)
+    assert re.search(r"… \d+ earlier lines in the report", text)
+    assert "9 warnings: see the report, or run with -v" in text
+    assert results.record.story.lines()[0] in text
+    passed = lines_of(replace(results, record=replace(record, grade="valid"), violation=None), None, [], [])
+    assert sum(map(rows, passed)) <= 5
+
+
+def test_verbose_has_the_tables_and_a_flag_wins_over_the_environment(printed, monkeypatch):
+    assert any(
+        line.split()[:2] == ["operations", "count"] for line in printed(0, "run", "ping_pong", "--seed", 1, "-v")
+    )
+    monkeypatch.setenv("SPLITBRAIN_VERBOSE", "1")
+    (line,) = printed(0, "run", "ping_pong", "--seed", 1, "-q")
+    assert line.startswith("VALID  ")
+
+
+@pytest.mark.parametrize("command", ["check", "explain", "replay", "shrink"])
+def test_latest_works_in_every_command_and_quiet_is_one_line(printed, command):
+    printed(1, "run", *BUG, "--seed", 1, "--operations", 5)
+    lines = [line for line in printed(1, command, "latest", "-q") if "recorded by other code" not in line]
+    assert [line.split()[0] for line in lines] == ["INVALID"]
+
+
+def test_a_series_ends_with_its_counts(printed):
+    lines = printed(0, "run", "ping_pong", "--seed", 1, "--seeds", 10, "--faults", "none")
+    assert len(lines) <= 6
+    assert re.fullmatch(r"10 passed in [\d.]+ s", lines[-1])
+
+
+def test_a_series_lists_a_few_failures_and_writes_junit(printed):
+    lines = printed(1, "run", *BUG, "--seed", 1, "--seeds", 15, "--operations", 5, "--junit", "results.xml")
+    assert len(lines) <= 30
+    assert "… and 7 more: see `splitbrain list runs`, or run with -v" in lines
+    assert lines[-1].startswith("15 failed in ")
+    assert ElementTree.parse("results.xml").find(".//failure").get("message").startswith("15 × invalid")
+    assert json.loads((find_run("latest", Path("runs")) / "test.json").read_text())["test"]["seed"] == 15
+    assert "there is no directory nowhere" in printed(254, "run", *BUG, "--junit", "nowhere/results.xml")[0]
+
+
+@pytest.mark.slow
+def test_a_campaign_ends_with_its_counts_and_latest_is_its_failure(printed):
+    printed(0, "run", "ping_pong", "--seed", 1)
+    lines = printed(1, "campaign", *STALE, "--seed", 2, "--seeds", 2, "--processes", 1)
+    assert "1 × raft: stale read" in lines
+    assert lines[-1].startswith("1 passed, 1 failed in ")
+    assert printed(1, "explain", "-q")[0].endswith("seed 3)")
+    assert len(printed(0, "campaign", "ping_pong", "--seeds", 2, "--processes", 1, "--faults", "none")) <= 6
+
+
+def test_git_ignores_only_a_folder_of_runs_that_the_command_created(printed):
+    printed(0, "run", "ping_pong", "--seed", 1)
+    assert Path("runs/.gitignore").read_text() == "*\n"
+    printed(0, "run", "ping_pong", "--seed", 1, "--runs-dir", ".")
+    assert not Path(".gitignore").exists()
+
+
+@pytest.mark.parametrize(
+    ("cause", "shown"),
+    [
+        ("linearizable: stale read, of read", "stale read"),
+        ("linearizable: lost write, of cas", "lost write, seen by cas"),
+        ("vacuous: hardly anything succeeded under faults: … of …", "too few operations succeeded under faults"),
+        ("inert: … faults were planned, and not one had an effect", "no fault had an effect"),
+        ("one-vote: … has voted", "one-vote: … has voted"),
+    ],
+)
+def test_causes_are_shown_in_plain_words(cause, shown):
+    assert title(cause) == shown

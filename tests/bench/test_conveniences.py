@@ -1,0 +1,149 @@
+"""Help, completion, lists, defaults in pyproject.toml, and systems that are given as files."""
+
+import json
+import shlex
+import sys
+from pathlib import Path
+
+import pytest
+from click.shell_completion import ShellComplete
+
+from splitbrain.bench.cli import main
+from splitbrain.bench.cli.commands import COMMANDS, EXAMPLES, cli
+from splitbrain.bench.directories.directory import find_run, read_recorded
+
+PING = "from splitbrain.systems.ping_pong import system as {}\n"
+
+
+@pytest.fixture(autouse=True)
+def somewhere(brief, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(sys, "path", [*sys.path])
+
+
+@pytest.fixture
+def printed(capsys):
+    def run(code, line):
+        assert main.run(shlex.split(line)) == code
+        return "".join(capsys.readouterr())
+
+    return run
+
+
+def latest(runs="runs"):
+    return read_recorded(find_run("latest", Path(runs))).test
+
+
+def test_help_has_groups_and_examples(printed):
+    text = printed(0, "help run")
+    assert text.index("Examples:") < text.index("Faults:") < text.index("--faults NAMES") < text.index("Output:")
+    assert "x>=" not in text
+    assert all(f"\n  {name} " in printed(0, "help") for name in COMMANDS)
+
+
+def test_the_examples_in_the_help_are_accepted():
+    commands = {name: cli.get_command(None, name) for name in COMMANDS}
+    for example in (*EXAMPLES, *(each for one in commands.values() for each in getattr(one, "examples", ()))):
+        _, name, *words = shlex.split(example)
+        assert commands[name].make_context(name, words).args == []
+
+
+@pytest.mark.parametrize(
+    ("line", "found"),
+    [
+        ("run raft_", ["raft_membership"]),
+        ("run raft --bug reads-l", ["reads-locally"]),
+        ("run ping_pong --bug reads-l", []),
+        ("campaign paxos raft --bug reads-by", ["reads-by-lease"]),
+        ("run raft --faults kill,par", ["kill,partition"]),
+        ("explore raft --workload k", ["kv"]),
+    ],
+)
+def test_names_are_completed(line, found):
+    *words, begun = line.split()
+    assert [each.value for each in ShellComplete(cli, {}, "splitbrain", "").get_completions(words, begun)] == found
+
+
+def test_lists_by_system(printed):
+    assert {each["system"] for each in json.loads(printed(0, "list bugs raft --json"))["items"]} == {"raft"}
+    assert [each["name"] for each in json.loads(printed(0, "list workloads ping-pong --json"))["items"]] == ["ping"]
+    assert "not listed by system" in printed(254, "list models raft")
+
+
+def test_teaching_systems_and_databases_are_apart(printed):
+    text = printed(0, "list systems")
+    assert (
+        text.index("Teaching systems") < text.index("  kafka ") < text.index("Real databases") < text.index("  redis ")
+    )
+
+
+def test_defaults_hold_in_subfolders_and_the_command_line_wins(printed, tmp_path, monkeypatch):
+    Path("pyproject.toml").write_text(
+        '[tool.splitbrain]\nruns-dir = "kept"\nclients = 2\nkeys = 1\ntime = "3s"\nfor = "1h"\n'
+        '[tool.splitbrain.run]\nkeys = 2\nfaults = ["kill", "pause"]\n'
+    )
+    Path("below").mkdir()
+    monkeypatch.chdir("below")
+    printed(0, "run exactly_once --seed 1 --time 4s")
+    test = latest(tmp_path / "kept")
+    assert (test.clients, test.keys, test.time, set(test.faults.split(","))) == (2, 2, 4 * 10**9, {"kill", "pause"})
+    assert printed(0, "check latest").startswith("VALID")
+
+
+def test_a_printed_command_repeats_the_test_whatever_the_defaults_are(printed):
+    Path("pyproject.toml").write_text("[tool.splitbrain]\nclients = 2\nquiet = true\n")
+    command = json.JSONDecoder().raw_decode(printed(0, "run ping_pong --seed 1 --clients 5 --json"))[0]["replay"]
+    first = latest()
+    assert len(printed(0, command.removeprefix("splitbrain ")).splitlines()) == 1
+    assert latest() == first
+    assert first.clients == 5
+
+
+@pytest.mark.parametrize(
+    ("text", "problem"),
+    [
+        ("[tool.splitbrain]\nclient = 2", "has no key 'client': did you mean clients?"),
+        ("[tool.splitbrain.run]\nfor = 2", "[tool.splitbrain.run] has no key 'for'"),
+        ('[tool.splitbrain]\ntime = "soon"', "time: 'soon' is not a length of time"),
+        ("[tool.splitbrain]\nseeds = 0", "seeds: 0 is not in the range"),
+        ('[tool.splitbrain]\nshrink = "no"', "give true or false"),
+        ("[tool.splitbrain\n", "is not TOML"),
+    ],
+)
+def test_a_wrong_default_gets_one_line(printed, text, problem):
+    Path("pyproject.toml").write_text(text)
+    (line,) = printed(254, "run ping_pong").splitlines()
+    assert "pyproject.toml: " in line
+    assert problem in line
+
+
+@pytest.mark.parametrize(
+    ("file", "variable", "name"),
+    [("here_a.py", "system", "here_a:system"), ("my folder/below_a.py", "mine", "my folder/below_a.py:mine")],
+)
+def test_a_file_stands_for_its_system(printed, file, variable, name):
+    Path(file).parent.mkdir(exist_ok=True)
+    Path(file).write_text(PING.format(variable))
+    printed(1, f"run '{file}' --seed 1 --bug previous-ping --faults none --operations 5")
+    assert latest().system == name
+    assert "Same as recorded" in printed(1, "replay")
+    printed(1, "shrink --emit-test test_it.py")
+    names = {}
+    exec(Path("test_it.py").read_text(), names)
+    with pytest.raises(AssertionError):
+        next(value for key, value in names.items() if key.startswith("test_"))()
+
+
+@pytest.mark.parametrize(
+    ("file", "text", "given", "problem"),
+    [
+        ("empty_a.py", "", "empty_a.py", "empty_a.py has no system"),
+        ("two_a.py", PING.format("a") + PING.format("b"), "two_a.py", "choose two_a.py:a or two_a.py:b"),
+        ("json.py", PING.format("system"), "json.py", "another module is already called json"),
+        ("bare_a.py", PING.format("system"), "bare_a", "did you mean bare_a.py?"),
+        ("other.py", "", "missing.py", "missing.py: no such file"),
+    ],
+)
+def test_a_file_without_one_system_is_refused(printed, file, text, given, problem):
+    Path(file).write_text(text)
+    assert problem in printed(254, f"run {given}")
