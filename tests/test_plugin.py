@@ -21,6 +21,8 @@ PAGE = "\n".join(next(DOCS.glob(f"*/{name}.md")).read_text() for name in PAGES)
 FILES = dict(re.findall(r"`(\w+\.py)`:\n\n```python\n(.*?)```", PAGE, re.DOTALL))
 SHELL = "".join(re.findall(r"```sh\n(.*?)```", PAGE, re.DOTALL))
 COMMANDS = re.findall(r"^splitbrain run (.*)$", SHELL, re.MULTILINE)
+UNSHOWN = {"registerd.py", "registers.py"}
+"""The files of a project that no page shows."""
 SEEDS = range(40)
 
 
@@ -36,16 +38,20 @@ def called(where: Path, *command: str) -> str:
 
 @pytest.fixture(scope="module")
 def pasted(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A folder with the files of the page, and nothing else."""
+    """A folder with the files of the page and of the server's project, and nothing else."""
     folder = tmp_path_factory.mktemp("pasted")
     for name, code in FILES.items():
         (folder / name).write_text(code)
+    for name in UNSHOWN:
+        shutil.copy(TEMPLATES / "server" / name, folder)
     return folder
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("command", [command for command in COMMANDS if not command.endswith("registers")])
 def test_the_commands_of_the_page_run_in_a_folder_with_its_files(pasted: Path, command: str) -> None:
+    if "my_etcd" in command and shutil.which("etcd") is None:
+        pytest.skip("there is no etcd")
     words = [word.strip('"') for word in re.findall(r'"[^"]*"|\S+', command)]
     seeds = ["--seeds", "2"] if "--seeds" in words else []
     said = called(pasted, "splitbrain", "run", *words, "--seed", "1", "--time", "5s", *seeds)
@@ -54,7 +60,12 @@ def test_the_commands_of_the_page_run_in_a_folder_with_its_files(pasted: Path, c
 
 def test_the_page_and_the_projects_are_one() -> None:
     written = {path.name: path.read_text() for path in TEMPLATES.glob("*/*.py") if not path.name.startswith("test_")}
-    assert written == FILES
+    assert {name: written[name] for name in written.keys() - UNSHOWN}.items() <= FILES.items()
+
+
+def test_the_adapter_for_mongodb_is_short() -> None:
+    assert len(FILES["my_mongo.py"].splitlines()) <= 50
+    assert not re.search(r"\._[a-z]", FILES["my_mongo.py"])
 
 
 def test_with_an_entry_point_a_system_has_a_name(pasted: Path, tmp_path: Path) -> None:

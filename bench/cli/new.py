@@ -34,7 +34,7 @@ KINDS: Final = {
         ),
     ),
     "server": Kind(
-        "a server that exists, and a client that asks it",
+        "a server with three replicas, and a client that asks them",
         (
             "splitbrain run registers:system --time 5s",
             "splitbrain run registers:system --time 5s --workload tickets:workload",

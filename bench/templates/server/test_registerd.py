@@ -1,4 +1,4 @@
-"""The server under faults, as a test for pytest."""
+"""The replicas under faults, as a test for pytest."""
 
 import pytest
 from splitbrain import Test, run
@@ -7,7 +7,7 @@ SECOND = 1_000_000_000
 
 
 @pytest.mark.parametrize("workload", ["register", "tickets:workload"])
-def test_nothing_is_lost_when_the_server_is_killed(workload: str) -> None:
+def test_nothing_is_lost_when_a_replica_is_killed(workload: str) -> None:
     test = Test(
         system="registers:system",
         workload=workload,

@@ -29,7 +29,7 @@ from splitbrain.nemesis.fault import Fault, Trigger
 from splitbrain.support.loading import resolve
 from splitbrain.support.units import MILLISECOND, SECOND
 
-SERVER = Path(__file__).resolve().parents[3] / "bench" / "templates" / "server"
+SERVER = Path(__file__).resolve().parents[2] / "helpers" / "single_server"
 NODE = shlex.join([sys.executable, str(Path(__file__).parent / "maelstrom_nodes" / "broadcast.py")])
 
 EVERYWHERE = {"kill", "pause", "crash", "clients.timeout"}
@@ -86,7 +86,7 @@ import runpy
 import sys
 from dataclasses import replace
 
-if __name__ == "__main__":  # The server of the template, which here also syncs its file.
+if __name__ == "__main__":  # The single server, which here also syncs its file.
     rename = os.replace
 
     def synced(new, old):

@@ -1,4 +1,4 @@
-"""Programs that are not ours as a system under test: the `registerd` that `splitbrain new` writes."""
+"""Programs that are not ours as a system under test, with an adapter as it was written for an earlier release."""
 
 import json
 import os
@@ -39,7 +39,7 @@ from splitbrain.nemesis.injector import LeverInjector
 from splitbrain.systems import temporary
 from splitbrain.systems.database import Refused, Unknown
 
-SERVER = Path(__file__).resolve().parents[3] / "bench" / "templates" / "server"
+SERVER = Path(__file__).resolve().parents[2] / "helpers" / "single_server"
 SECOND = 1_000_000_000
 SYSTEM = "registers:system"
 TEST = Test(

@@ -12,7 +12,7 @@ from splitbrain import Database, Fault, Site, Test, Tolerance, external, run
 from splitbrain.support.units import MILLISECOND, SECOND
 
 HERE = Path(__file__).parent
-SERVER = HERE.parents[2] / "bench" / "templates" / "server"
+SERVER = HERE.parents[1] / "helpers" / "single_server"
 ECHO = f"{sys.executable} {HERE / 'maelstrom_nodes' / 'echo.py'}"
 ONE_SERVER: dict[str, dict[str, Any]] = {
     "simulated": {"system": "exactly_once", "workload": "kv"},

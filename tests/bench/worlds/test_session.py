@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain import Database, Invocation, Refused, Site, Unknown
+from splitbrain import ContractError, Database, Invocation, Refused, Site, Unknown
 from splitbrain.bench.worlds.machine.clients import session as sessions
 from splitbrain.bench.worlds.machine.clients.session import Session
 
@@ -100,6 +100,15 @@ def test_a_server_is_named_only_if_the_client_says_who_answered(said, server):
     session = opened(Store(answered_by=said))
     write(session)
     assert session.server == server
+
+
+def test_an_adapter_that_misses_a_variable_of_another_process_is_told_what_to_do():
+    class Remembering(Store):
+        def connect(self, site):
+            return self.made_by_set_up
+
+    with pytest.raises(ContractError, match=r"made_by_set_up.*set `shares_memory = True`"):
+        write(opened(Remembering()))
 
 
 def test_servers_at_one_address_differ_by_their_ports():

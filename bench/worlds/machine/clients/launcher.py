@@ -18,14 +18,13 @@ from .....errors import ContractError, WorldError
 from .....systems.database import Site
 from ..launch import search_path
 from . import worker
-from .session import Session
+from .session import ADVICE, Session
 from .worker import Adapter, Call, Place, Raised
 
 T = TypeVar("T")
 
 GRACE: Final = 10.0
 """Seconds that a call may take longer than its site allows, before its worker is ended."""
-ADVICE: Final = "clients are processes; if they need the bench's memory, set `shares_memory = True` in the database"
 
 
 class Worker(NamedTuple):

@@ -7,6 +7,7 @@ from functools import partial
 from time import monotonic, monotonic_ns, sleep
 from typing import Final, Protocol
 
+from .....errors import ContractError
 from .....histories.event import Invocation
 from .....systems.database import Connection, Database, Dial, Refused, Site, Unknown, end, outcome_of
 from ...actions import Completed
@@ -14,6 +15,7 @@ from ...crash import out_of_files
 
 REST: Final = 0.05
 """Seconds for which a client rests that has found nobody, so that it does not use up the operations of the others."""
+ADVICE: Final = "clients are processes; if they need the bench's memory, set `shares_memory = True` in the database"
 
 
 class Connector(Protocol):
@@ -101,6 +103,8 @@ class Session:
 
     def _reason(self, error: Exception) -> Exception:
         """Refused, Unknown or an OSError. Raises any other error again."""
+        if isinstance(error, AttributeError) and error.obj is self._database and not self._database.shares_memory:
+            raise ContractError(f"{error}: {ADVICE}") from error
         reason = self._database.translated(error)
         if out_of_files(error) or not isinstance(reason, Refused | Unknown | OSError):
             raise error
