@@ -54,7 +54,8 @@ def test_the_commands_of_the_page_run_in_a_folder_with_its_files(pasted: Path, c
         pytest.skip("there is no etcd")
     words = [word.strip('"') for word in re.findall(r'"[^"]*"|\S+', command)]
     seeds = ["--seeds", "2"] if "--seeds" in words else []
-    said = called(pasted, "splitbrain", "run", *words, "--seed", "1", "--time", "5s", *seeds)
+    time = [] if "my_etcd" in command else ["--time", "5s"]  # etcd needs seconds to elect a leader
+    said = called(pasted, "splitbrain", "run", *words, "--seed", "1", *time, *seeds)
     assert said.startswith("VALID")
 
 
