@@ -1,21 +1,31 @@
 """A client of a database, as the bench sees it: it hands one operation at a time to its worker."""
 
+import pickle
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
+from msgspec.structs import astuple
+
 from .....errors import ContractError, SplitbrainError, WorldError
 from .....histories.event import Invocation
 from .....systems.database import Site
+from ...actions import Completed
 from ...crash import out_of_files
 from ..recorder import Recorder
 from .launcher import Launcher, error_of
 from .mailbox import Mailbox
-from .worker import Answer, Order, Place, Sending, packed
+from .worker import Order, Place, Raised, Sending, packed
 
 
 class Client:
     """`contact` gives the server of its next connection. Answers and unforeseen errors go to `mailbox`."""
+
+    _open: int | None
+    """The number of the operation that the worker has not answered yet."""
+    _site: Site | None
+    _server: str
+    _renew: bool
 
     def __init__(
         self,
@@ -37,11 +47,11 @@ class Client:
     def invoke(self, op: Invocation) -> None:
         """Carry out an operation."""
         site = self._contact()
-        order = Order(op, None if site is self._site else packed(site), self._renew)
+        order: Order = astuple(op), None if site is self._site else packed(site), self._renew
         self._open, self._site, self._renew = op.operation, site, False
         self._recorder.sent(op.operation, self._server)
         with suppress(OSError):  # `_read` reports the end of the worker
-            self._worker.line.send(order)
+            self._worker.line.send_bytes(pickle.dumps(order))
 
     def discard(self) -> None:
         """Give up the open operation by ending the worker. A worker that has answered stays, and so may its driver."""
@@ -62,10 +72,7 @@ class Client:
 
     def _start(self) -> None:
         self._worker = self._launcher.start(self._place)
-        self._open: int | None = None
-        self._site: Site | None = None
-        self._server = ""
-        self._renew = False
+        self._open, self._site, self._server, self._renew = None, None, "", False
         self._mailbox.watch(self._worker.line, self._read)
 
     def _read(self) -> None:
@@ -75,15 +82,17 @@ class Client:
             self.close()
             self._mailbox.add(WorldError(f"the process of client {self.name} has ended: its driver may have crashed"))
             return
-        if not isinstance(answer, Sending | Answer):
+        if isinstance(answer, Raised):
             self._mailbox.add(self._explained(error_of(answer)))
-        elif self._open is not None:
+        elif isinstance(answer, Sending) and self._open is not None:
             self._server = answer.server
-            self._recorder.sent(self._open, answer.server)
-            if isinstance(answer, Answer):
-                self._recorder.timed(self._open, *answer.span)
-                self._mailbox.add(answer.completed)
-                self._open = None
+            self._recorder.sent(self._open, self._server)
+        elif self._open is not None:
+            outcome, output, error, self._server, span = answer
+            self._recorder.sent(self._open, self._server)
+            self._recorder.timed(self._open, *span)
+            self._mailbox.add(Completed(self._open, outcome, output, error))
+            self._open = None
 
     def _explained(self, error: BaseException) -> BaseException:
         if not isinstance(error, Exception) or isinstance(error, SplitbrainError) or out_of_files(error):

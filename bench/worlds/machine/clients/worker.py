@@ -6,6 +6,7 @@ thread or language opens them. The launcher starts no thread and never connects,
 
 import os
 import pickle
+import select
 import signal
 import socket
 import sys
@@ -15,16 +16,16 @@ from contextlib import suppress
 from dataclasses import replace
 from errno import ETIMEDOUT
 from multiprocessing.connection import Connection as Line
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, NamedTuple, TypeAlias
 
 from tblib import Traceback
 
 from .....errors import ContractError, SplitbrainError, WorldError
 from .....histories.event import Invocation
+from .....histories.operation import Outcome, Value
 from .....support.loading import resolve
 from .....systems import database as databases
 from .....systems.database import Database, Site
-from ...actions import Completed
 from ..networks.namespaces import enter
 from ..shims import seccomp
 from ..workspace import die_with
@@ -48,12 +49,13 @@ class Place(NamedTuple):
     interceptor: str = ""
 
 
-class Order(NamedTuple):
-    """An operation for a worker. `site` is for its next connections, and `renew` asks for a new one."""
+Order: TypeAlias = tuple[tuple[Any, ...], Site | None, bool]
+"""The fields of an `Invocation`, the site for the next connections if it has changed, and whether to connect anew.
 
-    op: Invocation
-    site: Site | None
-    renew: bool
+Orders and answers are plain tuples, because pickle takes longer for a class than for all their values.
+"""
+Answer: TypeAlias = tuple[Outcome, Value, str | None, str, tuple[int, int]]
+"""The outcome, the output and the error of an operation, and its server and span (`Session`)."""
 
 
 class Call(NamedTuple):
@@ -67,14 +69,6 @@ class Sending(NamedTuple):
     """The open operation goes to another server than the last one did."""
 
     server: str
-
-
-class Answer(NamedTuple):
-    """The end of an operation. See `Session` for the fields."""
-
-    completed: Completed
-    server: str
-    span: tuple[int, int]
 
 
 class Raised(NamedTuple):
@@ -112,10 +106,11 @@ def main() -> None:
 
 def serve(adapter: Adapter, line: Line, opened: Callable[[Session], None] = lambda _: None) -> None:
     """Answer orders and calls until the line ends. `opened` is given the session."""
-    told = ""
+    told, incoming = "", select.poll()
+    incoming.register(line, select.POLLIN)
 
     def sends_to(server: str) -> None:
-        if line.poll():  # the bench sends nothing during an operation, so it has hung up
+        if incoming.poll(0):  # the bench sends nothing during an operation, so it has hung up
             raise EOFError
         if server != told:
             line.send(Sending(server))
@@ -211,15 +206,18 @@ def _dismiss(workers: Iterable[int]) -> None:
 
 
 def _obey(session: Session, order: Order) -> bytes:
-    if order.site is not None:
-        session.site = _unpacked(order.site)
-    if order.renew:
+    fields, site, renew = order
+    op = Invocation(**dict(zip(Invocation.__struct_fields__, fields, strict=True)))
+    if site is not None:
+        session.site = _unpacked(site)
+    if renew:
         session.renew()
-    completed = session.carry_out(order.op)
+    done = session.carry_out(op)
+    answer: Answer = done.outcome, done.output, done.error, session.server, session.span
     try:
-        return pickle.dumps(Answer(completed, session.server, session.span))
+        return pickle.dumps(answer)
     except Exception:
-        what = f"client {order.op.node} answered {order.op.f} with {completed.output!r:.80}"
+        what = f"client {op.node} answered {op.f} with {done.output!r:.80}"
         raise ContractError(f"{what}: give None, a number, a text, or a list or dictionary of these") from None
 
 
