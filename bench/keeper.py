@@ -34,6 +34,20 @@ def results_of(record: RunRecord, history: History, verdicts: Sequence[Verdict])
     return Results(format=FORMAT, record=record, operations=len(history), cause=cause(run), violation=run.violation)
 
 
+def write_finished(
+    wanted: Path, recorded: Recorded, record: RunRecord, history: History, verdicts: Sequence[Verdict]
+) -> Path:
+    """Write the history, the results and the report of a run that is over. Returns its directory."""
+    from ..reports.page import render  # Most runs do without Jinja.
+
+    place = RunDirectory(wanted, recorded)
+    place.journal.close()
+    place.write_bytes(HISTORY, [jsonl.write(history)])
+    place.write_json(RESULTS, asdict(results_of(record, history, verdicts)) | {"verdicts": verdicts, "beyond": None})
+    place.write(REPORT, render(record, history, verdicts))
+    return place.path
+
+
 class Keeper:
     """Keeps a run in a directory of its own; nothing if none is `wanted`. With `late`, only what does not pass is kept.
 

@@ -4,31 +4,35 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
 from dataclasses import dataclass
 from dataclasses import replace as replace_data
+from functools import cached_property
 from os import PathLike
 from pathlib import Path
 from time import monotonic
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final, Unpack
 
 import msgspec
 
 from ..checkers.checker import Budget, budget_of
 from ..checkers.lints import lints
 from ..checkers.verdict import Validity, Verdict
-from ..errors import ContractError, UsageError
+from ..errors import ContractError, RunDirectoryError, UsageError
 from ..histories.argument_errors import mistaken
 from ..histories.event import Event
 from ..histories.history import History
 from ..nemesis.fault import Fault
-from ..reports.record import RunRecord
+from ..reports.record import Grade, RunRecord
 from ..reports.server_record import ServerRecord
 from ..reports.story.outline import outline
 from ..reports.story.steps import Step
 from ..reports.story.story import Story
 from ..support.interrupts import PRESSES
+from ..support.loading import resolve
+from ..support.units import Duration
+from ..systems.system import System
 from .definition.catalogue import has_bundled_client
-from .definition.test import Test
+from .definition.test import Arguments, Test
 from .definition.workload import Workload
-from .directories.directory import CAPTURE, DATA, Recorded
+from .directories.directory import CAPTURE, DATA, REPORT, Recorded, place
 from .driving.driver import Played, Record, drive
 from .driving.driver import Progress as Progress
 from .driving.measurement import measure
@@ -42,12 +46,15 @@ from .inquiry.servers import servers_of
 from .judging.guarded_checker import Guarded
 from .judging.live_check import Watch
 from .judging.stages import CHECK_INTERRUPTED, Verdicts, judging
-from .keeper import Keeper
+from .keeper import Keeper, write_finished
 from .worlds.kind import Setting
 from .worlds.loops import own_loop
 
 if TYPE_CHECKING:
     import networkx as nx
+
+REPORTS: Final = "python"
+"""The folder in `runs/` for the runs that are kept because `RunResult.report` was used."""
 
 
 @dataclass(frozen=True)
@@ -95,7 +102,41 @@ class RunResult:
         """What a notebook shows."""
         from ..reports.notebook import run_html  # seldom needed
 
-        return run_html(self.record, self.verdicts, self.history)
+        return run_html(self._with_story, self.verdicts, self.history)
+
+    @property
+    def grade(self) -> Grade:
+        """The result in a word, such as `valid`, `invalid` or `crashed`."""
+        return self.record.grade
+
+    def explain(self) -> str:
+        """The verdict in words. For a failure also the operations that show it, and how it came about."""
+        lines = resolve("splitbrain.reports.run_text:run_lines")(self._with_story, self.verdicts, self.history)
+        return "\n".join(lines)
+
+    @cached_property
+    def report(self) -> Path:
+        """The run's `report.html`. A run without a directory is kept in `runs/python/` first.
+
+        Raises RunDirectoryError if it cannot be written.
+        """
+        kept = self if self.directory else keep(self, place(Path("runs"), REPORTS, self.test))
+        if kept.directory is None or not (kept.directory / REPORT).is_file():
+            raise RunDirectoryError("; ".join(kept.unwritten) or f"{kept.directory}: there is no {REPORT}")
+        return kept.directory / REPORT
+
+    @cached_property
+    def _with_story(self) -> RunRecord:
+        """The record with the story of a failure. A simulated run that was not kept is repeated to find the story."""
+        if self.record.story is not None or not self.found_by:
+            return self.record
+        prepared, story = prepare(self.test), None
+        if prepared.kind.inspect is not None:
+            from .inquiry.inquiry import Inquiry  # A valid run does without its many modules.
+
+            inquiry = Inquiry(prepared, self.record, self.history, self.verdicts, Budget().seconds)
+            story = inquiry.story(tried=True, minimal=False)
+        return msgspec.structs.replace(self.record, story=story or outline(self.history, self.verdicts, None))
 
     @property
     def exit_code(self) -> int:
@@ -126,10 +167,10 @@ class RunResult:
 
 
 def run(
-    test: Test,
+    test: Test | str | System | None = None,
     directory: str | PathLike[str] | None = None,
     progress: Callable[[Progress], None] | None = None,
-    budget: Budget | float | None = None,
+    budget: Budget | Duration | None = None,
     pcap: bool = False,
     *,
     tell: Callable[[RunResult], None] | None = None,
@@ -137,15 +178,20 @@ def run(
     keep_data: bool = False,
     recording: Recording | None = None,
     trials: bool = True,
+    system: str | System | None = None,
+    **options: Unpack[Arguments],
 ) -> RunResult:
-    """Run the test, and judge it. With `directory`, everything is kept there, the history while it happens.
+    """Run the test, and judge it: `run("raft", seed=1, time="3s")`.
+
+    Give a `Test`, or a system with the keywords of `Test`. With `directory`, everything is kept there, the history while
+    it happens.
 
     If there is a run in it already, that stays, and this one gets a directory of its own beside it, which the result
     names. Only a simulated run takes the place of the one before it, if it was the very same. Without `keep_valid` a
     simulated run is kept only if it does not pass.
 
     `tell` is given the result as soon as the verdict is known, and again each time that more is: evidence, then what a
-    history that is not linearizable still is. `budget` bounds each checker: a number is seconds.
+    history that is not linearizable still is. `budget` bounds each checker: for example `"10s"`.
 
     With `stop_on_violation`, the run ends at the first violation that a checker or a monitor sees: nothing is healed
     then, and nothing more is asked. Where the code of the system goes wrong, the run ends too, and is graded `crashed`.
@@ -158,13 +204,14 @@ def run(
     Raises UsageError if the test names what does not exist, ContractError if the system does not start, and
     RunDirectoryError if the directory cannot be written.
     """
-    _require_meant(test, directory, progress, tell)
+    test = _test_of(test, system, options)
+    _require_meant(directory, progress, tell)
     prepared = prepare(test, None if recording is None else recording.faults, pcap=pcap, keep_data=keep_data)
-    place = None if directory is None else Path(directory)
+    wanted = None if directory is None else Path(directory)
     late = not keep_valid and prepared.kind.repeatable
     say = progress or (lambda _: None)
     PRESSES.taken()  # Ctrl-C that nobody has taken yet was meant for the run before
-    with Keeper(place, lambda: _recorded(prepared), late=late) as keeper:
+    with Keeper(wanted, lambda: _recorded(prepared), late=late) as keeper:
         driven = _drive(prepared, keeper, progress, pcap, keep_data)
         judging = _Analysis(prepared, driven, keeper, say, tell, recording)
         left = judging.judge(budget_of(budget))
@@ -173,7 +220,23 @@ def run(
         say(Progress("writing the report", result.record.ended_at, driven.played.summary.operations))
         keeper.rest(result.record, judging.judged, driven.played, servers)
     interrupted = PRESSES.taken() or result.interrupted or keeper.interrupted
+    vars(result.history)["began"] = result.record.started_at
     return replace_data(result, directory=keeper.path, unwritten=keeper.unwritten, interrupted=interrupted)
+
+
+def keep(result: RunResult, directory: Path, recording: Recording | None = None) -> RunResult:
+    """Keep a run that ran without a directory. Raises RunDirectoryError if the directory cannot be written.
+
+    A simulated run is repeated there, which adds its events and logs. If a run cannot be repeated, or the repeat ends
+    in another way, the history, the results and the report of the original run are written.
+    """
+    prepared = prepare(result.test)
+    if prepared.kind.repeatable and result.grade not in ("unknown", "interrupted"):
+        repeat = run(result.test, directory, recording=recording)
+        if (repeat.grade, repeat.found_by) == (result.grade, result.found_by):
+            return repeat
+    path = write_finished(directory, _recorded(prepared), result.record, result.history, result.verdicts)
+    return replace_data(result, directory=path)
 
 
 def _recorded(prepared: Prepared) -> Recorded:
@@ -181,10 +244,20 @@ def _recorded(prepared: Prepared) -> Recorded:
     return Recorded(test=prepared.test, provenance=prepared.kind.provenance(prepared.system, prepared.test))
 
 
-def _require_meant(test: object, directory: object, progress: object, tell: object) -> None:
+def _test_of(test: object, system: str | System | None, options: Arguments) -> Test:
+    """The test that the arguments of `run` describe. Raises UsageError if they describe none."""
+    if isinstance(test, Test) and system is None:
+        if options:
+            raise UsageError(f"run() was given a Test and {', '.join(options)}: give all options to the Test")
+        return test
+    named = system if test is None else test if system is None else None
+    if not isinstance(named, str | System):
+        raise UsageError(f"run() takes one system or a splitbrain.Test, as in run('raft', seed=1), not {test!r:.80}")
+    return Test(named, **options)
+
+
+def _require_meant(directory: object, progress: object, tell: object) -> None:
     """Raises UsageError for arguments of `run` that cannot be meant."""
-    if not isinstance(test, Test):
-        raise UsageError(f"run() takes a splitbrain.Test, as in run(Test(system='raft', seed=1)), not {test!r:.80}")
     if progress is not None and not callable(progress):
         raise mistaken("progress is a function that is given a Progress now and then", progress)
     if tell is not None and not callable(tell):
@@ -332,7 +405,7 @@ class _Analysis:
             test=self._prepared.test,
             record=record,
             history=played.history,
-            verdicts=judged.verdicts,
+            verdicts=tuple(verdict.of(played.history) for verdict in judged.verdicts),
             directory=keeper.path,
             unwritten=keeper.unwritten,
             next=judged.next,

@@ -2,15 +2,14 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
-from datetime import timedelta
 from numbers import Real
-from typing import Any, Final, Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Any, Final, Protocol, runtime_checkable
 
 from ..errors import UsageError
-from ..histories.argument_errors import mistaken
 from ..histories.event import Event
 from ..histories.history import History
 from ..histories.operation import Value
+from ..support.units import Duration, seconds_of
 from .models.model import Model
 from .verdict import Verdict, Violation
 
@@ -36,10 +35,17 @@ class Budget:
     stop: bytearray = field(default_factory=lambda: bytearray(1), compare=False, repr=False)
     """One byte, which searches look at: 1 ends them."""
 
+    if TYPE_CHECKING:
+
+        def __init__(
+            self, seconds: Duration | None = ..., configurations: int | None = ..., bytes: int | None = ...,
+            stop: bytearray = ...,
+        ) -> None: ...  # fmt: skip
+
     def __post_init__(self) -> None:
-        """Take numbers of any library, and a timedelta for `seconds`. Raises UsageError for what is no such amount."""
+        """Take numbers of any library, and "3s" for `seconds`. Raises UsageError for what is no such amount."""
         given: Any = self.seconds
-        seconds = given.total_seconds() if isinstance(given, timedelta) else given
+        seconds = seconds_of("the budget", given)
         if seconds is not None and (not _is_number(seconds) or not 0 <= seconds <= FOREVER):
             raise UsageError(f"seconds is {given!r}: give a number of seconds, as in Budget(seconds=5), or None")
         vars(self)["seconds"] = None if seconds is None else float(seconds)
@@ -59,15 +65,13 @@ class Budget:
         return bool(self.stop[0])
 
 
-def budget_of(given: Budget | float | None) -> Budget:
+def budget_of(given: Budget | Duration | None) -> Budget:
     """The budget for a check, of which a user may give only the seconds. Raises UsageError for anything else."""
     if isinstance(given, Budget):
         return given
     if given is None:
         return Budget()
-    if isinstance(given, str | bytes):
-        raise mistaken("a budget is a number of seconds or a splitbrain.Budget", given)
-    return Budget(seconds=given)
+    return Budget(seconds=seconds_of("the budget", given))
 
 
 FOREVER: Final = 1e9

@@ -44,6 +44,8 @@ class History:
     labels: Labels = NO_LABELS
     reading: "ClassVar[Reading | None]" = None
     """How the file of another recorder was read."""
+    began: ClassVar[int | None] = None
+    """When its run began, if it comes from one. Reports count times from there."""
     null_stands_for: ClassVar[int | None] = None
     """The first value that the format of the file prescribes. Reads of it were loaded as reads of null."""
     reread: "ClassVar[partial[History] | None]" = None

@@ -1,16 +1,24 @@
 """`Fault` describes one fault as data: its kind, its targets, its start and its duration."""
 
-from typing import Final, Literal
+from typing import TYPE_CHECKING, Final, Literal
 
 import msgspec
+from msgspec.structs import force_setattr
 
 from ..histories.operation import Value
+from ..support.units import Duration, length_of
 from .family import FAMILIES, Family
 
 Moment = Literal[
     "invoke", "complete", "role", "before_send", "after_send", "deliver", "sync_start", "sync_done", "start", "stop",
     "writes", "served",
 ]  # fmt: skip
+
+UNNUMBERED: Final = -1
+"""The `unit` of a fault until a test numbers it."""
+TIMES: Final = ("at", "lasts", "delay", "jitter", "by", "linger", "timeout")
+TRIGGER_TIMES: Final = ("after", "wait")
+"""The fields of `Fault` and of `Trigger` that hold times."""
 
 
 class Trigger(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_fields=True):
@@ -46,9 +54,23 @@ class Trigger(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknow
     follows: int | None = None
     wait: int = 0
 
+    if TYPE_CHECKING:
+
+        def __init__(
+            self, *, moment: Moment, type: str = "", n: int = 1, after: Duration = 0, node: str = "",
+            follows: int | None = None, wait: Duration = 0,
+        ) -> None: ...  # fmt: skip
+
+    def __post_init__(self) -> None:
+        if not type(self.after) is type(self.wait) is int:
+            _convert(self, TRIGGER_TIMES)
+
 
 class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_fields=True):
     """One fault and its undo, before it is known whom it hits.
+
+    Give times as `"3s"` or as a timedelta; the fields hold nanoseconds. Without `unit`, a fault is numbered by its
+    position in the schedule.
 
     `unit` numbers the faults of a run from 0. `on` is a selector: `one`, `minority`, `majority`, `primaries`, `all`,
     `trigger` (the node at which the trigger fired), `role:NAME` (those in that role), `group` (all of one group),
@@ -75,7 +97,7 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
     Operations that are invoked during a fault have the time `timeout`, if this is longer than the test's.
     """
 
-    unit: int
+    unit: int = UNNUMBERED
     family: Family
     at: int | Trigger
     lasts: int
@@ -92,10 +114,30 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
     linger: int = 0
     timeout: int = 0
 
+    if TYPE_CHECKING:
+
+        def __init__(
+            self, *, unit: int = UNNUMBERED, family: Family, at: Duration | Trigger, lasts: Duration, on: str = "all",
+            shape: str = "", rate: float = 0.0, delay: Duration = 0, jitter: Duration = 0, bandwidth: int = 0,
+            type: str = "", until: Trigger | None = None, by: Duration = 0, outage: bool = False, linger: Duration = 0,
+            timeout: Duration = 0,
+        ) -> None: ...  # fmt: skip
+
+    def __post_init__(self) -> None:
+        """Convert the times of a handwritten fault, and raise UsageError for one that lacks its unit.
+
+        A numbered fault with whole numbers stays as it is, because a drawn or recorded time may be very short.
+        """
+        times = (self.begins, self.lasts, self.delay, self.jitter, self.by, self.linger, self.timeout)
+        if self.unit == UNNUMBERED or {*map(type, times)} != {int}:
+            _convert(self, TIMES)
+            if self.until is not None:
+                _convert(self.until, TRIGGER_TIMES)
+
     @property
     def begins(self) -> int:
         """When it is injected, or its trigger begins to count (nanoseconds)."""
-        return self.at if isinstance(self.at, int) else self.at.after
+        return self.at.after if isinstance(self.at, Trigger) else self.at
 
     @property
     def after_heal(self) -> bool:
@@ -120,6 +162,16 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
         return {trigger.follows for trigger in triggers if trigger.follows is not None} | {
             int(number) for kind, _, number in selectors if kind in ("unit", "others", "rest")
         }
+
+
+def _convert(part: Fault | Trigger, names: tuple[str, ...]) -> None:
+    """Turn these fields into nanoseconds."""
+    for name in names:
+        given = getattr(part, name)
+        if isinstance(given, Trigger):
+            _convert(given, TRIGGER_TIMES)
+        else:
+            force_setattr(part, name, length_of(name, given))
 
 
 class Unit(msgspec.Struct, frozen=True, kw_only=True, gc=False):

@@ -8,8 +8,9 @@ import msgspec
 
 from ..errors import HistoryError, UsageError
 from ..histories import files
+from ..support.units import SHORTEST, length_of
 from .family import DISKS, FAMILIES, PACKETS, Family
-from .fault import Fault, Trigger
+from .fault import TIMES, TRIGGER_TIMES, Fault, Trigger
 from .partitions import SHAPES
 from .resolve import BY_SUCCESSION, MESSAGES
 from .selection import NONE, PATTERNS, SWARM
@@ -53,12 +54,12 @@ def is_plan(faults: str) -> bool:
 
 
 def load_schedule(path: Path, nodes: Collection[str] | None = None) -> tuple[Fault, ...]:
-    """The faults in the file, a JSON list of objects with the fields of `Fault`; times are in nanoseconds.
+    """The faults in the file, a JSON list of objects with the fields of `Fault`. A time without a unit is nanoseconds.
 
-        [{"family": "partition", "shape": "isolate", "on": "primaries", "at": 500000000, "lasts": 700000000},
-         {"family": "kill", "on": "trigger", "at": {"moment": "role", "type": "primary", "n": 2}, "lasts": 300000000}]
+        [{"family": "partition", "shape": "isolate", "on": "primaries", "at": "500ms", "lasts": "700ms"},
+         {"family": "kill", "on": "trigger", "at": {"moment": "role", "type": "primary", "n": 2}, "lasts": "0.3s"}]
 
-    `unit` may be left out: faults are numbered by their position. One that has `times` and `every` (nanoseconds) stands
+    `unit` may be left out: faults are numbered by their position. One that has `times` and `every` stands
     for so many, with that time from the beginning of one to the beginning of the next. `nodes` are the names that `on`
     may use, where they are known. Raises UsageError that says which fault is wrong and why.
     """
@@ -70,6 +71,7 @@ def load_schedule(path: Path, nodes: Collection[str] | None = None) -> tuple[Fau
         entries = msgspec.json.decode(text, type=list[dict[str, Any]])
     except msgspec.DecodeError as error:
         raise UsageError(f"{path}: not a JSON list of faults: {error}") from None
+    entries = [_in_nanoseconds(path, position, entry) for position, entry in enumerate(entries)]
     repeated = (one for position, entry in enumerate(entries) for one in _repeated(path, position, entry))
     faults = tuple(_fault(path, position, entry) for position, entry in enumerate(repeated))
     require_sense(faults, nodes, str(path))
@@ -106,7 +108,9 @@ def _complaints(fault: Fault, nodes: Collection[str] | None, units: Collection[i
     if fault.until is not None and fault.until.moment == "writes":
         yield "a fault cannot end at the moment `writes`: choose another `until`"
     if fault.lasts <= 0:
-        yield "`lasts` must be a positive number of nanoseconds"
+        yield '`lasts` must be a positive time, such as "2s"'
+    if 1 < fault.begins + fault.lasts < SHORTEST and not fault.after_heal:  # A recorded fault may last 1 ns.
+        yield f'lasts is {fault.lasts} ns: give a time with its unit, such as "{fault.lasts}s"'
     if fault.outage and fault.family not in ("partition", "kill", "pause"):
         yield "only a partition, a kill or a pause can be an `outage`"
     if fault.linger and not fault.outage:
@@ -129,7 +133,7 @@ def _amounts(fault: Fault) -> Iterator[str]:
     if family in SHARES and not 0 < fault.rate < 1:
         yield "`rate` must be above 0 and below 1"
     if fault.delay < 0 or (family in DELAYED and not fault.delay):
-        yield "`delay` must be a positive number of nanoseconds"
+        yield '`delay` must be a positive time, such as "50ms"'
     if not 0 <= fault.jitter <= fault.delay:
         yield "`jitter` must not be negative, nor more than `delay`"
     if fault.bandwidth < 0 or (family == "packets.bandwidth" and not fault.bandwidth):
@@ -189,6 +193,23 @@ def _shape(fault: Fault) -> Iterator[str]:
         yield f"a {fault.family} has no `shape`"
 
 
+def _in_nanoseconds(path: Path, position: int, entry: dict[str, Any]) -> dict[str, Any]:
+    """The entry with its times as whole numbers. As in `Fault`, one that may be recorded stays as it is."""
+    if "unit" in entry and not any(isinstance(entry.get(name), str | float | dict) for name in (*TIMES, "every")):
+        return entry
+
+    def converted(name: str, given: Any) -> Any:
+        if isinstance(given, dict) and name in ("at", "until"):
+            return {inner: converted(inner, value) for inner, value in given.items()}
+        stays = type(given) is int and (given < 0 or ("unit" in entry and name in TRIGGER_TIMES))
+        return length_of(name, given) if name in (*TIMES, *TRIGGER_TIMES, "every") and not stays else given
+
+    try:
+        return {name: converted(name, given) for name, given in entry.items()}
+    except UsageError as error:
+        raise UsageError(f"{path}: fault {position}: {error}") from None
+
+
 def _repeated(path: Path, position: int, entry: dict[str, Any]) -> Iterator[dict[str, Any]]:
     """The entries that an entry stands for."""
     times, every = entry.pop("times", None), entry.pop("every", None)
@@ -196,7 +217,7 @@ def _repeated(path: Path, position: int, entry: dict[str, Any]) -> Iterator[dict
         yield entry
         return
     if not (isinstance(times, int) and isinstance(every, int) and isinstance(entry.get("at"), int)):
-        raise UsageError(f"{path}: fault {position}: `times`, `every` and `at` must all be whole numbers")
+        raise UsageError(f"{path}: fault {position}: `times` must be a whole number, and `every` and `at` times")
     if times < 1 or every < 1 or "unit" in entry:
         raise UsageError(f"{path}: fault {position}: `times` and `every` must be positive, and `unit` left out")
     for number in range(times):

@@ -12,10 +12,14 @@ from typing import Final
 from ..checkers.verdict import Verdict
 from ..histories.history import History
 from ..histories.operation import Operation
-from .clients import names_in_file
+from .clients import client_names
 from .explain import around, explain
 from .faults import Span, spans
+from .judged_run import JudgedRun
+from .picture import picture_of
 from .record import RunRecord
+from .templating import render_template
+from .timeline import Axis
 from .times import format_of
 from .words import label
 
@@ -36,23 +40,29 @@ def history_html(history: History) -> str:
 
 def verdict_html(verdict: Verdict, history: History | None) -> str:
     """The verdict, its evidence in words, and a timeline of that; without the history only its sentence."""
-    return _judged(verdict.validity.value, verdict.reason, (verdict,), history)
+    evidence = "" if history is None else "".join(_evidence((verdict,), history, None))
+    return f"<div>{_heading(verdict.validity.value, verdict.reason)}{evidence}</div>"
 
 
 def run_html(record: RunRecord, verdicts: Sequence[Verdict], history: History) -> str:
-    """The grade of the run, the evidence of its verdicts, and the command that shows it again."""
+    """The grade of the run, the story of a failure with its picture, the evidence, and the command that repeats it."""
+    story, violation = record.story, JudgedRun(record, history, verdicts).violation
+    evidence = "".join(_evidence(verdicts, history, record.started_at))
     again = f"<p><code>{escape(record.command)}</code></p>" if record.command else ""
-    return _judged(record.grade, record.sentence, verdicts, history, record.started_at) + again
+    if story is None or not story.sentences or violation is None:
+        return f"<div>{_heading(record.grade, record.sentence)}{evidence}{again}</div>"
+    told = render_template(
+        "notebook.html",
+        story=story,
+        picture=picture_of(story, violation, spans(history.nemesis)),
+        clock=format_of(history, record.started_at),
+    )
+    folded = f"<details><summary>Evidence</summary>{evidence}</details>" if evidence else ""
+    return f"<div>{_heading(record.grade, f'{violation.heading}: {violation.title}')}{told}{folded}{again}</div>"
 
 
-def _judged(
-    grade: str, sentence: str, verdicts: Sequence[Verdict], history: History | None, began: int | None = None
-) -> str:
-    colour = COLOURS.get(grade, "#b07d00")
-    parts = [f'<p><b style="color:{colour}">{escape(grade.upper())}</b> {escape(sentence)}</p>']
-    if history is not None:
-        parts += _evidence(verdicts, history, began)
-    return f"<div>{''.join(parts)}</div>"
+def _heading(grade: str, sentence: str) -> str:
+    return f'<p><b style="color:{COLOURS.get(grade, "#b07d00")}">{escape(grade.upper())}</b> {escape(sentence)}</p>'
 
 
 def _evidence(verdicts: Sequence[Verdict], history: History, began: int | None) -> Iterator[str]:
@@ -61,12 +71,13 @@ def _evidence(verdicts: Sequence[Verdict], history: History, began: int | None) 
             words = "\n".join(explain(replace(verdict, evidence=(evidence,)), history, began))
             yield f'<pre style="white-space:pre-wrap">{escape(words)}</pre>'
             operations = sorted(evidence.operations, key=lambda operation: operation.call)
-            yield picture(
-                operations[around(operations, evidence.culprit, MOST)], history, frozenset({evidence.culprit})
-            )
+            shown = operations[around(operations, evidence.culprit, MOST)]
+            yield picture(shown, history, frozenset({evidence.culprit}), began)
 
 
-def picture(operations: Sequence[Operation], history: History, culprits: frozenset[int]) -> str:
+def picture(
+    operations: Sequence[Operation], history: History, culprits: frozenset[int], began: int | None = None
+) -> str:
     """A timeline with a row for each process; faults are shaded, operations to look at first are outlined."""
     if not operations:
         return ""
@@ -74,7 +85,8 @@ def picture(operations: Sequence[Operation], history: History, culprits: frozens
     last = max(max(operation.invoked, operation.completed or 0) for operation in operations)
     scale = (WIDTH - LEFT) / max(1, last - first)
     rows = {process: row for row, process in enumerate(dict.fromkeys(operation.process for operation in operations))}
-    clock, faults, names = format_of(history, first), spans(history.nemesis), names_in_file(history.labels)
+    clock, faults = format_of(history, began), spans(history.nemesis)
+    names, axis = client_names(history.operations, history.labels), Axis(first, last, clock.origin, clock.labels)
 
     def across(time: int) -> float:
         return round(LEFT + (min(max(time, first), last) - first) * scale, 1)
@@ -86,6 +98,15 @@ def picture(operations: Sequence[Operation], history: History, culprits: frozens
         for fault in faults
         if fault.start <= last and _end(fault, last) >= first
     ]
+    legend = {"succeeded": "ok", "refused": "fail", "no answer": "info"}.items()
+    keys = [(word, OUTCOMES[kind]) for word, kind in legend if any(each.outcome == kind for each in operations)]
+    keys += [("fault", "#c0392b33")] if drawn else []
+    drawn += (
+        f'<path d="M{across(time)} 0v{ROW * len(rows)}" stroke="currentColor" stroke-opacity="0.2"/><text '
+        f'x="{across(time)}" y="{ROW * len(rows) + 14}" text-anchor="middle" fill="currentColor">'
+        f"{escape(axis.clock.at(time))}</text>"
+        for time in axis.ticks()
+    )
     for process, row in rows.items():
         name = escape(names.get(process, f"process {process}"))
         drawn.append(f'<text x="0" y="{row * ROW + 17}" fill="currentColor">{name}</text>')
@@ -109,9 +130,10 @@ def picture(operations: Sequence[Operation], history: History, culprits: frozens
             drawn.append(f'<text x="{x + 4}" y="{y + 14}" fill="currentColor">{text}</text>')
         elif x + width + space < next_in_row[operation.index]:
             drawn.append(f'<text x="{x + width + 4:.1f}" y="{y + 14}" fill="currentColor">{text}</text>')
+    marks = " ".join(f'<span style="color:{colour}">■</span> {word}' for word, colour in keys)
     return (
-        f'<svg viewBox="0 0 {WIDTH + 4} {ROW * len(rows) + 2}" width="{WIDTH + 4}" '
-        f'style="max-width:100%;font:12px sans-serif">{"".join(drawn)}</svg>'
+        f'<svg viewBox="0 0 {WIDTH + 40} {ROW * len(rows) + 20}" width="{WIDTH + 40}" '
+        f'style="max-width:100%;font:12px sans-serif">{"".join(drawn)}</svg><p style="font-size:12px">{marks}</p>'
     )
 
 

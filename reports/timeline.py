@@ -19,13 +19,17 @@ from ..nemesis.cluster import PRIMARY_ROLES
 from .faults import Span, active
 from .server_record import ServerRecord
 from .times import TimeFormat
-from .words import answer, clipped, keyed_request
+from .words import answer, clipped, keyed_request, label, show
 
 WIDTH, LEFT, RIGHT, ROW = 1200, 150, 50, 24
 """Pixels: of the picture, of its margins, and of a row."""
 
 MOST_ROWS: Final = 24
 """If a history has more processes than this, they share rows."""
+MOST_LABELLED: Final = 2000
+"""In a timeline of more operations than this, no bar has room for a label."""
+LETTER: Final = 6.7
+"""Pixels: the width of a letter in a label, as in page.css."""
 
 
 @dataclass(frozen=True)
@@ -93,6 +97,10 @@ def timeline(
         proof = [(each, rows[names[each.process]]) for each in operations if each.index in indexes]
         parts += (_proof(axis, each, row) for each, row in proof)
         parts += _cycle(axis, evidence, proof) if cycle else ()
+    if len(operations) <= MOST_LABELLED and not cycle:
+        keyed = len({each.key for each in operations}) > 1
+        for row in range(min(len(clients), MOST_ROWS)):
+            parts += _labels(axis, [each for each in operations if rows[names[each.process]] == row], row, keyed)
     return axis.svg(parts, len(titles) * ROW, "Timeline of operations, leaders and faults")
 
 
@@ -114,6 +122,27 @@ def _path(row: int, bars: Iterable[tuple[int, int]]) -> str:
             merged.append([start, start + 2])
         merged[-1][1] = max(merged[-1][1], stop)
     return "".join(f"M{start} {row * ROW + ROW // 2}H{stop}" for start, stop in merged)
+
+
+def _labels(axis: Axis, operations: Sequence[Operation], row: int, keyed: bool) -> Iterator[str]:
+    """A label for each operation of a row that has room for one: on its bar, or else beside it."""
+    starts = [*(axis.x(each.invoked) for each in operations), WIDTH]
+    free = LEFT // 2
+    for each, start, following in zip(operations, starts, starts[1:], strict=False):
+        stop = min(max(axis.x(each.completed), start + 2), following)
+        text = clipped(f"{show(each.key, 12)}: {label(each)}" if keyed and each.key is not None else label(each), 40)
+        width = round(LETTER * len(text)) + 6
+        if width <= stop - start:
+            x, css_class = start, f"on {each.outcome}"
+        elif width <= following - stop:
+            x, css_class = stop, "beside"
+        elif width <= start - free:
+            x, css_class = start - width, "beside"
+        else:
+            free = stop
+            continue
+        free = max(stop, x + width)
+        yield f'<text class="{css_class}" x="{x + 3}" y="{row * ROW + 16}">{escape(text)}</text>'
 
 
 def _proof(axis: Axis, operation: Operation, row: int) -> str:

@@ -90,6 +90,7 @@ class TimeFormat(Struct, frozen=True):
 def format_of(history: History, origin: int | None = None) -> TimeFormat:
     """The format for the times of a history. Those of a run count from `origin`, or else from its first event."""
     labels, (first, _) = history.labels, history.span
+    origin = history.began if origin is None else origin
     if labels.times == "nanoseconds" and (first >= LONGEST or not has_durations(history)):
         labels = replace(labels, times="numbers")
     if labels.times == "clock":

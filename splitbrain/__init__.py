@@ -5,8 +5,8 @@
     history = splitbrain.load("history.jsonl")
     verdict = splitbrain.check(history, splitbrain.cas_register())
 
-    result = splitbrain.run(splitbrain.Test(system="primary_backup", workload="register", seed=7))
-    print(result.record.grade, result.record.sentence)
+    result = splitbrain.run("raft", seed=1, time="3s")
+    print(result.explain())
 
 Each name is loaded when it is first used.
 """
@@ -39,6 +39,7 @@ if TYPE_CHECKING:
     from .checkers.models import cas_register as cas_register
     from .checkers.models import kv as kv
     from .checkers.models import register as register
+    from .checkers.models.model import ANY as ANY
     from .checkers.stats import stats as stats
     from .checkers.transactions.dependency_graph import dependency_graph as dependency_graph
     from .checkers.verdict import Evidence as Evidence
@@ -67,6 +68,7 @@ if TYPE_CHECKING:
     from .nemesis.fault import Trigger as Trigger
     from .nemesis.fault import Unit as Unit
     from .reports.record import RunRecord as RunRecord
+    from .support.units import SECOND as SECOND
     from .systems.database import Connection as Connection
     from .systems.database import Database as Database
     from .systems.database import Group as Group
@@ -87,6 +89,7 @@ if TYPE_CHECKING:
     from .systems.system import Monitor as Monitor
     from .systems.system import System as System
     from .systems.system import Tolerance as Tolerance
+    from .systems.system import minority as minority
 
 _MODULES = {
     "bench.campaign.frame": ("campaign_results",),
@@ -100,6 +103,7 @@ _MODULES = {
     "checkers.checker": ("Budget", "Checker"),
     "checkers.linearizability": ("linearizable",),
     "checkers.models": ("Model", "cas_register", "kv", "register"),
+    "checkers.models.model": ("ANY",),
     "checkers.stats": ("stats",),
     "checkers.transactions.dependency_graph": ("dependency_graph",),
     "checkers.verdict": ("Evidence", "Validity", "Verdict"),
@@ -111,15 +115,29 @@ _MODULES = {
     "histories.store": ("load", "save"),
     "nemesis.fault": ("Effect", "Fault", "Trigger", "Unit"),
     "reports.record": ("RunRecord",),
+    "support.units": ("SECOND",),
     "systems.database": ("Connection", "Database", "Group", "Program", "Refused", "Site", "Unknown"),
     "systems.external.declare": ("external",),
     "systems.node": ("ClientNode", "Context", "Message", "Node", "Storage"),
     "bench.worlds.services.declare": ("service",),
-    "systems.system": ("Broken", "Bug", "Deployment", "FaultModel", "Monitor", "System", "Tolerance"),
+    "systems.system": ("Broken", "Bug", "Deployment", "FaultModel", "Monitor", "System", "Tolerance", "minority"),
 }
 _HOME = {name: module for module, names in _MODULES.items() for name in names}
 
-_LATER = {"Group", "Mix", "PerKey", "Repeat", "campaign_results", "dependency_graph", "seeds", "service", "verify"}
+_LATER = {
+    "ANY",
+    "SECOND",
+    "minority",
+    "Group",
+    "Mix",
+    "PerKey",
+    "Repeat",
+    "campaign_results",
+    "dependency_graph",
+    "seeds",
+    "service",
+    "verify",
+}
 """Names that came after the first release. `from splitbrain import *` leaves them out: in a program that was written
 before, they would hide what it calls so itself."""
 

@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 from ..errors import ContractError
 from ..histories.event import Invocation
 from ..histories.operation import Outcome, Value
+from ..support.units import Duration
 
 if TYPE_CHECKING:
     from ssl import SSLContext
@@ -234,7 +235,7 @@ class Database:
     """How servers of a database are started and asked. One object serves all runs, so it keeps nothing of any.
 
     `programs` are what it needs, by name, or only their names. A server is made of one process or several, which are
-    killed, stopped and started together. `starts_within` is how long servers have to become ready, in seconds.
+    killed, stopped and started together. `starts_within` is how long servers have to become ready: `"20s"`.
     `longest_silence` is for how many seconds a client may ask nothing on its connection, which servers may end then:
     after that it gets another one. `ports` must be free on a remote host; the first is the one for clients.
     `failover` is the longest time that the servers take to replace one that is away, in nanoseconds (`FaultModel`).
@@ -250,9 +251,9 @@ class Database:
 
     programs: Mapping[str, Program] | Sequence[str] = {}
     ports: Sequence[int] = ()
-    starts_within: float = 120.0
+    starts_within: Duration = 120.0
     longest_silence: float = math.inf
-    failover: int | None = None
+    failover: Duration | None = None
     groups: Mapping[str, Group] = {}
     refused: Sequence[type[Exception]] = ()
     unknown: Sequence[type[Exception]] = ()

@@ -3,12 +3,14 @@
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
+from datetime import timedelta
 from random import Random
 from typing import Any, Final, Protocol, TypeAlias
 
 from ..errors import UsageError
 from ..histories.argument_errors import mistaken
 from ..histories.operation import Value
+from ..support.units import length_of
 from .cluster import RunningCluster
 from .database import Database
 from .node import ClientNode, Context, Message, Node
@@ -169,10 +171,13 @@ class FaultModel:
         groups: Any = self.groups
         if not isinstance(groups, Mapping) or not all(isinstance(each, Tolerance) for each in groups.values()):
             raise UsageError("`groups` of a fault model are tolerances by name, as in {'server': Tolerance(kill=1)}")
+        for name in ("liveness", "interval", "repair", "failover"):
+            if isinstance(given := getattr(self, name), str | timedelta):
+                object.__setattr__(self, name, length_of(name, given))
         if self.liveness is not None and (type(self.liveness) is not int or self.liveness < _SHORTEST):
-            raise UsageError(f"liveness is {self.liveness!r}: give nanoseconds, as in 5 * 10**9, or None")
+            raise UsageError(f'liveness is {self.liveness!r}: give a time with its unit, such as "5s", or None')
         if self.failover not in (None, 0) and (type(self.failover) is not int or self.failover < _SHORTEST):
-            raise UsageError(f"failover is {self.failover!r}: give nanoseconds, as in 30 * 10**9, 0 for never, or None")
+            raise UsageError(f'failover is {self.failover!r}: give a time such as "30s", 0 for never, or None')
 
     def tolerance(self, group: str) -> Tolerance:
         """The tolerance of a group. The servers of a group that is not named may only be cut off."""

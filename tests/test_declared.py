@@ -123,7 +123,7 @@ def test_a_system_that_is_none_is_told_why(change: dict[str, Any], message: str)
 
 def test_a_system_says_times_in_nanoseconds_and_has_groups() -> None:
     assert replace(PING, workloads="ping").workloads == ("ping",)  # type: ignore[arg-type]
-    with pytest.raises(UsageError, match=r"liveness is 5: give nanoseconds, as in 5 \* 10\*\*9, or None"):
+    with pytest.raises(UsageError, match='liveness is 5: give a time with its unit, such as "5s", or None'):
         replace(PING.fault_model, liveness=5)
     with pytest.raises(UsageError, match=r"as in \{'server': Tolerance\(kill=1\)\}"):
         replace(PING.fault_model, groups={"server": 1})  # type: ignore[dict-item]

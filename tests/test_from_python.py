@@ -11,6 +11,7 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 import pytest
+from markupsafe import escape
 
 import splitbrain
 from splitbrain import Budget, History, HistoryError, Operation, Test, UsageError, Validity
@@ -136,7 +137,7 @@ def test_check_takes_what_is_meant(tmp_path: Path) -> None:
         (([1, 2],), r"check\(\) takes a splitbrain.History or the path of a file, not a list"),
         ((INVALID, splitbrain.register), r"not a function: call it, as in register\(\)"),
         ((INVALID, "regsiter"), "no model named 'regsiter'"),
-        ((INVALID, None, "5s"), "a budget is a number of seconds or a splitbrain.Budget, not a str"),
+        ((INVALID, None, "soon"), "the budget is 'soon': give a time with its unit"),
     ],
 )
 def test_check_says_what_to_write(arguments: tuple[object, ...], message: str) -> None:
@@ -145,8 +146,49 @@ def test_check_says_what_to_write(arguments: tuple[object, ...], message: str) -
 
 
 def test_run_says_what_to_write() -> None:
-    with pytest.raises(UsageError, match=r"run\(\) takes a splitbrain.Test, as in run\(Test\(system='raft'"):
-        splitbrain.run("raft")  # type: ignore[arg-type]
+    with pytest.raises(UsageError, match=r"run\(\) takes one system or a splitbrain.Test, as in run\('raft'"):
+        splitbrain.run(3)
+    with pytest.raises(UsageError, match=r"run\(\) was given a Test and seed"):
+        splitbrain.run(Test("raft"), seed=1)
+
+
+def test_a_system_is_run_by_its_name(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    result = splitbrain.run("ping_pong", seed=1, time="3s")
+    assert result.test == Test(system="ping_pong", seed=1, time=3 * splitbrain.SECOND)
+    assert splitbrain.run(system="ping_pong", seed=1, time="3s").record == result.record
+    assert result.grade == "valid"
+    assert result.explain().startswith("VALID")
+    assert not [*tmp_path.iterdir()]
+    assert result.record.event_log in result.report.read_text()
+    assert result.report.parent.parent == Path("runs/python")
+    assert splitbrain.run("ping_pong", "mine", operations=5).report == Path("mine/report.html")
+
+
+def test_a_failure_tells_its_story_without_a_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    result = splitbrain.run("primary_backup", bug="no-backup-ack", operations=30)
+    text, shown = result.explain(), result._repr_html_()
+    assert not [*tmp_path.iterdir()]
+    kept = splitbrain.run(result.test, "kept")
+    assert (text, shown) == (kept.explain(), kept._repr_html_())
+    assert "How it came about:" in text
+    assert escape(kept.record.story.sentences[-1].text) in shown
+    assert "<svg" in shown.partition("<summary>Evidence")[0]
+    evidence = result.verdicts[0].explain()
+    assert evidence.splitlines()[0] in text
+    assert splitbrain.check(result.history).explain() == evidence  # also in its times
+
+
+def test_check_takes_a_level() -> None:
+    skew = [
+        {"process": 0, "f": "txn", "value": [["r", "x", None], ["w", "y", 1]], "start": 0, "end": 9},
+        {"process": 1, "f": "txn", "value": [["r", "y", None], ["w", "x", 1]], "start": 1, "end": 8},
+    ]
+    assert splitbrain.check(skew, level="snapshot-isolation")
+    assert splitbrain.check(skew, level="serializable").validity is Validity.INVALID
+    with pytest.raises(UsageError, match="give only one of them"):
+        splitbrain.check(skew, "register", level="serializable")
 
 
 @pytest.mark.parametrize("name", MODELS)

@@ -8,6 +8,7 @@ from pathlib import Path
 import splitbrain
 
 NAMES = [
+    "ANY",
     "Broken",
     "Budget",
     "Bug",
@@ -48,6 +49,7 @@ NAMES = [
     "RunDirectoryError",
     "RunRecord",
     "RunResult",
+    "SECOND",
     "Site",
     "SplitbrainError",
     "Storage",
@@ -70,6 +72,7 @@ NAMES = [
     "kv",
     "linearizable",
     "load",
+    "minority",
     "register",
     "run",
     "save",
@@ -80,7 +83,19 @@ NAMES = [
 ]
 
 
-LATER = {"Mix", "PerKey", "Repeat", "campaign_results", "dependency_graph", "seeds", "service", "verify"}
+LATER = {
+    "ANY",
+    "SECOND",
+    "minority",
+    "Mix",
+    "PerKey",
+    "Repeat",
+    "campaign_results",
+    "dependency_graph",
+    "seeds",
+    "service",
+    "verify",
+}
 """What a star import leaves out, since it did not give it at first."""
 
 

@@ -6,17 +6,18 @@ In Python objects may stand for their names, for example a `System`; the command
 import os
 import sys
 from collections.abc import Callable, Iterable, Mapping, Set
-from datetime import timedelta
 from operator import index
 from typing import Any, Final
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ...errors import UsageError
 from ...histories.argument_errors import mistaken
-from ...nemesis.fault import Fault
+from ...nemesis.fault import UNNUMBERED, Fault
 from ...nemesis.selection import PLANNER
 from ...reports.words import encodable, printable
+from ...support.units import length_of
 from ...systems.running.names import public
 from ...systems.system import Bug, System
 from .catalogue import OWN, WORKLOADS
@@ -117,15 +118,14 @@ def fault_names(name: str, given: object) -> str:
 
 
 def schedule(_: str, given: object) -> tuple[Fault, ...]:
-    if isinstance(given, Fault):
-        return (given,)
+    """The faults, of which those without a `unit` are numbered by their position."""
     if isinstance(given, str | os.PathLike):
         raise UsageError(f"a schedule is a list of splitbrain.Fault: for the faults in a file write faults={given!r}")
     faults = tuple(given) if isinstance(given, Iterable) and not isinstance(given, Mapping) else (given,)
     for fault in faults:
         if not isinstance(fault, Fault):
             raise mistaken("a schedule is a list of splitbrain.Fault", fault)
-    return faults
+    return tuple(replace(each, unit=at) if each.unit == UNNUMBERED else each for at, each in enumerate(faults))
 
 
 def pairs(name: str, given: object) -> tuple[tuple[str, str], ...]:
@@ -198,30 +198,23 @@ def planner(name: str, given: Any) -> int:
     return version
 
 
-def duration(name: str, given: Any) -> int:
-    """Nanoseconds."""
-    if isinstance(given, timedelta):
-        given = given // timedelta(microseconds=1) * 1000
-    unit = " of nanoseconds, as in 20 * 10**9 for 20 seconds"
-    number = _number(name, given, 1, unit)
-    if number < _SHORTEST:
-        raise UsageError(f"{name} is {number} ns: give a whole number{unit}")
-    return number
+def duration(name: str, given: object) -> int:
+    """Nanoseconds, more than 0."""
+    length = length_of(name, given)
+    if not length:
+        raise UsageError(f'{name} is 0: give a longer time, such as "3s"')
+    return length
 
 
-def _number(name: str, given: Any, least: int, unit: str = "") -> int:
-    if isinstance(given, float) and given.is_integer() and given >= _SHORTEST:  # 20e9
+def _number(name: str, given: Any, least: int) -> int:
+    if isinstance(given, float) and given.is_integer() and given >= 1e4:  # as in operations=1e6
         given = int(given)
     try:
         if isinstance(given, bool):
             raise TypeError
         number = index(given)  # numpy's integers are integers too
     except TypeError:
-        raise UsageError(f"{name} is {given!r}: give a whole number{unit}") from None
+        raise UsageError(f"{name} is {given!r}: give a whole number") from None
     if number < least:
         raise UsageError(f"{name} is {number}: a test needs at least {least}")
     return number
-
-
-_SHORTEST: Final = 10_000
-"""Nanoseconds: nothing is answered in less, and whoever gives less means seconds or milliseconds."""

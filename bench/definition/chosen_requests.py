@@ -6,7 +6,7 @@ from dataclasses import replace
 from ...errors import HistoryError, UsageError
 from ...histories.argument_errors import mistaken
 from ...histories.value import to_key, to_value
-from ...support.units import SECOND
+from ...support.units import SECOND, length_of
 from .generators import Request
 
 
@@ -25,7 +25,9 @@ def chosen(position: int, given: object) -> Request:
         raise mistaken("requests are a list of splitbrain.Request", given)
     try:
         request = replace(request, key=to_key(request.key), input=to_value(request.input))
-    except HistoryError as problem:
+        if request.at is not None and type(request.at) is not int:
+            request = replace(request, at=length_of("at", request.at))
+    except (HistoryError, UsageError) as problem:
         raise UsageError(f"request {position}: {problem}") from None
     if not isinstance(request.f, str) or not request.f:
         raise UsageError(f"request {position}: f is {request.f!r}: give the name of an operation")

@@ -10,18 +10,19 @@ import math
 import random
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
-from typing import Final, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
 
 from ...histories.event import Completion, Invocation
 from ...histories.operation import Value
+from ...support.units import Duration
 
 
 @dataclass(frozen=True, slots=True)
 class Request:
     """An operation to invoke now, by the given thread or, if that is None, by the one that has been free longest.
 
-    `at` is for the `requests` of a `Test`, which are chosen before it runs: when to invoke it, in nanoseconds from the
-    start, or None: once all faults are over.
+    `at` is for the `requests` of a `Test`, which are chosen before it runs: when to invoke it, as in `"3s"` from the
+    start, or None: once all faults are over. The test converts it to nanoseconds.
     """
 
     f: str
@@ -29,6 +30,12 @@ class Request:
     input: Value = None
     thread: int | None = None
     at: int | None = None
+
+    if TYPE_CHECKING:
+
+        def __init__(
+            self, f: str, key: Value = None, input: Value = None, thread: int | None = None, at: Duration | None = None
+        ) -> None: ...
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,9 +6,8 @@ A new option is a field of `Test` with its `Option`, and a line in `Arguments`. 
 
 import hashlib
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from datetime import timedelta
 from os import PathLike
-from typing import TYPE_CHECKING, Annotated, Any, Final, Required, TypeAlias, TypedDict, Unpack, get_type_hints
+from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, TypedDict, Unpack, get_type_hints
 
 import msgspec
 from msgspec.structs import force_setattr
@@ -18,6 +17,7 @@ from ...nemesis.fault import Fault
 from ...nemesis.selection import PLANNER, SWARM
 from ...support.units import MILLISECOND as MILLISECOND
 from ...support.units import SECOND as SECOND
+from ...support.units import Duration
 from ...systems.maelstrom import own_name
 from . import arguments, catalogue
 from .arguments import Option
@@ -44,9 +44,9 @@ LEFT_OUT: Final[Any] = None
 
 
 class Arguments(TypedDict, total=False):
-    """What may be given for the fields of a `Test`, for editors and type checkers."""
+    """What may be given for the fields of a `Test` after its system, for editors and type checkers."""
 
-    system: "Required[str | System]"
+    seed: int
     workload: "str | Workload | None"
     bug: "str | Bug | None"
     faults: str | PathLike[str] | Collection[str]
@@ -56,8 +56,8 @@ class Arguments(TypedDict, total=False):
     clients: int | None
     keys: int | None
     operations: int | None
-    time: float | timedelta | None
-    timeout: float | timedelta | None
+    time: Duration | None
+    timeout: Duration | None
     beyond_tolerance: bool
     stop_on_violation: bool
     task_order: str
@@ -74,15 +74,21 @@ class Arguments(TypedDict, total=False):
     open_ended: bool
 
 
-class Test(msgspec.Struct, frozen=True, kw_only=True):
+class _OfSystem(msgspec.Struct, frozen=True):
+    """The only field of a `Test` that may be given without its name."""
+
+    system: Annotated[str, Option(arguments.system_name)]
+
+
+class Test(_OfSystem, frozen=True, kw_only=True):
     """One test. Two runs of equal tests in the simulated world are equal to the byte.
 
-    Only `system` and `seed` must be given: the rest is what `splitbrain run` would take for that system.
+    Only `system` must be given. The seed is 0, and the rest is what `splitbrain run` would take for that system.
 
     `system` and `workload` are names (or `module:attribute`), `faults` is `swarm`, `none`, fault families joined by
     commas, or the name of the file that `schedule` was read from, `network` what connects the nodes of the local
     world. `operations` is how many the clients invoke in the fault phase at most, `time` the longest that phase may
-    take, `timeout` the deadline of one operation (both nanoseconds). `beyond_tolerance` lifts the fault model: then
+    take, `timeout` the deadline of one operation (both kept as nanoseconds). `beyond_tolerance` lifts the fault model: then
     only safety is judged. `stop_on_violation` ends the run at the first violation that a checker or a monitor sees.
     `remote` says which hosts the remote world has. `rate` is how many operations are invoked each second on average in
     the fault phase; None: as many as suit the workload. `options` are the settings of the system by name, `binaries`
@@ -100,13 +106,12 @@ class Test(msgspec.Struct, frozen=True, kw_only=True):
     longer by the time that faults wait for a failover.
 
     Objects may stand for their names (`system=my_system`), lists and mappings for texts (`faults=["kill", "pause"]`,
-    `options={"reads": "serializable"}`). Raises UsageError for what cannot be meant, such as a time of 20: times are
-    nanoseconds.
+    `options={"reads": "serializable"}`). Raises UsageError for what cannot be meant, such as a time of 20: write
+    `"20s"` or a timedelta.
     """
 
     __test__ = False  # not a test case, whatever its name says to a collector
 
-    system: Annotated[str, Option(arguments.system_name)]
     workload: Annotated[
         str,
         Option(
@@ -116,7 +121,7 @@ class Test(msgspec.Struct, frozen=True, kw_only=True):
             "NAME",
         ),
     ] = LEFT_OUT
-    seed: Annotated[int, Option(arguments.seed)]
+    seed: Annotated[int, Option(arguments.seed)] = 0
     bug: Annotated[str | None, Option(arguments.bug_name, "Plant a bug of `splitbrain list bugs`.", "NAME")] = None
     faults: Annotated[
         str,
@@ -243,7 +248,7 @@ class Test(msgspec.Struct, frozen=True, kw_only=True):
 
     if TYPE_CHECKING:
 
-        def __init__(self, *, seed: int, **given: Unpack[Arguments]) -> None: ...
+        def __init__(self, system: "str | System", **given: Unpack[Arguments]) -> None: ...
 
     def __post_init__(self) -> None:
         left_out = [name for name in _OPTIONAL if getattr(self, name) is None]

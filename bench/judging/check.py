@@ -8,9 +8,12 @@ from ...checkers.checker import Budget, Checker, budget_of
 from ...checkers.models import Model
 from ...checkers.models.catalogue import model_of, named
 from ...checkers.verdict import Validity, Verdict
+from ...errors import UsageError
 from ...histories.argument_errors import as_history, mistaken
 from ...histories.history import History
 from ...reports.clients import names_in_file, renamed
+from ...support.loading import resolve
+from ...support.units import Duration
 from .judge import Asked, CheckResult, judge
 from .stages import EVIDENCE
 
@@ -18,21 +21,32 @@ from .stages import EVIDENCE
 def check(
     history: History | str | os.PathLike[str] | Sequence[object],
     model: Model | str | None = None,
-    budget: Budget | float | None = None,
+    budget: Budget | Duration | None = None,
+    *,
+    level: str | None = None,
 ) -> Verdict:
     """Judge the history, as `splitbrain check` does, by the model, or one found from its operations if none is given.
 
     `history` may be the path of a file, or a list of records as `History.from_records` takes it, `model` a name as
-    `splitbrain check --model` takes it (`"register:0"`), and `budget` a number of seconds. A run directory is judged by
-    the checkers of its workload, and what else was found in that run counts. Where the operations do not tell what they
-    are, or none can have taken effect, the verdict is unknown. Only one that is valid counts as true.
+    `splitbrain check --model` takes it (`"register:0"`), and `budget` a time such as `"10s"`. `level` is the isolation
+    level that transactions must have, such as `"serializable"`.
+
+    A run directory is judged by the checkers of its workload, and what else was found in that run counts. Where the
+    operations do not tell what they are, or none can have taken effect, the verdict is unknown. Only one that is valid
+    counts as true.
 
     Raises UsageError for anything else, HistoryError for an operation that the model does not know, and ContractError
     for a model whose steps are none; what a model raises comes through.
     """
     given = _given(history)
     chosen: Model | Checker | None = None
-    if model is not None:
+    if level is not None:
+        if model is not None:
+            raise UsageError("level is for transactions, which need no model: give only one of them")
+        if not isinstance(level, str):
+            raise mistaken("a level is a name such as 'serializable'", level)
+        chosen = resolve("splitbrain.checkers.transactions.checker:isolation")(level)
+    elif model is not None:
         chosen = named(model) if isinstance(model, str) else model_of(model)
     for checked in judge(given, Asked(chosen), budget_of(budget)):
         if checked.judged.interrupted:

@@ -1,30 +1,29 @@
 """`splitbrain.verify` runs a test inside a test suite, and raises an AssertionError that shows the failure."""
 
+import os
+import shutil
 import sys
+import tempfile
 import time
 from collections.abc import Iterator
-from os import PathLike
+from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, Unpack
+from typing import Final, Unpack
 from unittest import SkipTest
 
 from ...errors import RunDirectoryError, SplitbrainError
-from ...nemesis.effects import sentence
 from ...reports.cause import cause
-from ...reports.explain import explain
-from ...reports.summary import headline
-from ...reports.words import printable
+from ...reports.run_text import run_lines
+from ...reports.words import counted
+from ...systems.system import System
 from ..definition.test import Arguments, Test
-from ..directories.directory import place
+from ..directories.directory import REPORT, place
 from ..driving.preparation import plan_of
-from ..run import Recording, RunResult, run
+from ..run import Recording, RunResult, keep, run
 from ..shrinking.emit import subject
 from ..shrinking.search import shrink
 from ..worlds.choice import kind_of_test
 from .seeds import EMPTY
-
-if TYPE_CHECKING:
-    pass
 
 __unittest = True  # leaves this module out of the tracebacks of unittest
 
@@ -33,85 +32,103 @@ SECONDS: Final = 10.0
 """How long a smaller case is looked for."""
 
 
-class Chosen(Arguments, total=False):
-    """The arguments of `verify`: those of a `Test`, which needs a seed."""
-
-    seed: int
-
-
-def verify(*, runs_dir: str | PathLike[str] = "runs", **arguments: Unpack[Chosen]) -> RunResult:
+def verify(
+    system: str | System, *, runs_dir: str | os.PathLike[str] = "runs", **options: Unpack[Arguments]
+) -> RunResult:
     """Run the test that a `Test` of these arguments is, and return its result if it passes. By default the seed is 0.
 
-    Raises AssertionError if what happened was not allowed, or could not be judged, or if no operation succeeded.
-    Its message shows the smallest case
-    that was found within some seconds, and the command that runs the whole test again; the small one is kept in
-    `runs_dir`. A run that proves nothing, since no fault had an effect or hardly anything succeeded, raises SkipTest,
-    which pytest and unittest count as skipped. Where `requests` are given it passes: few of them prove nothing but a
-    violation, if there is one.
+    Raises AssertionError if what happened was not allowed, or could not be judged, or if no operation succeeded. Its
+    message shows the smallest case that was found within some seconds, and the command that runs the whole test again.
+    The run that it shows is kept in `runs_dir`.
+
+    A run that proves nothing, since no fault had an effect or hardly anything succeeded, raises SkipTest, which pytest
+    and unittest count as skipped. Where `requests` are given it passes: few of them prove nothing but a violation, if
+    there is one.
 
     Raises UsageError for what cannot be meant, and ContractError if the system does not start.
     """
     __tracebackhide__ = True
+    runs = Path(runs_dir)
     try:
-        test = Test(**{"seed": 0, **arguments})  # type: ignore[arg-type]
-        result = run(test)
+        test = Test(system, **options)
+        result = _run(test, runs)
     except SplitbrainError as error:
         raise type(error)(*error.args) from None
     record = result.record
     if record.grade == "interrupted":
         raise KeyboardInterrupt
     if record.grade == "valid" or (test.requests and not result.found_by):
-        return result
+        return _discarded(result)
     if record.grade in EMPTY and record.tested and record.tested.succeeded:
+        _discarded(result)
         raise SkipTest(f"{record.grade}: {record.sentence}")
-    raise AssertionError(_message(result, Path(runs_dir)))
+    raise AssertionError("\n".join(_message(result, runs)))
 
 
-def _message(result: RunResult, runs: Path) -> str:
-    """What a developer needs: the evidence, in the smallest case at hand, and how to go on from there."""
-    if result.test.requests and _hypothesis():
-        return "\n".join(_shown(result))
-    repeats = kind_of_test(result.test).repeatable and result.found_by and not _hypothesis()
-    small = _kept(_smaller(result), runs) if repeats else None
-    if small is None:
-        return "\n".join([*_shown(result), "", f"This {result.record.again}:", f"  {result.record.command}"])
-    lines = [*_shown(small), "", "See it again, with a report:", f"  {small.record.command}"]
+def _run(test: Test, runs: Path) -> RunResult:
+    """Run the test. Real servers cannot repeat a run, so theirs is recorded while it happens, if that is possible."""
+    if kind_of_test(test).repeatable:
+        return run(test)
+    where = place(runs, CAMPAIGN, test)
+    try:
+        tempfile.TemporaryFile(dir=next(folder for folder in where.absolute().parents if folder.exists())).close()
+    except OSError:
+        return run(test)
+    return run(test, where)
+
+
+def _discarded(result: RunResult) -> RunResult:
+    """The result of a run that did not fail, whose directory is removed."""
+    if result.directory is None:
+        return result
+    shutil.rmtree(result.directory, ignore_errors=True)
+    return replace(result, directory=None)
+
+
+def _message(result: RunResult, runs: Path) -> Iterator[str]:
+    """The evidence, in the smallest case at hand, and how to go on from there."""
+    if _hypothesis() and not sys.modules["hypothesis"].control.current_build_context().is_final:
+        yield from _shown(_discarded(result))
+        return
+    repeats = kind_of_test(result.test).repeatable and bool(result.found_by)
+    try:
+        kept = _kept(_smaller(result) if repeats and not _hypothesis() else result, runs)
+    except RunDirectoryError as error:
+        yield from (*_shown(result), "", f"The run could not be kept: {error}", *_again(result))
+        return
+    yield from (*_shown(kept), "")
+    if not repeats:
+        yield from ("The run is kept, with a report:", f"  {kept.directory}{os.sep}{REPORT}", *_again(kept))
+        return
+    yield from ("See it again, with a report:", f"  splitbrain replay {kept.directory}")
     if not result.test.requests:
-        emit = f"splitbrain shrink {small.directory} --emit-test test_{subject(small)}.py"
-        lines += ["Keep it as a test:", f"  {emit}"]
-    if small.test != result.test:
-        left = f"{len(small.history)} of {len(result.history)} operations are left"
-        lines += [f"{left}. All of them:", f"  {result.record.command}"]
-    return "\n".join(lines)
+        yield from ("Keep it as a test:", f"  splitbrain shrink {kept.directory} --emit-test test_{subject(kept)}.py")
+    if kept.test != result.test:
+        yield f"Shrunk from {len(result.history)} to {counted(len(kept.history), 'operation')}. The original run:"
+        yield f"  {result.record.command}"
+
+
+def _again(result: RunResult) -> tuple[str, str]:
+    return f"This {result.record.again}:", f"  {result.record.command}"
 
 
 def _hypothesis() -> bool:
-    """Whether Hypothesis calls. It makes cases small itself, for which it has hundreds of them fail."""
+    """Whether Hypothesis calls. It shrinks cases itself, for which it has hundreds of them fail; the last is kept."""
     hypothesis = sys.modules.get("hypothesis")
     return hypothesis is not None and bool(hypothesis.currently_in_test_context())
 
 
-def _kept(result: RunResult, runs: Path) -> RunResult | None:
-    """The same run in a run directory, None if that cannot be had."""
+def _kept(result: RunResult, runs: Path) -> RunResult:
+    """The same run in a run directory. Raises RunDirectoryError if that cannot be written."""
+    if result.directory is not None:
+        return result
     test = result.test
     where = place(runs, CAMPAIGN, test)
-    try:
-        kept = run(test, where, recording=Recording(test.schedule or plan_of(test), f"splitbrain replay {where}"))
-    except RunDirectoryError:
-        return None
-    return kept if kept.found_by == result.found_by else None
+    return keep(result, where, Recording(test.schedule or plan_of(test), f"splitbrain replay {where}"))
 
 
 def _shown(result: RunResult) -> Iterator[str]:
-    """What is wrong, the operations that show it, and how it came about, as lines."""
-    record = result.record
-    yield printable(headline(record).text)
-    for verdict in result.verdicts:
-        yield from (f"  {printable(line)}" for line in explain(verdict, result.history, record.started_at))
-    if record.story is not None and record.story.sentences:
-        yield from ("", "How it came about:", *(f"  {printable(line)}" for line in record.story.lines()))
-    else:
-        yield from (f"  {printable(sentence(effect))}" for effect in record.effects if effect.count)
+    return run_lines(result.record, result.verdicts, result.history)
 
 
 def _smaller(result: RunResult) -> RunResult:

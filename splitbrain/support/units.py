@@ -1,17 +1,54 @@
 """Lengths of time, in the unit in which they are kept everywhere: whole nanoseconds."""
 
-from typing import Final
+import re
+from datetime import timedelta
+from numbers import Real
+from typing import Any, Final, TypeAlias
+
+from ..errors import UsageError
 
 MILLISECOND: Final = 1_000_000
 SECOND: Final = 1_000_000_000
 UNITS: Final = {"ns": 1, "us": 1000, "ms": MILLISECOND, "s": SECOND, "m": 60 * SECOND, "h": 3600 * SECOND}
+SHORTEST: Final = 10_000
+"""Nanoseconds. Nothing is answered in less, so a smaller number was meant as seconds or milliseconds."""
+
+Duration: TypeAlias = str | timedelta | float
+"""A time as a user gives it: `"3s"`, a timedelta, or a number."""
 
 
 def nanoseconds(text: str) -> int:
-    """A positive length of time such as `20s` or `1.5m`, or 0 for any other text. A bare number means seconds."""
-    number = text.strip().rstrip("hmnsu")
+    """A positive length of time such as `20s` or `1m30s`, or 0 for any other text. A bare number means seconds."""
+    return _parsed(text) or 0
+
+
+def length_of(name: str, given: object, least: int = SHORTEST) -> int:
+    """The nanoseconds of a `Duration`; a number is nanoseconds. Raises UsageError unless they are 0 or `least`."""
+    length: Any = given
+    if isinstance(given, str):
+        length = _parsed(given)
+    elif isinstance(given, timedelta):
+        length = given // timedelta(microseconds=1) * 1000
+    is_number = isinstance(length, Real) and not isinstance(length, bool)
+    if not is_number or not 0 <= length < 2**63 or length != int(length):
+        raise UsageError(f'{name} is {given!r}: give a time with its unit, such as "3s" or "500ms"')
+    if 0 < length < least:
+        meant = length if given is length else 3
+        raise UsageError(f'{name} is {length:.0f} ns: give a time with its unit, such as "{meant:.0f}s"')
+    return int(length)
+
+
+def seconds_of(name: str, given: Any) -> Any:
+    """The seconds of a string or a timedelta. A number is seconds already, and is returned as it is."""
+    return length_of(name, given, 0) / SECOND if isinstance(given, str | timedelta) else given
+
+
+def _parsed(text: str) -> int | None:
+    """The nanoseconds of a text; None if it is no length of time."""
+    parts = re.split(r"([hmnsu]+)", text.strip())
+    parts = parts[:-1] if len(parts) > 1 and not parts[-1] else [*parts, "s" if len(parts) == 1 else ""]
     try:
-        length = float(number) * UNITS[text.strip()[len(number) :] or "s"]
+        lengths = [float(number) * UNITS[unit] for number, unit in zip(parts[::2], parts[1::2], strict=True)]
     except (ValueError, KeyError):
-        return 0
-    return round(length) if 1 <= length < 2**63 else 0
+        return None
+    return round(sum(lengths)) if min(lengths) >= 0 and sum(lengths) < 2**63 else None

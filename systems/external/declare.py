@@ -7,7 +7,7 @@ from dataclasses import replace
 from types import MappingProxyType
 
 from ...errors import UsageError
-from ...support.units import SECOND
+from ...support.units import SECOND, Duration
 from ..database import SERVER, Database, Group, Site, changes_members
 from ..node import ClientNode, Node
 from ..system import Deployment, FaultModel, System, Tolerance, everyone, one_of_many, one_or_minority
@@ -33,8 +33,8 @@ def external(
     workloads: tuple[str, ...],
     options: Mapping[str, tuple[str, ...]] = MappingProxyType({}),
     tolerance: Tolerance = MINORITY,
-    liveness: int | None = 30 * SECOND,
-    failover: int | None = None,
+    liveness: Duration | None = 30 * SECOND,
+    failover: Duration | None = None,
     tempo: float = 4.0,
     servers: int = 3,
     defaults: Mapping[str, int] = MappingProxyType({}),
@@ -54,12 +54,12 @@ def external(
         deploy=lambda servers, bug: deploy(servers, bug, database.groups),
         fault_model=FaultModel(
             groups=groups,
-            liveness=liveness,
+            liveness=liveness,  # type: ignore[arg-type]
             note=note,
             leaders=True,
             foreign=True,
             tempo=tempo,
-            failover=database.failover if failover is None else failover,
+            failover=database.failover if failover is None else failover,  # type: ignore[arg-type]
         ),
         workloads=workloads,
         servers=servers,

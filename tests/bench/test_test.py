@@ -30,8 +30,8 @@ def test_what_is_chosen_stays() -> None:
 @pytest.mark.parametrize(
     ("given", "message"),
     [
-        ({"time": 20}, "time is 20 ns: give a whole number of nanoseconds, as in 20 * 10**9 for 20 seconds"),
-        ({"timeout": 0.5}, "timeout is 0.5: give a whole number of nanoseconds"),
+        ({"time": 20}, 'time is 20 ns: give a time with its unit, such as "20s"'),
+        ({"timeout": 0.5}, "timeout is 0.5: give a time with its unit"),
         ({"servers": "3"}, "servers is '3': give a whole number"),
         ({"clients": 0}, "clients is 0: a test needs at least 1"),
         ({"seed": -1}, "seed is -1: a test needs at least 0"),

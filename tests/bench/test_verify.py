@@ -1,5 +1,6 @@
 """Runs in a test suite."""
 
+from dataclasses import replace
 from pathlib import Path
 from unittest import SkipTest
 
@@ -7,7 +8,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from splitbrain import Fault, Request, UsageError, verify
+from splitbrain import Fault, Request, Test, UsageError, load, run, verify
+from splitbrain.bench.directories.directory import read_record
+from splitbrain.bench.run import keep
 from splitbrain.support.units import MILLISECOND
 
 
@@ -29,7 +32,7 @@ def test_a_failure_shows_the_smallest_case_and_how_to_see_it_again(
     directory = small.rpartition(" ")[2]
     assert (tmp_path / directory / "report.html").exists()
     assert keep == f"  splitbrain shrink {directory} --emit-test test_accepted_first.py"
-    assert left == "1 of 118 operations are left. All of them:"
+    assert left == "Shrunk from 118 to 1 operation. The original run:"
     assert whole.startswith("  splitbrain run primary_backup --bug no-backup-ack")
 
 
@@ -46,7 +49,9 @@ def test_a_failure_of_chosen_requests_shows_how_to_see_it_again_and_no_more(
 
 
 @pytest.mark.slow
-def test_with_hypothesis_a_failure_is_quick_and_keeps_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_with_hypothesis_a_failure_is_quick_and_only_the_last_is_kept(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.chdir(tmp_path)
 
     @given(st.integers(1, 9))
@@ -56,7 +61,34 @@ def test_with_hypothesis_a_failure_is_quick_and_keeps_nothing(tmp_path: Path, mo
 
     with pytest.raises(AssertionError, match=r"^INVALID"):
         test()
-    assert not (tmp_path / "runs").exists()
+    assert len([*tmp_path.glob("runs/verify/*/report.html")]) == 1
+
+
+def test_a_failure_of_real_servers_is_kept_and_a_pass_is_not(tmp_path: Path) -> None:
+    local = {"world": "local", "faults": "none", "operations": 20, "time": "1s", "runs_dir": tmp_path}
+    assert verify("ping_pong", **local).directory is None
+    assert not [*tmp_path.glob("verify/*")]
+    with pytest.raises(AssertionError, match=r"^INVALID") as raised:
+        verify("ping_pong", workload="refuted:workload", **local)
+    (kept,) = tmp_path.glob("verify/*")
+    assert f"  {kept / 'report.html'}" in str(raised.value).splitlines()
+    assert {"report.html", "history.jsonl", "nodes"} <= {path.name for path in kept.iterdir()}
+
+
+def test_a_failure_that_does_not_repeat_is_kept_as_it_was(tmp_path: Path) -> None:
+    failed = run("primary_backup", bug="no-backup-ack", operations=30)
+    flaky = replace(failed, test=Test("primary_backup", operations=30))
+    kept = keep(flaky, tmp_path / "run")
+    assert read_record(kept.directory).grade == "invalid"
+    assert load(kept.directory / "history.jsonl") == failed.history
+    assert "INVALID" in kept.report.read_text()
+
+
+def test_a_failure_is_shown_where_nothing_can_be_kept(tmp_path: Path) -> None:
+    (tmp_path / "runs").touch()
+    requests = [Request("write", "x", 1, thread=0, at="26ms")]
+    with pytest.raises(AssertionError, match=r"(?s)^INVALID.*The run could not be kept: "):
+        verify("primary_backup", bug="no-backup-ack", faults="none", requests=requests, runs_dir=tmp_path / "runs")
 
 
 def test_a_run_that_proves_nothing_is_skipped() -> None:

@@ -59,7 +59,7 @@ def test_an_empty_schedule_is_one(tmp_path: Path) -> None:
         ([{**KILL, "at": 3}], "fault 0: `on` is trigger, but `at` is a time"),
         ([{**KILL, "at": {"moment": "role", "n": 0}}], "fault 0: `n` counts from 1"),
         ([{**CUT, "at": -1}], "fault 0: begins before time 0"),
-        ([{**CUT, "lasts": 0}], "fault 0: `lasts` must be a positive number of nanoseconds"),
+        ([{**CUT, "lasts": 0}], "fault 0: `lasts` must be a positive time"),
         ([{**CUT, "by": 500}], "fault 0: `by` must be a time after its beginning, or left out"),
         (
             [{**CUT, "on": "s1,s9"}],

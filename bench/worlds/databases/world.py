@@ -19,7 +19,7 @@ from ....nemesis.injector import LeverInjector
 from ....nemesis.levers import Levers
 from ....reports.record import Finding
 from ....support.interrupts import PRESSES
-from ....support.units import SECOND
+from ....support.units import SECOND, seconds_of
 from ....systems.database import Group, Refused, Site, Unknown, changes_members, ports_of, programs_of
 from ....systems.random_streams import derive
 from ....systems.system import Deployment, System
@@ -362,7 +362,7 @@ class ExternalWorld(BaseWorld[LeverInjector]):
             yield list(names)
 
     def _set_up(self, site: Site) -> None:
-        limit = self._database.starts_within
+        limit = seconds_of("starts_within", self._database.starts_within)
         end, reasons = time.monotonic() + limit, []
         try:
             with closing(self._caller(site.name)) as call:
@@ -392,7 +392,7 @@ class ExternalWorld(BaseWorld[LeverInjector]):
         self._reports.append(Lost(server.name, reason))
 
     def _wait_until_ready(self) -> None:
-        limit = self._database.starts_within
+        limit = seconds_of("starts_within", self._database.starts_within)
         end = time.monotonic() + limit
         while waiting := [server for server in self._servers.values() if server.up and not server.ready]:
             self._supervisor.members.advance()

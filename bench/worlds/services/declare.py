@@ -9,6 +9,7 @@ from types import MappingProxyType
 from typing import Any
 
 from ....errors import UsageError
+from ....support.units import Duration
 from ....systems.external.declare import MINORITY
 from ....systems.system import Deployment, FaultModel, System, Tolerance
 from .cluster import Cluster, Declaration
@@ -37,8 +38,8 @@ def service(
     packages: str | tuple[str, ...] = (),
     summary: str = "",
     note: str = "what the service promises beyond that is not known",
-    liveness: int | None = None,
-    failover: int | None = None,
+    liveness: Duration | None = None,
+    failover: Duration | None = None,
     leads: Callable[[], object] | None = None,
     defaults: Mapping[str, int] = MappingProxyType({}),
 ) -> System:
@@ -73,12 +74,12 @@ def service(
         deploy=partial(_deploy, declared),
         fault_model=FaultModel(
             {"server": tolerance},
-            liveness=liveness,
+            liveness=liveness,  # type: ignore[arg-type]
             note=note,
             fifo=True,
             reliable=True,
             leaders=role is not None,
-            failover=failover,
+            failover=failover,  # type: ignore[arg-type]
         ),
         workloads=workloads,  # type: ignore[arg-type]  # one will do
         servers=servers,

@@ -1,0 +1,22 @@
+"""A run as plain text, for `RunResult.explain` and the message of `verify`."""
+
+from collections.abc import Iterator, Sequence
+
+from ..checkers.verdict import Verdict
+from ..histories.history import History
+from ..nemesis.effects import sentence
+from .explain import explain
+from .record import RunRecord
+from .summary import headline
+from .words import printable
+
+
+def run_lines(record: RunRecord, verdicts: Sequence[Verdict], history: History) -> Iterator[str]:
+    """The verdict, and for a failure the operations that show it and how it came about."""
+    yield printable(headline(record).text)
+    for verdict in verdicts:
+        yield from (f"  {printable(line)}" for line in explain(verdict, history, record.started_at))
+    if record.story is not None and record.story.sentences:
+        yield from ("", "How it came about:", *(f"  {printable(line)}" for line in record.story.lines()))
+    elif record.grade != "valid":
+        yield from (f"  {printable(sentence(effect))}" for effect in record.effects if effect.count)

@@ -1,0 +1,81 @@
+"""A time is written with its unit, wherever it is given."""
+
+import json
+from datetime import timedelta
+from pathlib import Path
+
+import msgspec
+import pytest
+
+import splitbrain as sb
+from splitbrain import SECOND, Fault, Test, Trigger, UsageError
+from splitbrain.nemesis.handwritten import load_schedule, require_sense
+from splitbrain.support.units import length_of, nanoseconds
+
+KILL = {"family": "kill", "on": "leader", "at": "1s", "lasts": "2s"}
+
+
+def plan(folder: Path, *faults: dict) -> tuple[Fault, ...]:
+    (folder / "plan.json").write_text(json.dumps(faults))
+    return load_schedule(folder / "plan.json")
+
+
+@pytest.mark.parametrize("given", ["90s", "1.5m", "1m30s", "90000ms", " 90 s", "90", timedelta(seconds=90), 90e9])
+def test_all_spellings_mean_the_same(given: object) -> None:
+    length = 90 * SECOND
+    assert Test("raft", time=given, timeout=given) == Test("raft", time=length, timeout=length)
+    fault = Fault(family="kill", at=Trigger(moment="role", wait=given), lasts=given)
+    assert msgspec.json.encode((fault.at.wait, fault.lasts)) == b"[90000000000,90000000000]"
+    assert Test("raft", time="2m", requests=[sb.Request("read", "x", at=given)]).requests[0].at == length
+
+
+@pytest.mark.parametrize("given", ["3s", timedelta(seconds=3)])
+def test_budgets_and_promises_take_them_too(given: object) -> None:
+    assert sb.Budget(given).seconds == 3
+    model = sb.FaultModel({}, liveness=given, note="", failover=given)
+    assert (model.liveness, model.failover) == (3 * SECOND, 3 * SECOND)
+
+
+@pytest.mark.parametrize("given", ["", "s", "3x", "1m30", "-1s", "nan", "1e99s", "3 sec", 0.5, True, None, -1])
+def test_other_values_are_refused(given: object) -> None:
+    with pytest.raises(UsageError, match=r"time is .*: give a time with its unit"):
+        length_of("time", given)
+    assert not isinstance(given, str) or nanoseconds(given) == 0
+
+
+def test_faults_are_numbered_by_their_position(tmp_path: Path) -> None:
+    test = Test("raft", schedule=[Fault(**KILL), Fault(**{**KILL, "at": "0s"})])
+    assert [(each.unit, each.at) for each in test.schedule] == [(0, SECOND), (1, 0)]
+    assert test.schedule == plan(tmp_path, KILL, {**KILL, "at": 0})
+
+
+def test_a_plan_has_times_in_triggers_and_repeats(tmp_path: Path) -> None:
+    waits = {**KILL, "at": {"moment": "role", "after": "1s", "wait": "5ms"}}
+    first, second, third = plan(tmp_path, {**KILL, "times": 2, "every": "3s"}, waits)
+    assert (first.at, second.at, third.at.after, third.at.wait) == (SECOND, 4 * SECOND, SECOND, 5_000_000)
+
+
+@pytest.mark.parametrize(
+    "wrong",
+    [
+        {"lasts": 2},
+        {"at": 1, "lasts": 1},
+        {"at": 10**9, "lasts": 500},
+        {"at": 3},
+        {"lasts": 0.5},
+        {"unit": 0, "lasts": 2},
+        {"unit": 0, "at": 1, "lasts": 2},
+        {"family": "clock.jump", "delay": 5},
+    ],
+)
+def test_a_number_that_was_meant_as_seconds_is_refused(wrong: dict, tmp_path: Path) -> None:
+    with pytest.raises(UsageError, match=r"plan.json: fault 1: \w+ is .*: give a time with its unit"):
+        plan(tmp_path, {**KILL, "unit": 7}, {**KILL, **wrong})
+    with pytest.raises(UsageError, match="give a time with its unit"):
+        sb.run("raft", schedule=[Fault(**{**KILL, **wrong})])
+
+
+def test_a_recorded_fault_may_be_very_short(tmp_path: Path) -> None:
+    recorded = {"unit": 0, "family": "kill", "at": 1_234_567, "lasts": 1}
+    require_sense([Fault(**recorded)], None, "schedule")
+    assert plan(tmp_path, recorded)[0].lasts == 1
