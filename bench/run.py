@@ -183,8 +183,8 @@ def run(
 ) -> RunResult:
     """Run the test, and judge it: `run("raft", seed=1, time="3s")`.
 
-    Give a `Test`, or a system with the keywords of `Test`. With `directory`, everything is kept there, the history while
-    it happens.
+    Give a `Test`, or a system with the keywords of `Test`. With `directory`, everything is kept there, the history
+    while it happens.
 
     If there is a run in it already, that stays, and this one gets a directory of its own beside it, which the result
     names. Only a simulated run takes the place of the one before it, if it was the very same. Without `keep_valid` a

@@ -191,7 +191,7 @@ TESTS: dict[str, tuple[dict[str, object], str]] = {
     "a plan as a schedule": ({"schedule": "plan.json"}, "for the faults in a file write faults='plan.json'"),
     "a family that is none": ({"schedule": replace(KILL, family="kil")}, "schedule: fault 0: no family 'kil'; use one"),
     "nobody to hit": ({"schedule": replace(KILL, on="s9")}, "schedule: fault 0: no node 's9'; use one"),
-    "seconds in a fault": ({"schedule": replace(KILL, at=0.5)}, "schedule: fault 0: "),
+    "seconds in a fault": ({"schedule": replace(KILL, at=1, lasts=2)}, "schedule: fault 0: "),
     "an option without a name": ({"options": "serializable"}, "options and binaries have names"),
     "an option that is none": ({"options": {"reads": "fast"}}, "raft has no option 'reads'"),
     "a word for a flag": ({"stop_on_violation": "no"}, "stop_on_violation is True or False, not a str"),

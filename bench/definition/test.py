@@ -88,7 +88,7 @@ class Test(_OfSystem, frozen=True, kw_only=True):
     `system` and `workload` are names (or `module:attribute`), `faults` is `swarm`, `none`, fault families joined by
     commas, or the name of the file that `schedule` was read from, `network` what connects the nodes of the local
     world. `operations` is how many the clients invoke in the fault phase at most, `time` the longest that phase may
-    take, `timeout` the deadline of one operation (both kept as nanoseconds). `beyond_tolerance` lifts the fault model: then
+    take, `timeout` the deadline of one operation (both nanoseconds). `beyond_tolerance` lifts the fault model: then
     only safety is judged. `stop_on_violation` ends the run at the first violation that a checker or a monitor sees.
     `remote` says which hosts the remote world has. `rate` is how many operations are invoked each second on average in
     the fault phase; None: as many as suit the workload. `options` are the settings of the system by name, `binaries`

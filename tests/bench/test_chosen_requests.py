@@ -74,7 +74,7 @@ def test_values_are_those_of_histories() -> None:
         (Request("read", thread=2), "request 0 has thread 2, but the 2 clients are numbered from 0"),
         (Request("read", at=SECOND), "request 0 comes at 1 s, and faults end at 1 s: give the test more `time`"),
         (Request("read", at=-1), "request 0: at is -1: give a whole number, or None"),
-        (Request("read", at=0.5), "request 0: at is 0.5: give a whole number, or None"),  # type: ignore[arg-type]
+        (Request("read", at=0.5), "request 0: at is 0.5: give a time with its unit"),  # type: ignore[arg-type]
         (Request("read", key=0.5), "request 0: 0.5 is a key: use null, integers, strings or lists of those"),
         (Request(""), "request 0: f is '': give the name of an operation"),
         ({"g": "read"}, "request 0: got an unexpected keyword argument 'g'"),
