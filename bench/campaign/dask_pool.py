@@ -1,10 +1,10 @@
 """Runs tests on a Dask cluster. If a worker is killed, its tests run again on another worker."""
 
-import fcntl
 import io
 import logging
 import re
 import shutil
+import sys
 import tarfile
 import tempfile
 import threading
@@ -211,6 +211,11 @@ def unpack(files: bytes, directory: Path) -> None:
 @contextmanager
 def _machine(job: Job) -> Iterator[None]:
     """Share this machine with other tests, or have it alone, whichever workers it has."""
+    if sys.platform != "linux":  # Only tests of real processes must be alone, and they need Linux.
+        yield
+        return
+    import fcntl
+
     with open(root().with_suffix(".lock"), "a") as file:
         fcntl.flock(file, fcntl.LOCK_EX if job.alone else fcntl.LOCK_SH)
         yield

@@ -3,9 +3,11 @@
 import os
 import selectors
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, suppress
@@ -23,7 +25,7 @@ from ..worlds.machine.launch import search_path
 from ..worlds.machine.workspace import clean, cpu_of
 from .forked import Forked
 from .job import Job, without_result
-from .row import DIED, OUT_OF_MEMORY, TIMED_OUT, Row
+from .row import DIED, INTERRUPTED, OUT_OF_MEMORY, TIMED_OUT, Row
 
 OFTEN: Final = 0.5
 """Seconds after which it is looked again how much time and memory tests have taken."""
@@ -32,7 +34,11 @@ CHANCES: Final = 2
 """How often a test is begun whose process ends: somebody else may have ended it."""
 GRACE: Final = 1.0
 """Seconds that a process has to end once it has closed its output."""
+LOG: Final = 1 << 20
+"""How many bytes at the end of a worker's log are searched for the reason of its end."""
 MODULE: Final = f"{__package__}.worker"
+WINDOWS: Final = sys.platform == "win32"
+"""Windows cannot wait for several pipes, nor send Ctrl-C to one process."""
 
 Forking: TypeAlias = Callable[[], AbstractContextManager[object]]
 
@@ -105,6 +111,9 @@ class Pool:
 
     def wait(self, seconds: float) -> Sequence[Row]:
         """The tests that are over, as soon as there is one; none if none is after that time."""
+        if not self._selector.get_map():  # Windows cannot wait for nothing.
+            time.sleep(seconds)
+            return []
         rows = [row for key, _ in self._selector.select(seconds) if (row := self._over(key.data)) is not None]
         if time.monotonic() - self._looked >= OFTEN:
             self._looked = time.monotonic()
@@ -129,6 +138,8 @@ class Pool:
             return None
         job, chances = worker.job, worker.chances - 1
         code, said = self._end(worker, GRACE)
+        if worker.given_up:
+            return without_result(job, INTERRUPTED, "it was given up")
         if chances:
             self.begin(job)
             self._working[-1].chances = chances
@@ -171,6 +182,7 @@ class _Worker:
     job: Job
     begun: float
     chances: int
+    given_up = False
 
     def __init__(self, forking: Forking | None) -> None:
         self._log = tempfile.TemporaryFile()  # noqa: SIM115 (closed in end)
@@ -184,7 +196,7 @@ class _Worker:
         assert self._process.stdin is not None
         assert self._process.stdout is not None
         self._jobs: IO[bytes] = self._process.stdin
-        self.answers: IO[bytes] = self._process.stdout
+        self.answers: IO[bytes] = _through_socket(self._process.stdout) if WINDOWS else self._process.stdout
 
     def begin(self, job: Job) -> None:
         """Tell it to run a test."""
@@ -192,12 +204,16 @@ class _Worker:
         self._cpu = cpu_of(self._process.pid)
         self._log.seek(0)  # for both processes
         self._log.truncate()
-        with suppress(BrokenPipeError):  # it has ended, which its answers will tell
+        with suppress(OSError):  # it has ended, which its answers will tell
             self._jobs.write(msgspec.json.encode(job) + b"\n")
             self._jobs.flush()
 
     def interrupt(self) -> None:
-        self._process.send_signal(signal.SIGINT)
+        if WINDOWS:
+            self.given_up = True
+            self._process.kill()
+        else:
+            self._process.send_signal(signal.SIGINT)
 
     def cpu(self) -> float:
         """The seconds of the processor that the test has taken, 0 where the system does not tell."""
@@ -213,16 +229,39 @@ class _Worker:
 
     def end(self, patience: float) -> tuple[int, str]:
         """Its exit code, and what it said last, "" if nothing. It is killed if it does not end by itself in time."""
-        with suppress(BrokenPipeError):
+        with suppress(OSError):
             self._jobs.close()
         with suppress(subprocess.TimeoutExpired):
             self._process.wait(patience)
         self._process.kill()
         code = self._process.wait()
         self.answers.close()
-        said = cause_of(Path(f"/dev/fd/{self._log.fileno()}")) if self._log.seek(0, os.SEEK_END) else ""
+        said = _cause_in(self._log) if self._log.seek(0, os.SEEK_END) else ""
         self._log.close()
         return code, said
+
+
+def _cause_in(log: IO[bytes]) -> str:
+    """The reason for a worker's end, from its log, which has no name."""
+    with tempfile.TemporaryDirectory() as folder:
+        log.seek(max(0, log.seek(0, os.SEEK_END) - LOG))
+        copy = Path(folder, "worker.log")
+        copy.write_bytes(log.read())
+        return cause_of(copy)
+
+
+def _through_socket(pipe: IO[bytes]) -> IO[bytes]:
+    """A socket with the lines of the pipe, which a thread copies until the pipe ends."""
+    reader, writer = socket.socketpair()
+
+    def copy() -> None:
+        with pipe, writer, suppress(OSError):
+            for line in pipe:
+                writer.sendall(line)
+
+    threading.Thread(target=copy, daemon=True).start()
+    with reader:  # The file keeps it open.
+        return reader.makefile("rb")
 
 
 def _started(log: IO[bytes]) -> "subprocess.Popen[bytes]":
@@ -236,4 +275,5 @@ def _started(log: IO[bytes]) -> "subprocess.Popen[bytes]":
         stderr=log,
         env={**os.environ, **fixed},
         start_new_session=True,  # Ctrl-C is for the campaign
+        creationflags=getattr(subprocess, "CREATE_NEW_PROCESS_GROUP", 0),  # the same on Windows
     )

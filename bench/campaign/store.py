@@ -7,7 +7,6 @@ runs/<name>/                    the next campaign of that name is <name>-2, and 
     <run id>/                   runs that were kept
 """
 
-import fcntl
 import re
 import shutil
 from collections.abc import Iterator, Mapping
@@ -22,6 +21,7 @@ import msgspec
 from ...errors import RunDirectoryError
 from ...reports.event_files import as_json
 from ...support import output_file
+from ...support.file_lock import try_lock
 from ..directories.names import CAMPAIGN
 from ..worlds.provenance import Provenance
 from .plan import Plan
@@ -51,11 +51,9 @@ class Store:
             self._file: IO[bytes] = open(self._path, "ab", buffering=0)  # noqa: SIM115 (closed in __exit__)
         except OSError as error:
             raise RunDirectoryError(f"{self._path}: cannot be written: {error.strerror}") from None
-        try:
-            fcntl.flock(self._file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except OSError:
+        if not try_lock(self._file):
             self._file.close()
-            raise RunDirectoryError(f"{directory}: this campaign is still running") from None
+            raise RunDirectoryError(f"{directory}: this campaign is still running")
         self._size = _whole(self._path)
         self._file.truncate(self._size)  # a line that was not written to its end
 

@@ -1,6 +1,6 @@
 """The run directory: everything about one run, in files.
 
-runs/latest                     a link to the run that ended last
+runs/latest                     a link to the run that ended last; without links, a file with `run: PATH`
 runs/<campaign>/<run id>/       the next run of the same test is <run id>-2, and so on
     test.json                   the test, and the code that ran it
     history.jsonl               what happened, written while it happens
@@ -17,6 +17,7 @@ runs/<campaign>/<run id>/       the next run of the same test is <run id>-2, and
 
 import os
 import shutil
+import sys
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from glob import escape
@@ -45,6 +46,7 @@ from .names import REPORT as REPORT
 from .names import RESULTS as RESULTS
 
 LOGS, CAPTURE, DATA = "nodes", "network.pcap", "data"
+LATEST, _POINTER = "latest", b"run: "
 
 
 class Recorded(msgspec.Struct, frozen=True, kw_only=True):
@@ -159,15 +161,28 @@ def place(runs: Path, campaign: str, test: Test) -> Path:
 
 
 def link_latest(runs: Path, directory: Path | None) -> None:
-    """Point `runs/latest` at the run, if it was kept. A file system without symbolic links goes without."""
-    if directory is None:
+    """Point `runs/latest` at the run, if it was kept. Without symbolic links it is a file with the run's path."""
+    link, fresh = runs / LATEST, runs / f".latest.{os.getpid()}"
+    if directory is None or (link.exists() and not link.is_symlink() and _pointed_at(link) is None):
         return
-    link, fresh = runs / "latest", runs / f".latest.{os.getpid()}"
-    if link.is_symlink() or not link.exists():
-        with suppress(OSError):
-            fresh.unlink(missing_ok=True)
-            fresh.symlink_to(os.path.relpath(directory, runs), target_is_directory=True)
-            fresh.replace(link)
+    with suppress(OSError, ValueError):
+        target = os.path.relpath(directory, runs)
+        fresh.unlink(missing_ok=True)
+        try:
+            if sys.platform == "win32":  # Few users may make links there, and none can be replaced in one step.
+                raise NotImplementedError
+            fresh.symlink_to(target, target_is_directory=True)
+        except (OSError, NotImplementedError):
+            fresh.write_bytes(_POINTER + os.fsencode(target) + b"\n")
+        fresh.replace(link)
+
+
+def _pointed_at(file: Path) -> Path | None:
+    """The run that a file `latest` names; None for any other path."""
+    text = _read(file) if file.name == LATEST and os.path.isfile(file) else None
+    if text is None or not text.startswith(_POINTER):
+        return None
+    return file.parent / os.fsdecode(text.removeprefix(_POINTER).rstrip(b"\r\n"))
 
 
 def read_recorded(directory: Path) -> Recorded:
@@ -262,6 +277,9 @@ def find_run(name: str, runs: Path) -> Path:
     """
     if os.path.isfile(Path(name) / TEST):
         return Path(name)
+    pointed = _pointed_at(Path(name)) or _pointed_at(runs / name)
+    if pointed is not None and os.path.isfile(pointed / TEST):
+        return pointed
     for folder in (runs, *sorted(runs.glob("*"))):
         if os.path.isfile(folder / name / TEST):
             return max(_runs(folder / name).items())[1]

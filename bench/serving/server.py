@@ -1,6 +1,7 @@
 """The web server of `splitbrain serve`. It only reads, and only inside its directory."""
 
 import socket
+import sys
 from contextlib import suppress
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler
@@ -21,7 +22,7 @@ TYPES: Final = {".html": HTML, ".json": "application/json", ".jsonl": TEXT, ".lo
 class RunServer(ThreadingTCPServer):
     """Listens as soon as it is made. Raises OSError if it cannot."""
 
-    allow_reuse_address = True
+    allow_reuse_address = sys.platform != "win32"  # There it would share a port that is in use.
     daemon_threads = True
 
     def __init__(self, directory: Path, host: str, port: int) -> None:

@@ -48,7 +48,7 @@ def require_world(able: Abilities, test: Test, *, capture: bool, keep_data: bool
     if able.needs_linux and not sys.platform.startswith("linux"):
         raise UsageError(
             f"--world {test.world} starts processes, which needs Linux, and this is {sys.platform}: "
-            "bundled systems run in --world simulated"
+            "use --world simulated, or Linux in a virtual machine or in WSL"
         )
     if (test.world == "remote") != (test.remote is not None):
         raise UsageError("hosts (--host, --hosts) and --world remote need each other")

@@ -159,8 +159,8 @@ def die_with(parent: int) -> None:
     """Have the kernel kill this process when its parent ends, however that happens; Linux only."""
     if sys.platform == "linux":
         ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0)
-    if os.getppid() != parent:
-        os._exit(0)  # it ended before this was said
+        if os.getppid() != parent:
+            os._exit(0)  # it ended before this was said
 
 
 def _maker(directory: Path) -> int:

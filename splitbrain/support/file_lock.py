@@ -1,0 +1,26 @@
+"""Locks an open file against other processes until it is closed, or its process ends."""
+
+import sys
+from contextlib import suppress
+from typing import IO, Final
+
+_BEYOND: Final = 1 << 40
+"""The byte that is locked on Windows. Nobody can read a locked byte there, so it lies beyond the end of the file."""
+
+
+def try_lock(file: IO[bytes]) -> bool:
+    """Lock a file that is open for appending. False if another process has the lock; True on a system without locks."""
+    try:
+        with suppress(ImportError):
+            if sys.platform == "win32":
+                import msvcrt
+
+                file.seek(_BEYOND)
+                msvcrt.locking(file.fileno(), msvcrt.LK_NBLCK, 1)
+            else:
+                import fcntl
+
+                fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except OSError:
+        return False
+    return True
