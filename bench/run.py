@@ -130,7 +130,7 @@ class RunResult:
         """The record with the story of a failure. A simulated run that was not kept is repeated to find the story."""
         if self.record.story is not None or not self.found_by:
             return self.record
-        prepared, story = prepare(self.test), None
+        prepared, story = prepare(self.test, None, pcap=False, keep_data=False), None
         if prepared.kind.inspect is not None:
             from .inquiry.inquiry import Inquiry  # A valid run does without its many modules.
 
@@ -230,7 +230,7 @@ def keep(result: RunResult, directory: Path, recording: Recording | None = None)
     A simulated run is repeated there, which adds its events and logs. If a run cannot be repeated, or the repeat ends
     in another way, the history, the results and the report of the original run are written.
     """
-    prepared = prepare(result.test)
+    prepared = prepare(result.test, None, pcap=False, keep_data=False)
     if prepared.kind.repeatable and result.grade not in ("unknown", "interrupted"):
         repeat = run(result.test, directory, recording=recording)
         if (repeat.grade, repeat.found_by) == (result.grade, result.found_by):

@@ -109,8 +109,6 @@ def _complaints(fault: Fault, nodes: Collection[str] | None, units: Collection[i
         yield "a fault cannot end at the moment `writes`: choose another `until`"
     if fault.lasts <= 0:
         yield '`lasts` must be a positive time, such as "2s"'
-    if 1 < fault.begins + fault.lasts < SHORTEST and not fault.after_heal:  # A recorded fault may last 1 ns.
-        yield f'lasts is {fault.lasts} ns: give a time with its unit, such as "{fault.lasts}s"'
     if fault.outage and fault.family not in ("partition", "kill", "pause"):
         yield "only a partition, a kill or a pause can be an `outage`"
     if fault.linger and not fault.outage:
@@ -123,6 +121,8 @@ def _complaints(fault: Fault, nodes: Collection[str] | None, units: Collection[i
     yield from _amounts(fault)
     if fault.type and not fault.family.startswith("messages.") and fault.family not in ("admin", "old-messages"):
         yield f"a {fault.family} has no `type`"
+    if isinstance(fault.at, int) and 1 < fault.at + fault.lasts < SHORTEST:  # A recorded fault may last 1 ns.
+        yield f'lasts is {fault.lasts} ns: give a time with its unit, such as "{fault.lasts}s"'
 
 
 def _amounts(fault: Fault) -> Iterator[str]:

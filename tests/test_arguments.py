@@ -92,7 +92,7 @@ WRONG: dict[str, tuple[Callable[[], object], str]] = {
     "one operation": (lambda: sb.History(ONE), r"put operations in a list, as in History\(\[operation\]\)"),
     "a frame as operations": (lambda: sb.History(STALE.to_pandas()), FRAME),
     "a number of operations": (lambda: sb.History(3), r"History\(\) takes operations, not an int"),
-    "text as a budget": (lambda: sb.Budget("5s"), r"give a number of seconds, as in Budget\(seconds=5\)"),
+    "text as a budget": (lambda: sb.Budget("five"), "the budget is 'five': give a time with its unit"),
     "nanoseconds as a budget": (lambda: sb.Budget(5 * 10**9), "seconds is 5000000000: give a number of seconds"),
     "less than no time": (lambda: sb.check(STALE, budget=-1), "seconds is -1: give a number of seconds"),
     "a size as a budget": (lambda: sb.Budget(bytes="2G"), r"Budget\(bytes=2 \* 1024\*\*3\)"),

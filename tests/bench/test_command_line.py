@@ -121,7 +121,7 @@ def test_2_for_a_vacuous_run(capsys: pytest.CaptureFixture[str]) -> None:
 
 
 def test_2_for_an_inert_run(capsys: pytest.CaptureFixture[str]) -> None:
-    late = [{"family": "kill", "on": "s1", "at": 10**15, "lasts": 1}]
+    late = [{"family": "kill", "on": "s1", "at": 10**15, "lasts": "1s"}]
     Path("late.json").write_text(json.dumps(late))
     assert splitbrain("run", "faulty_systems:echo", "--faults", "late.json") == 2
     assert capsys.readouterr().out.startswith("INERT  1 fault was planned, and it had no effect")

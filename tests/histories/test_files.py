@@ -72,7 +72,7 @@ def test_hosts_and_plans_are_read_the_same_way(tmp_path: Path, encoding: str) ->
     hosts, plan = tmp_path / "lab.hosts", tmp_path / "faults.plan"
     hosts.write_text("# lab\n10.0.0.1\nroot@b:23\n", encoding=encoding)
     assert read_hosts(hosts) == ("10.0.0.1", "root@b:23")
-    plan.write_text('[{"family":"kill","on":"s1","at":1,"lasts":100000000}]', encoding=encoding)
+    plan.write_text('[{"family":"kill","on":"s1","at":0,"lasts":100000000}]', encoding=encoding)
     assert [fault.family for fault in load_schedule(plan)] == ["kill"]
 
 
