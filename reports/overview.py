@@ -28,6 +28,17 @@ class Cause:
     sentence: str
     picture: Picture | None
     examples: Sequence[Example]
+    options: str = ""
+
+
+@dataclass(frozen=True)
+class Variant:
+    """The numbers of tests of one system that have the same bug and options."""
+
+    options: str
+    passed: int
+    failed: int
+    undecided: int
 
 
 @dataclass(frozen=True)
@@ -35,12 +46,16 @@ class SystemResults:
     """The numbers of tests of one system, the causes of those that did not pass, and what all have tested."""
 
     name: str
-    passed: int
-    failed: int
-    undecided: int
+    variants: Sequence[Variant]
     causes: Sequence[Cause]
     tested: str = ""
     coverage: Branches | None = None
+
+    @property
+    def failed(self) -> str:
+        """The name of the system if a test failed, with the options if they are those of all failures; else ""."""
+        options = [each.options for each in self.variants if each.failed]
+        return "" if not options else f"{self.name} ({options[0]})" if options[1:] == [] and options[0] else self.name
 
 
 @dataclass(frozen=True)
@@ -63,10 +78,10 @@ class Overview:
     @property
     def title(self) -> str:
         """The result of the campaign in a few words."""
-        failed = [each.name for each in self.systems if each.failed]
+        failed = [each.failed for each in self.systems if each.failed]
         if failed:
             return f"{failed[0]} failed" if len(failed) == 1 else f"{len(failed)} of {len(self.systems)} systems failed"
-        if any(each.undecided for each in self.systems):
+        if any(each.undecided for system in self.systems for each in system.variants):
             return "No test failed, but some had no verdict"
         return "All tests passed" if self.systems else "No test has ended"
 

@@ -1,6 +1,6 @@
 """Values, durations and operations in words, the same in the terminal, on the page and in evidence."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Final
 
 from ..histories.operation import Operation, Value
@@ -144,6 +144,11 @@ def answer(operation: Operation, limit: int = 60) -> str:
     if operation.output is None and operation.f not in (*READS, "dequeue", "pop"):
         return "done"
     return show(operation.output, limit)
+
+
+def variant(bug: str | None, options: Iterable[tuple[str, str]]) -> str:
+    """The planted bug and the options of a tested system: `bug stale-reads, w=1`."""
+    return ", ".join((*((f"bug {bug}",) if bug else ()), *map("=".join, options)))
 
 
 def label(operation: Operation, limit: int = 28) -> str:

@@ -91,6 +91,7 @@ def without_result(job: Job, grade: str, sentence: str) -> Row:
         workload=test.workload,
         faults=test.faults,
         bug=test.bug,
+        options=test.options,
         world=test.world,
         servers=test.servers,
         seed=test.seed,

@@ -14,7 +14,9 @@ def junit(name: str, tally: Tally) -> str:
     suites = Element("testsuites", {"name": plain(name), **size})
     suite = SubElement(suites, "testsuite", {"name": plain(name), "skipped": str(len(groups) - failures), **size})
     for kind, grades in sorted(tally.kinds.items()):
-        case = SubElement(suite, "testcase", classname=plain(kind.system), name=f"{kind.workload}, {kind.faults}")
+        case = SubElement(
+            suite, "testcase", classname=plain(kind.system), name=plain(", ".join(filter(None, kind[1:])))
+        )
         counts = ", ".join(f"{count} {grade}" for grade, count in sorted(grades.items()))
         SubElement(case, "system-out").text = counts
     for group in groups:

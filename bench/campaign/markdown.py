@@ -16,8 +16,8 @@ MARKUP: Final = r"[\\`*_|<>\[\]#~&$]"
 def markdown(name: str, tally: Tally) -> str:
     """The table, and each cause with the command that shows it."""
     head, *rows = table(tally)
-    numbers = len(head) - 3
-    lines = [f"## {_cell(name)}: {counted(tally)}", "", _row(head), _row(["---"] * 3 + ["---:"] * numbers)]
+    alignment = ["---"] * len(tally.headings) + ["---:"] * len(tally.columns)
+    lines = [f"## {_cell(name)}: {counted(tally)}", "", _row(head), _row(alignment)]
     lines += [_row(row) for row in rows]
     for system, tested in sorted(tally.by_system.items()):
         lines += ["", _cell(system) + ": " + "; ".join(map(_cell, tested_sentence(tested).split("; ")))]

@@ -4,7 +4,7 @@ from collections import Counter
 from pathlib import Path
 from typing import Final
 
-from ...reports.overview import Cause, Example, Overview, SystemResults
+from ...reports.overview import Cause, Example, Overview, SystemResults, Variant
 from ...reports.picture import picture_of
 from ..directories.directory import REPORT, read_results
 from ..exits import INVALID
@@ -13,7 +13,7 @@ from .plan import Plan
 from .row import Row
 from .store import read_rows
 from .tally import Group, Tally
-from .words import counted, length, marks, table, tested_sentence
+from .words import counted, length, marks, options_of, table, tested_sentence
 
 PAGE: Final = "index.html"
 MOST: Final = 500
@@ -25,16 +25,12 @@ PARTS: Final = 60
 def overview(directory: Path, plan: Plan, tally: Tally, origin: str) -> Overview:
     """The page of a campaign whose tests were counted. `origin` says which code ran it."""
     groups = list(tally.sorted())
-    grades: dict[str, Counter[str]] = {group.system: Counter() for group in groups}
-    for kind, counts in sorted(tally.kinds.items()):
-        grades.setdefault(kind.system, Counter()).update(counts)
     systems = []
-    for system, counts in grades.items():
-        passed, failed = counts["valid"], counts["invalid"] + counts["crashed"]
+    for system in dict.fromkeys((*(group.system for group in groups), *sorted(kind.system for kind in tally.kinds))):
+        variants = [_variant(options, grades) for options, grades in tally.variants(system).items()]
         causes = [_cause(directory, plan, group) for group in groups[:MOST] if group.system == system]
         tested = tested_sentence(tally.by_system[system]) if system in tally.by_system else ""
-        undecided, coverage = counts.total() - passed - failed, tally.coverage.get(system)
-        systems.append(SystemResults(system, passed, failed, undecided, causes, tested, coverage))
+        systems.append(SystemResults(system, variants, causes, tested, tally.coverage.get(system)))
     planned = "" if plan.size in (None, tally.count) else f" of {plan.size:,}"
     return Overview(
         name=directory.name,
@@ -49,6 +45,11 @@ def overview(directory: Path, plan: Plan, tally: Tally, origin: str) -> Overview
     )
 
 
+def _variant(options: str, grades: Counter[str]) -> Variant:
+    passed, failed = grades["valid"], grades["invalid"] + grades["crashed"]
+    return Variant(options, passed, failed, grades.total() - passed - failed)
+
+
 def _cause(directory: Path, plan: Plan, group: Group) -> Cause:
     simplest = group.examples[0]
     sentence, picture = simplest.sentence, None
@@ -60,7 +61,7 @@ def _cause(directory: Path, plan: Plan, group: Group) -> Cause:
         roots += [each.sentence for each in record.findings]
         sentence, picture = roots[0] if roots else violation.title, picture_of(record.story, violation)
     examples = [_example(directory, plan, row) for row in group.examples]
-    return Cause(group.name, simplest.grade, group.count, marks(group), sentence, picture, examples)
+    return Cause(group.name, simplest.grade, group.count, marks(group), sentence, picture, examples, options_of(group))
 
 
 def _example(directory: Path, plan: Plan, row: Row) -> Example:

@@ -1,12 +1,19 @@
 """Which tests a campaign consists of, as data: the same tests with one seed after the other."""
 
-from collections.abc import Container, Iterator
+from collections.abc import Container, Iterator, Sequence
 from itertools import count
+from typing import Final
 
 import msgspec
 from msgspec.structs import replace
 
+from ...reports.words import duration, variant
+from ..definition import arguments
+from ..definition.test import OPTIONS, Test
 from .job import Job
+
+SHOWN: Final = ("system", "workload", "faults", "bug", "options")
+"""The fields of a test that a campaign's table always shows."""
 
 
 class Plan(msgspec.Struct, frozen=True, kw_only=True):
@@ -24,6 +31,14 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
         """How many tests there are in the end, None if only time limits them."""
         return None if self.seeds is None else self.seeds * len(self.tests)
 
+    @property
+    def variants(self) -> list[str]:
+        """For each test its bug and options, and the settings in which it differs from tests that look the same."""
+        tests = [job.test for job in self.tests]
+        return [
+            ", ".join(filter(None, (variant(each.bug, each.options), *_differences(each, tests)))) for each in tests
+        ]
+
     def job(self, number: int) -> Job:
         """The test of that number; they are counted from 0."""
         more, place = divmod(number, len(self.tests))
@@ -34,3 +49,15 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
         """The tests that are still to be run."""
         numbers = count() if self.size is None else range(self.size)
         return (self.job(number) for number in numbers if number not in done)
+
+
+def _differences(test: Test, tests: Sequence[Test]) -> Iterator[str]:
+    """The settings of the test, as `name=value`, that vary among the tests that agree with it in `SHOWN`."""
+    alike = [each for each in tests if all(getattr(each, name) == getattr(test, name) for name in SHOWN)]
+    for name, option in OPTIONS.items():
+        value = getattr(test, name)
+        if option.help and value and any(getattr(each, name) != value for each in alike):
+            if option.convert is arguments.pairs:
+                yield variant(None, value)
+            else:
+                yield f"{name}={duration(value) if option.convert is arguments.duration else value}"

@@ -43,6 +43,7 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     workload: str
     faults: str
     bug: str | None = None
+    options: tuple[tuple[str, str], ...] = ()
     world: str = "simulated"
     servers: int = 0
     seed: int

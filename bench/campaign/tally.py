@@ -2,7 +2,7 @@
 
 from bisect import insort
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from functools import cached_property
@@ -11,6 +11,7 @@ from typing import Final, NamedTuple
 from ...reports.branches import Branches
 from ...reports.cause import title
 from ...reports.tested import Tested
+from ...reports.words import variant
 from ..exits import INVALID
 from .former_causes import former_cause
 from .row import Arcs, Row
@@ -25,6 +26,7 @@ class Kind(NamedTuple):
     system: str
     workload: str
     faults: str
+    options: str = ""
 
 
 @dataclass
@@ -37,6 +39,8 @@ class Group:
     examples: list[Row] = field(default_factory=list)
     new: bool = False
     known: bool = False
+    options: set[str] = field(default_factory=set)
+    """The options of the tests that failed in this way, as in `Kind`."""
 
     @property
     def name(self) -> str:
@@ -58,9 +62,16 @@ class Tally:
 
     `keep` is how many examples of each cause are wanted, `before` names the causes of the last campaign (None: there
     was none, so that nothing counts as new), `known` has names, or patterns with `*`, of those that need no attention.
+    `variants` are those of the plan, if there is one.
     """
 
-    def __init__(self, keep: int = 1, before: Collection[str] | None = None, known: Iterable[str] = ()) -> None:
+    def __init__(
+        self,
+        keep: int = 1,
+        before: Collection[str] | None = None,
+        known: Iterable[str] = (),
+        variants: Sequence[str] = (),
+    ) -> None:
         self.kinds: dict[Kind, Counter[str]] = {}
         self.groups: dict[tuple[str, str], Group] = {}
         self.codes: Counter[int] = Counter()
@@ -72,12 +83,14 @@ class Tally:
         self._keep = max(1, keep)
         self._before = before
         self._known = tuple(known)
+        self._variants = variants
 
     def add(self, row: Row) -> Group | None:
         """Count a test. Its group, if it is the first in it."""
         self.count += 1
         self.ended = max(self.ended, row.at)
-        self.kinds.setdefault(Kind(row.system, row.workload, row.faults), Counter())[row.grade] += 1
+        options = self._variants[row.number % len(self._variants)] if self._variants else variant(row.bug, row.options)
+        self.kinds.setdefault(Kind(row.system, row.workload, row.faults, options), Counter())[row.grade] += 1
         if row.tested is not None:
             self.by_system[row.system] = self.by_system.get(row.system, Tested()) + row.tested
         if row.arcs is not None:
@@ -95,6 +108,7 @@ class Tally:
             group.new = self._before is not None and not any(name in self._before for name in names)
             group.known = any(_is(name, each) for name in (*names, *causes) for each in self._known)
         group.count += 1
+        group.options.add(options)
         insort(group.examples, row, key=lambda each: each.cost)
         del group.examples[self._keep :]
         self.codes[0 if group.known else row.exit_code] += 1
@@ -129,6 +143,19 @@ class Tally:
     def tested(self) -> Tested:
         """The sum of what all runs have tested."""
         return sum(self.by_system.values(), Tested())
+
+    @property
+    def headings(self) -> tuple[str, ...]:
+        """The fields of `Kind` that the table shows: the options only if a test has some."""
+        return Kind._fields if any(kind.options for kind in self.kinds) else Kind._fields[:-1]
+
+    def variants(self, system: str) -> dict[str, Counter[str]]:
+        """The grades of a system's tests, by their options."""
+        found: dict[str, Counter[str]] = {}
+        for kind, grades in sorted(self.kinds.items()):
+            if kind.system == system:
+                found.setdefault(kind.options, Counter()).update(grades)
+        return found
 
     @property
     def columns(self) -> tuple[str, ...]:

@@ -48,9 +48,10 @@ def cause_lines(group: Group) -> list[Line]:
 
 def table(tally: Tally) -> list[tuple[str, ...]]:
     """The kinds of tests with how often they came to what; the first row has the names of the columns."""
-    rows = [("system", "workload", "faults", *tally.columns)]
+    rows = [(*tally.headings, *tally.columns)]
     for kind, grades in sorted(tally.kinds.items()):
-        rows.append((*kind, *(f"{grades[grade]:,}" if grades[grade] else "-" for grade in tally.columns)))
+        names = (name or "-" for name in kind[: len(tally.headings)])
+        rows.append((*names, *(f"{grades[grade]:,}" if grades[grade] else "-" for grade in tally.columns)))
     return rows
 
 
@@ -60,7 +61,7 @@ def summary(tally: Tally) -> Iterator[Line]:
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     for place, row in enumerate(rows):
         cells = (
-            plain(cell).ljust(width) if column < 3 else cell.rjust(width)
+            plain(cell).ljust(width) if column < len(tally.headings) else cell.rjust(width)
             for column, (cell, width) in enumerate(zip(row, widths, strict=True))
         )
         yield Line("  ".join(cells).rstrip(), "dim" if place == 0 else "plain")
@@ -121,6 +122,11 @@ def totals(tally: Tally) -> Iterator[Line]:
             yield Line(f"  {plain(each.file, 1_000)}:{each.line}  {plain(each.sentence)}")
 
 
+def options_of(group: Group) -> str:
+    """The options of the tests that have this cause."""
+    return "; ".join(each or "no options" for each in sorted(group.options))
+
+
 def marks(group: Group) -> Sequence[str]:
     """What is to be said of a cause beside its name."""
     return [name for name, is_so in (("new", group.new), ("known", group.known)) if is_so]
@@ -131,6 +137,8 @@ def _group(group: Group) -> Iterator[Line]:
     tone: Tone = "dim" if group.known else TONES.get(example.grade, "unsure")
     said = "".join(f", {mark}" for mark in marks(group))
     yield Line(f"{group.count:,} × {plain(group.name)}{said}", tone)
+    if any(group.options):
+        yield Line(f"  with {plain(options_of(group))}", "dim")
     if example.sentence:
         yield Line(f"  seed {example.seed}: {plain(example.sentence)}")
     yield Line(f"  {example.command}", "command")

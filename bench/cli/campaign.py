@@ -146,7 +146,7 @@ def command(
 
         executor, where = Dask(cluster, limits, plan.tests), f"on {cluster}"
     directory = earlier.pop() if resume else create(runs_dir, name, about)
-    tally = Tally(keep, before=_causes(earlier[-1]) if earlier else None, known=wanted.known)
+    tally = Tally(keep, before=_causes(earlier[-1]) if earlier else None, known=wanted.known, variants=plan.variants)
     with Store(directory) as store:
         done = set()
         for row in read_rows(directory):

@@ -25,6 +25,9 @@ class KeptRun:
     sentence: str
     cause: str
     violation: str
+    bug: str | None = None
+    options: tuple[tuple[str, str], ...] = ()
+    operations: int = 0
 
     @property
     def exit_code(self) -> int:
@@ -44,12 +47,15 @@ def kept_run(directory: Path) -> KeptRun | None:
     ended = (directory / (TEST if results is None else RESULTS)).stat().st_mtime
     results = results or _Results(_Record("interrupted", "the run did not finish"))
     test, record, violation = recorded.test, results.record, results.violation.sentence if results.violation else ""
-    return KeptRun(directory, ended, test.system, test.seed, record.grade, record.sentence, results.cause, violation)
+    judged = (record.grade, record.sentence, results.cause, violation)
+    return KeptRun(directory, ended, test.system, test.seed, *judged, test.bug, test.options, results.operations)
 
 
 class _Test(msgspec.Struct):
     system: str
     seed: int
+    bug: str | None = None
+    options: tuple[tuple[str, str], ...] = ()
 
 
 class _Recorded(msgspec.Struct):
@@ -69,6 +75,7 @@ class _Results(msgspec.Struct):
     record: _Record
     cause: str = ""
     violation: _Violation | None = None
+    operations: int = 0
 
 
 def decoded(path: Path, kind: type[T]) -> T | None:

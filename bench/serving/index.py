@@ -1,17 +1,18 @@
 """Lists the runs of a directory for the browser: those that are kept, and the tests of campaigns as they end."""
 
 import threading
-from collections import Counter
-from collections.abc import Iterator
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import datetime
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 import msgspec
 
 from ...reports.cause import alike
+from ...reports.words import variant
 from ..campaign.page import PAGE
 from ..campaign.row import Row
 from ..campaign.store import ROWS
@@ -19,24 +20,28 @@ from ..directories.kept_runs import KeptRun, kept_run
 from ..directories.names import CAMPAIGN, REPORT, RESULTS, SMALLEST, TEST
 from ..exits import INVALID, VALID, of_grade
 
-MOST: Final = 300
-"""Maximum number of runs on the page, and of tests that are remembered for each cause of a campaign."""
+MOST: Final = 50
+"""Maximum number of runs that are listed for one cause, and of causes in one section."""
 
-Group = tuple[str, str, str]
-"""A system, a cause and a grade."""
+
+class Kind(NamedTuple):
+    """The tests of a system with the same options that ended in the same way. `cause` is "" if they passed."""
+
+    system: str
+    options: str
+    cause: str
+    grade: str
 
 
 @dataclass(frozen=True)
 class Entry:
     """A run in the list. `path` and `report` are relative to the directory, and "" if the run was not kept."""
 
-    system: str
-    cause: str
-    grade: str
+    kind: Kind
     seed: int
     sentence: str
+    operations: int
     ended: float
-    campaign: str
     command: str = ""
     path: str = ""
     report: str = ""
@@ -45,15 +50,44 @@ class Entry:
     def when(self) -> str:
         return datetime.fromtimestamp(self.ended).strftime("%Y-%m-%d %H:%M")
 
-    @property
-    def identity(self) -> tuple[str, str, int, str]:
-        """Equal for a test of a campaign and for the run that was kept of it."""
-        return self.campaign, self.system, self.seed, self.cause
+
+@dataclass(frozen=True)
+class Group:
+    """The runs of one kind: their number, and some of them. Of failures, the shortest with a report is the first."""
+
+    kind: Kind
+    count: int
+    runs: Sequence[Entry]
 
     @property
-    def rank(self) -> tuple[bool, bool, bool, float]:
-        """Failures come first and valid runs last; then runs with a report, then the newest."""
-        return of_grade(self.grade) != INVALID, of_grade(self.grade) == VALID, not self.report, -self.ended
+    def failed(self) -> bool:
+        return of_grade(self.kind.grade) == INVALID
+
+    @property
+    def passed(self) -> bool:
+        return of_grade(self.kind.grade) == VALID
+
+
+@dataclass(frozen=True)
+class Section:
+    """The runs of one campaign, or, without a `name`, all runs outside of campaigns. Failures come first."""
+
+    name: str
+    page: str
+    ended: float
+    groups: Sequence[Group]
+
+    @property
+    def total(self) -> int:
+        return sum(group.count for group in self.groups)
+
+    @property
+    def failed(self) -> int:
+        return sum(group.count for group in self.groups if group.failed)
+
+    @property
+    def passed(self) -> int:
+        return sum(group.count for group in self.groups if group.passed)
 
 
 @dataclass
@@ -64,12 +98,23 @@ class Campaign:
     created: float
     page: str = ""
     offset: int = 0
-    counts: Counter[Group] = field(default_factory=Counter)
+    counts: Counter[Kind] = field(default_factory=Counter)
     entries: list[Entry] = field(default_factory=list)
 
-    @property
-    def tests(self) -> int:
-        return self.counts.total()
+    def section(self, kept: Sequence[Entry]) -> Section:
+        """The tests so far, with the runs that were kept of them."""
+        # Earlier versions stored no options with the results, so a run takes the kind that its test has there.
+        kinds = {kind._replace(options=""): kind for kind in self.counts}
+        kept = [
+            each
+            if each.kind in self.counts
+            else replace(each, kind=kinds.get(each.kind._replace(options=""), each.kind))
+            for each in kept
+        ]
+        known = {(each.kind, each.seed) for each in kept}
+        entries = [*kept, *(each for each in self.entries if (each.kind, each.seed) not in known)]
+        ended = max((each.ended for each in entries), default=self.created)
+        return Section(self.name, self.page, ended, _groups(self.counts, entries))
 
     def read(self, path: Path) -> None:
         """Read the lines that were completed since the last call."""
@@ -79,10 +124,11 @@ class Campaign:
                 self.offset += len(line)
                 with suppress(msgspec.DecodeError, UnicodeError):
                     row = msgspec.json.decode(line, type=Row)
-                    group, ended = (row.system, row.cause, row.grade), (row.started or self.created) + row.seconds
-                    self.counts[group] += 1
-                    if self.counts[group] <= MOST:
-                        self.entries.append(Entry(*group, row.seed, row.sentence, ended, self.name, row.command))
+                    kind = Kind(row.system, variant(row.bug, row.options), row.cause, row.grade)
+                    self.counts[kind] += 1
+                    if self.counts[kind] <= MOST and not row.passed:
+                        ended = (row.started or self.created) + row.seconds
+                        self.entries.append(Entry(kind, row.seed, row.sentence, row.operations, ended, row.command))
 
 
 class RunIndex:
@@ -105,27 +151,36 @@ class RunIndex:
 
     def listing(self, system: str, cause: str) -> dict[str, object]:
         """The values of the page that lists the runs with this system and cause; "" matches all."""
+
+        def is_chosen(kind: Kind) -> bool:
+            return system in ("", kind.system) and cause in ("", kind.cause)
+
         with self._lock:
-            campaigns, kept = list(self._read_campaigns()), list(self._read_runs())
-            names, known = {each.name for each in campaigns}, {each.identity for each in kept}
-            alone = Counter((each.system, each.cause, each.grade) for each in kept if each.campaign not in names)
-            counts = sum((each.counts for each in campaigns), alone)
-            entries = [*kept, *(each for one in campaigns for each in one.entries if each.identity not in known)]
-        chosen = {group: n for group, n in counts.items() if system in ("", group[0]) and cause in ("", group[1])}
-        runs = (each for each in entries if system in ("", each.system) and cause in ("", each.cause))
+            kept: defaultdict[Path, list[Entry]] = defaultdict(list)
+            for folder, entry in self._read_runs():
+                kept[folder.parent].append(entry)
+            campaigns = dict(self._read_campaigns())
+            whole = [each.section(kept.pop(folder, [])) for folder, each in campaigns.items()]
+        alone = [entry for entries in kept.values() for entry in entries]
+        if alone:
+            groups = _groups(Counter(entry.kind for entry in alone), alone)
+            whole.append(Section("", "", max(entry.ended for entry in alone), groups))
+        kinds = {group.kind for section in whole for group in section.groups}
+        sections = [replace(each, groups=[group for group in each.groups if is_chosen(group.kind)]) for each in whole]
+        sections = [each for each in sections if each.groups or not (system or cause)]
         return {
             "directory": self._name,
-            "campaigns": sorted(campaigns, key=lambda each: -each.created),
-            "systems": sorted({group[0] for group in counts}),
-            "causes": sorted({cause, *(group[1] for group in counts if system in ("", group[0]))} - {""}),
+            "sections": sorted(sections, key=lambda each: (not each.failed, -each.ended)),
+            "systems": sorted({kind.system for kind in kinds}),
+            "causes": sorted({cause, *(kind.cause for kind in kinds if system in ("", kind.system))} - {""}),
             "system": system,
             "cause": cause,
-            "total": sum(chosen.values()),
-            "failed": sum(n for group, n in chosen.items() if of_grade(group[2]) == INVALID),
-            "runs": sorted(runs, key=lambda each: each.rank)[:MOST],
+            "total": sum(each.total for each in sections),
+            "failed": sum(each.failed for each in sections),
+            "most": MOST,
         }
 
-    def _read_campaigns(self) -> Iterator[Campaign]:
+    def _read_campaigns(self) -> Iterator[tuple[Path, Campaign]]:
         for folder in self._folders(CAMPAIGN, ("", "*/")):
             with suppress(OSError):  # it was removed meanwhile
                 created, campaign = (folder / CAMPAIGN).stat().st_mtime, self._campaigns.get(folder)
@@ -134,9 +189,9 @@ class RunIndex:
                 if rows := self.find(folder / ROWS):
                     campaign.read(rows)
                 campaign.page = self._relative(folder / PAGE)
-                yield campaign
+                yield folder, campaign
 
-    def _read_runs(self) -> Iterator[Entry]:
+    def _read_runs(self) -> Iterator[tuple[Path, Entry]]:
         for folder in self._folders(TEST, ("", "*/", "*/*/")):
             results = self.find(folder / RESULTS)
             if folder.name == SMALLEST or (results is None and (folder / RESULTS).exists()):
@@ -147,8 +202,9 @@ class RunIndex:
                     self._kept[folder] = changed, kept_run(folder)
                 if (run := self._kept[folder][1]) is not None:
                     cause = run.cause or ("" if run.exit_code == VALID else alike(run.sentence))
-                    what = (run.system, cause, run.grade, run.seed, run.violation or run.sentence, run.ended)
-                    yield Entry(*what, folder.parent.name, "", self._relative(folder), self._relative(folder / REPORT))
+                    kind = Kind(run.system, variant(run.bug, run.options), cause, run.grade)
+                    entry = Entry(kind, run.seed, run.violation or run.sentence, run.operations, run.ended)
+                    yield folder, replace(entry, path=self._relative(folder), report=self._relative(folder / REPORT))
 
     def _folders(self, file: str, depths: tuple[str, ...]) -> set[Path]:
         found = (self.find(path) for depth in depths for path in self._root.glob(depth + file))
@@ -156,3 +212,14 @@ class RunIndex:
 
     def _relative(self, path: Path) -> str:
         return path.relative_to(self._root).as_posix() if path.exists() else ""
+
+
+def _groups(counts: Counter[Kind], entries: Iterable[Entry]) -> list[Group]:
+    """A group for each kind: failures first and valid runs last, and the frequent before the rare."""
+    runs: defaultdict[Kind, list[Entry]] = defaultdict(list)
+    for entry in sorted(
+        entries, key=lambda each: (not each.report, bool(each.kind.cause) * each.operations, -each.ended)
+    ):
+        runs[entry.kind].append(entry)
+    groups = (Group(kind, count, runs[kind][:MOST]) for kind, count in counts.items())
+    return sorted(groups, key=lambda each: (not each.failed, each.passed, -each.count, each.kind))

@@ -13,10 +13,14 @@ from typing import Final
 from urllib.parse import parse_qs, unquote, urlsplit
 
 from ...reports.templating import render_template
+from ..campaign.page import PAGE
+from ..directories.names import REPORT
 from .index import RunIndex
 
 HTML, TEXT = "text/html; charset=utf-8", "text/plain; charset=utf-8"
 TYPES: Final = {".html": HTML, ".json": "application/json", ".jsonl": TEXT, ".log": TEXT, ".txt": TEXT, ".edn": TEXT}
+BACK: Final = b'<a href="/" target="_top" class="screen" style="float:right;margin-left:12px">All runs</a>'
+"""The link to the list, which is added to stored pages when they are served."""
 
 
 class RunServer(ThreadingTCPServer):
@@ -86,7 +90,10 @@ class _Handler(BaseHTTPRequestHandler):
             return
         with path.open("rb") as file:
             self._head(HTTPStatus.OK, TYPES.get(path.suffix.lower(), "application/octet-stream"))
-            copyfileobj(file, self.wfile)
+            if path.name in (REPORT, PAGE):
+                self.wfile.write(file.read().replace(b"<header>", b"<header>" + BACK, 1))
+            else:
+                copyfileobj(file, self.wfile)
 
     def _problem(self, status: HTTPStatus, text: str) -> None:
         self._page(status, "files.html", title=text, paths=())

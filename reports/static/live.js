@@ -1,4 +1,4 @@
-// Keeps the list of runs up to date. Ticked boxes and the keyboard focus survive an update.
+// Keeps the list of runs up to date. Ticked boxes, open folds and the keyboard focus survive an update.
 async function refresh() {
   const status = document.getElementById("status");
   try {
@@ -6,6 +6,7 @@ async function refresh() {
     const fresh = new DOMParser().parseFromString(await response.text(), "text/html");
     const ticked = [...document.querySelectorAll("input:checked")].map((box) => box.id);
     const focused = document.activeElement;
+    for (const fold of document.querySelectorAll("details[open]")) fresh.getElementById(fold.id)?.setAttribute("open", "");
     for (const part of document.querySelectorAll("[data-live]")) {
       const content = fresh.getElementById(part.id).innerHTML;
       if (part !== focused && part.innerHTML !== content) part.innerHTML = content;

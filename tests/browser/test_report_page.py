@@ -134,10 +134,12 @@ def test_the_served_list_is_live_and_compares_two_runs(browser: Any, tmp_path: P
         troubles: list[str] = []
         page.on("console", lambda message: troubles.append(message.text))
         page.goto(server.url)
+        page.get_by_text("1 valid run").click()
         for box in page.get_by_role("checkbox").all():
             box.check()
         (tmp_path / "night" / "results.jsonl").write_bytes(LINE)
         page.get_by_text("2 of 3 runs failed").wait_for()
+        assert page.locator("details[open]").count() == 1
         assert page.evaluate(PROBLEMS) == []
         page.get_by_text("Compare two ticked runs").click()
         frames = (page.locator("iframe").nth(n).content_frame for n in range(2))

@@ -1,5 +1,6 @@
 """Declares an asyncio service as a system under test."""
 
+import sys
 from collections.abc import Callable, Coroutine, Mapping
 from dataclasses import replace
 from functools import partial
