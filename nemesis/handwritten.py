@@ -195,13 +195,12 @@ def _shape(fault: Fault) -> Iterator[str]:
 
 def _in_nanoseconds(path: Path, position: int, entry: dict[str, Any]) -> dict[str, Any]:
     """The entry with its times as whole numbers. As in `Fault`, one that may be recorded stays as it is."""
-    if "unit" in entry and not any(isinstance(entry.get(name), str | float | dict) for name in (*TIMES, "every")):
-        return entry
+    is_recorded = "unit" in entry and not any(isinstance(entry.get(name), str | float) for name in TIMES)
 
     def converted(name: str, given: Any) -> Any:
         if isinstance(given, dict) and name in ("at", "until"):
             return {inner: converted(inner, value) for inner, value in given.items()}
-        stays = type(given) is int and (given < 0 or ("unit" in entry and name in TRIGGER_TIMES))
+        stays = type(given) is int and (given < 0 or is_recorded)
         return length_of(name, given) if name in (*TIMES, *TRIGGER_TIMES, "every") and not stays else given
 
     try:

@@ -28,6 +28,7 @@ NAMES = [
     "FaultModel",
     "FileJournal",
     "Generator",
+    "Group",
     "History",
     "HistoryError",
     "Invocation",
@@ -85,6 +86,7 @@ NAMES = [
 
 LATER = {
     "ANY",
+    "Group",
     "SECOND",
     "minority",
     "Mix",

@@ -2,6 +2,7 @@
 
 import sys
 from collections.abc import Collection, Mapping
+from typing import Final
 
 from msgspec import Struct
 
@@ -9,6 +10,8 @@ from ...errors import UsageError
 from ...nemesis.family import DISKS, PACKETS, PROCESSES, Family
 from ..definition.network_names import CAPTURING, CARRIED, NETWORKS
 from ..definition.test import Test
+
+ELSEWHERE: Final = "use Linux in a container, a virtual machine or WSL"
 
 
 class Abilities(Struct, frozen=True, kw_only=True):
@@ -47,8 +50,7 @@ def require_world(able: Abilities, test: Test, *, capture: bool, keep_data: bool
         raise UsageError("--keep-data is for servers on this machine: leave it out")
     if able.needs_linux and not sys.platform.startswith("linux"):
         raise UsageError(
-            f"--world {test.world} starts processes, which needs Linux, and this is {sys.platform}: "
-            "use --world simulated, or Linux in a virtual machine or in WSL"
+            f"--world {test.world} starts processes, which needs Linux, and this is {sys.platform}: {ELSEWHERE}"
         )
     if (test.world == "remote") != (test.remote is not None):
         raise UsageError("hosts (--host, --hosts) and --world remote need each other")

@@ -1,37 +1,56 @@
-"""What does not need Linux runs without it, and what does says so."""
+"""Checks, simulated runs, campaigns and exploring work without Linux, and all else is refused in one line.
+
+On macOS and Windows these tests run the command itself. On Linux they hide the modules that those systems lack.
+"""
 
 import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 HELPER = Path(__file__).parents[1] / "helpers" / "elsewhere.py"
+SERVICE = "from splitbrain import service\nsystem = service('mine', print, object)\n"
 
 
 def elsewhere(folder: Path, *commands: str) -> tuple[list[int], str]:
     """The exit codes of the commands on such a system, and all that was printed."""
-    done = subprocess.run(
-        [sys.executable, str(HELPER), *commands], cwd=folder, capture_output=True, text=True, timeout=120
-    )
-    codes = [int(line.removeprefix("exit ")) for line in done.stdout.splitlines() if line.startswith("exit ")]
-    return codes, done.stdout + done.stderr
+    options = {"cwd": folder, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True, "timeout": 280}
+    if sys.platform != "linux":
+        runs = [subprocess.run([sys.executable, "-m", "splitbrain", *each.split()], **options) for each in commands]
+        return [each.returncode for each in runs], "".join(each.stdout for each in runs)
+    text = subprocess.run([sys.executable, str(HELPER), *commands], **options).stdout
+    return [int(line.removeprefix("exit ")) for line in text.splitlines() if line.startswith("exit ")], text
 
 
 def test_simulations_and_checks_run_on_any_system(tmp_path: Path) -> None:
     codes, text = elsewhere(
         tmp_path,
-        "demo",
         "run primary_backup --seed 1 --operations 20",
         "replay latest",
-        "check runs/latest",
+        "check latest",
         "list systems",
+        "list runs",
         "clean",
     )
-    assert "internal error" not in text
     assert codes == [0] * 6, text
+    assert sys.platform == "darwin" or (tmp_path / "runs" / "latest").read_text().startswith("run: ")
 
 
-def test_what_needs_linux_says_so_in_one_line(tmp_path: Path) -> None:
-    codes, text = elsewhere(tmp_path, "run raft --world local --seed 1", "run etcd --seed 1")
-    assert codes == [254, 254]
-    assert text.count("starts processes, which needs Linux, and this is darwin") == 2
-    assert "internal error" not in text
+@pytest.mark.slow
+def test_failures_are_found_explored_and_explained_on_any_system(tmp_path: Path) -> None:
+    campaign = "campaign ping_pong --bug previous-ping --seeds 4 --operations 10 --faults none"
+    codes, text = elsewhere(
+        tmp_path, campaign, f"{campaign} --resume", "explore ping_pong --bug previous-ping", "shrink latest", "demo"
+    )
+    assert codes == [1, 1, 1, 1, 0], text
+    assert len((tmp_path / "runs" / "ping_pong" / "results.jsonl").read_text().splitlines()) == 4
+
+
+def test_anything_that_needs_linux_is_refused_in_one_line(tmp_path: Path) -> None:
+    (tmp_path / "mine.py").write_text(SERVICE)
+    commands = ("run raft --world local --seed 1", "run etcd --seed 1", "campaign etcd --seeds 5", "run mine:system")
+    codes, text = elsewhere(tmp_path, *commands)
+    assert codes == [254] * 4, text
+    lines = [line for line in text.splitlines() if not line.startswith("exit ")]
+    assert ["needs Linux, and this is" in line for line in lines] == [True] * 4, text

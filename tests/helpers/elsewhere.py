@@ -31,6 +31,10 @@ OF_SIGNAL = (
 OF_SOCKET = "AF_UNIX AF_PACKET AF_NETLINK SO_REUSEPORT send_fds recv_fds"
 
 
+def refuse_link(*arguments: object, **options: object) -> None:
+    raise OSError("a required privilege is not held by the client")
+
+
 def main(commands: list[str]) -> None:
     """Take them away, then run each command."""
     sysconfig.get_config_vars()  # kept from now on: it asks for files that only the real platform has
@@ -43,6 +47,7 @@ def main(commands: list[str]) -> None:
         for name in names.split():
             if hasattr(module, name):
                 delattr(module, name)
+    os.symlink = refuse_link
     sys.platform = "darwin"
     run = import_module("splitbrain.bench.cli.main").run
     for command in commands:

@@ -7,19 +7,19 @@ from functools import partial
 from importlib.util import find_spec
 from inspect import iscoroutinefunction
 from types import MappingProxyType
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ....errors import UsageError
 from ....support.units import Duration
 from ....systems.external.declare import MINORITY
 from ....systems.system import Deployment, FaultModel, System, Tolerance
-from .cluster import Cluster, Declaration
+from ..abilities import ELSEWHERE
 from .import_path import place_of
 from .machine.modules import name_service
-from .nodes import ServerNode, SessionNode
-from .platform import ServicePlatform
-from .processes import as_processes
 from .session import Ready, Session
+
+if TYPE_CHECKING:
+    from .cluster import Declaration
 
 Main = Callable[[str, int, tuple[str, ...], str], Coroutine[Any, Any, object] | None]
 """`main(name, port, peers, directory)`: runs a server, and does not return. If it is no coroutine it calls
@@ -54,8 +54,13 @@ def service(
     See `System` and `FaultModel` for the other arguments.
 
     Raises UsageError if nodes could not find `main` and `session` again: every one of them has its own copy of the
-    program's modules.
+    program's modules. Also raises it on other systems than Linux.
     """
+    if not sys.platform.startswith("linux"):
+        raise UsageError(f"the simulated kernel of services needs Linux, and this is {sys.platform}: {ELSEWHERE}")
+    from .cluster import Declaration  # The simulated kernel imports modules that only Linux has.
+    from .processes import as_processes
+
     if ready is not None and not iscoroutinefunction(ready):
         raise UsageError("ready must be a coroutine function: write `async def ready(site) -> bool`")
     if iscoroutinefunction(leads):
@@ -89,7 +94,11 @@ def service(
     return replace(simulated, processes=as_processes(simulated, declared))
 
 
-def _deploy(declared: Declaration, servers: int, bug: str | None) -> Deployment:
+def _deploy(declared: "Declaration", servers: int, bug: str | None) -> Deployment:
+    from .cluster import Cluster
+    from .nodes import ServerNode, SessionNode
+    from .platform import ServicePlatform
+
     names = tuple(f"s{number}" for number in range(1, servers + 1))
     cluster = Cluster(declared, names)
     return Deployment(
