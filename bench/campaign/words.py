@@ -15,9 +15,11 @@ MOST: Final = 20
 
 def counted(tally: Tally) -> str:
     """How many tests there were of each grade."""
-    return (
-        ", ".join(f"{count:,} {grade}" for grade, count in sorted(tally.grades.items())) or "no test has finished yet"
-    )
+    return _counted(tally.grades) or "no test has finished yet"
+
+
+def _counted(grades: Counter[str]) -> str:
+    return ", ".join(f"{count:,} {grade}" for grade, count in sorted(grades.items()))
 
 
 def progress(tally: Tally, done: int, size: int | None, seconds: float, left: float | None) -> str:
@@ -73,6 +75,10 @@ def summary(tally: Tally) -> Iterator[Line]:
 def digest(tally: Tally) -> Iterator[Line]:
     """The summary without the table. The totals of many systems are left out, unless they ask for attention."""
     few = len(tally.by_system) <= 2
+    for system in sorted({kind.system for kind in tally.kinds}):
+        if len(variants := tally.variants(system)) > 1:
+            for options, grades in variants.items():
+                yield Line(f"{plain(system)} with {plain(options) or 'no options'}: {_counted(grades)}")
     yield from (line for line in totals(tally) if few or tally.coverage or line.tone == "unsure")
     yield from _causes(tally)
     yield from (Line(""),) if tally.groups else ()

@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from ...reports.cause import alike
+from ...reports.cause import alike, title
 from ...reports.words import variant
 from ..campaign.page import PAGE
 from ..campaign.row import Row
@@ -178,6 +178,7 @@ class RunIndex:
             "total": sum(each.total for each in sections),
             "failed": sum(each.failed for each in sections),
             "most": MOST,
+            "title_of": title,
         }
 
     def _read_campaigns(self) -> Iterator[tuple[Path, Campaign]]:

@@ -122,7 +122,7 @@ def test_an_empty_schedule_is_one(tmp_path: Path) -> None:
             "fault 0: no messages 'halves'; use one of requests, replies, servers, or leave it out",
         ),
         ([{**CUT, "on": "unit:7"}], "fault 0: 'unit:7': there is no unit 7"),
-        ([{**KILL, "at": {"moment": "role", "node": "s9"}}], "fault 0: no node 's9'; use primaries, role:…"),
+        ([{**KILL, "at": {"moment": "role", "node": "s9"}}], "fault 0: no node 's9'; use primaries, followers, role:…"),
         ([{**KILL, "at": {"moment": "role", "follows": 3}}], "fault 0: follows unit 3, which does not exist"),
         ([{**KILL, "at": {"moment": "start"}}], "fault 0: `start` needs `follows`, the unit that begins or ends"),
         ([{**CUT, "until": {"moment": "deliver", "n": 0}}], "fault 0: `n` counts from 1"),
@@ -160,7 +160,11 @@ def test_one_entry_may_stand_for_many_faults(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("fault", "named"),
-    [({**CUT, "last": 3}, "last"), ({**CUT, "lasts": "3 s"}, "lasts"), ({**KILL, "at": {"moment": "send"}}, "moment")],
+    [
+        ({**CUT, "last": 3}, "last"),
+        ({**CUT, "lasts": "3 sec"}, "lasts"),
+        ({**KILL, "at": {"moment": "send"}}, "moment"),
+    ],
 )
 def test_a_wrong_field_is_named_whatever_the_words_of_the_library(tmp_path: Path, fault: Any, named: str) -> None:
     with pytest.raises(UsageError) as error:
