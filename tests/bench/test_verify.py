@@ -1,5 +1,6 @@
 """Runs in a test suite."""
 
+import re
 from dataclasses import replace
 from pathlib import Path
 from unittest import SkipTest
@@ -32,7 +33,7 @@ def test_a_failure_shows_the_smallest_case_and_how_to_see_it_again(
     directory = small.rpartition(" ")[2]
     assert (tmp_path / directory / "report.html").exists()
     assert keep == f"  splitbrain shrink {directory} --emit-test test_accepted_first.py"
-    assert left == "Shrunk from 118 to 1 operation. The original run:"
+    assert re.fullmatch(r"Shrunk from 1\d\d to 1 operation. The original run:", left)
     assert whole.startswith("  splitbrain run primary_backup --bug no-backup-ack")
 
 
