@@ -116,6 +116,15 @@ CASES = (
     Case("redis", "redis", "a failover loses writes that were not replicated", finds=True),
     Case("redis-set", "redis", "a failover loses writes that were not replicated", finds=True, workload="set"),
     Case(
+        "redis-py-defaults",
+        "redis",
+        "redis-py sends a command again when its answer is lost",
+        finds=True,
+        options={"driver": "defaults"},
+        faults="lost-answers.json",
+        settings={"servers": 1, "time": 19 * SECOND, "timeout": 20 * SECOND, "clients": 24},
+    ),
+    Case(
         "redis-wait",
         "redis",
         "WAIT does not make Redis strongly consistent",

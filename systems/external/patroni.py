@@ -10,10 +10,12 @@ from ...support.units import SECOND
 from ..database import Connection, Database, Program, Site
 from .commands import unprivileged
 from .declare import external
+from .drivers import DRIVER
 from .etcd.connection import CLIENTS
 from .etcd.server import Etcd
-from .postgres.connection import ISOLATION, PORT, USER, Client, follows, primary, query
+from .postgres.connection import ISOLATION, Client
 from .postgres.server import TABLES, program
+from .postgres.session import PORT, USER, follows, primary, query
 
 REST = 8008
 LEASE: Mapping[str, Any] = {"ttl": 20, "loop_wait": 2, "retry_timeout": 3}
@@ -49,7 +51,7 @@ class Patroni(Database):
         """Whether the server answers, and the primary sends what it writes to all others."""
         query(site, "select 1")
         answer = query(primary(site), "select count(*) from pg_stat_replication where state = 'streaming'")
-        return int(answer.rows[0][0] or 0) == len(site.addresses) - 1
+        return answer == [(len(site.addresses) - 1,)]
 
     def set_up(self, site: Site) -> None:
         query(primary(site), TABLES.format(schema="public"))
@@ -58,7 +60,7 @@ class Patroni(Database):
         return "follower" if follows(site) else "leader"
 
     def connect(self, site: Site) -> Connection:
-        return Client(primary(site))
+        return Client(site)
 
 
 def _settings(site: Site) -> dict[str, Any]:
@@ -107,7 +109,7 @@ system = external(
     "transactions; with synchronous replication it may lose some that others have read but nobody was told of: those "
     "whose connection broke while they waited for a replica, as Patroni documents",
     workloads=("register", "bank", "set"),
-    options={"replication": ("sync", "async"), "isolation": tuple(ISOLATION)},
+    options={"replication": ("sync", "async"), "isolation": tuple(ISOLATION), **DRIVER},
     tempo=40.0,
     liveness=90 * SECOND,
     defaults={"timeout": 5 * SECOND, "time": 180 * SECOND, "rate": 50},

@@ -1,25 +1,32 @@
-"""Runs the steps of a `txn` operation as one SQL transaction."""
+"""Runs several statements as one SQL transaction."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import cast
 
 from ...histories.operation import Value
 from ..database import Refused
 
 
-def transact(
-    ask: Callable[[str], object], step: Callable[[str, Value, Value], Value], steps: Value, failed: type[Exception]
-) -> Value:
-    """Run the steps between `begin` and `commit`, and return them with the values that the reads found.
+@contextmanager
+def transaction(ask: Callable[[str], object], failed: type[Exception], words: Callable[..., str]) -> Iterator[None]:
+    """Run the block between `begin` and `commit`. `ask` sends a statement, and `failed` is the driver's error.
 
-    `ask` sends a statement, and `step(f, key, value)` runs one step. Both raise `failed` for an error of the server.
-    Before the commit such an error becomes Refused, because the transaction has certainly not happened.
+    Before the commit such an error becomes Refused, because the transaction has certainly not happened. If the
+    connection is broken, the error stays as it is, so that the bench makes another connection.
     """
     try:
         ask("begin")
-        done = tuple((f, key, step(f, key, value)) for f, key, value in cast("tuple[tuple[str, Value, Value]]", steps))
-    except failed as error:
-        ask("rollback")
-        raise Refused(str(error)) from None
+        yield
+    except (failed, Refused) as error:
+        try:
+            ask("rollback")
+        except failed:
+            raise error from None
+        raise (error if isinstance(error, Refused) else Refused(words(error))) from None
     ask("commit")
-    return done
+
+
+def steps_of(steps: Value, step: Callable[[str, Value, Value], Value]) -> Value:
+    """Run each step of a `txn` operation by `step(f, key, value)`, and return them with the values that reads found."""
+    return tuple((f, key, step(f, key, value)) for f, key, value in cast("tuple[tuple[str, Value, Value]]", steps))

@@ -195,6 +195,7 @@ def test_nobody_waits_for_what_a_valid_history_does_not_need() -> None:
         "checkers.linearizability.evidence.confirm",
     )
     heavy = ("rich", "jinja2", "importlib.metadata", "networkx", "pandas", "shutil", "pathlib", "json")
+    heavy += ("psycopg", "redis", "nats", "pymysql", "kazoo", "pika")
     assert loaded.isdisjoint({*heavy, *(f"splitbrain.{each}" for each in others)})
 
 

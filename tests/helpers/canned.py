@@ -39,7 +39,7 @@ class Canned:
         self._peers[connection].setblocking(False)
         return self._peers[connection].recv(1 << 16)
 
-    def site(self, options: Mapping[str, str], directory: Path = Path()) -> Site:
+    def site(self, options: Mapping[str, str], directory: Path = Path(), port: int = 0) -> Site:
         """The first of three servers, asked by somebody else."""
         addresses = {"n1": "127.0.0.1", "n2": "127.0.0.2", "n3": "127.0.0.3"}
-        return Site("n1", addresses, directory, options, {}, self.dial, 1.0)
+        return Site("n1", addresses, directory, options, {}, self.dial, 1.0, group_ports={"server": port})

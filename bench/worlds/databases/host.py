@@ -24,6 +24,7 @@ from ..machine.networks.network import Loopback, Network, Proxies
 from ..machine.shims.interceptor import Interceptor
 from .programs import find, versions
 from .server import Server
+from .stand_ins import without_drivers
 
 LOG_AT_ONCE: Final = 1 << 18
 
@@ -88,7 +89,7 @@ def main() -> None:
 
 def _server(setup: Setup) -> tuple[Server, Answer]:
     """The server, with the versions of its programs and everything that keeps it from running here."""
-    system = catalogue.system(setup.system)
+    system = without_drivers(lambda: catalogue.system(setup.system))
     database = system.adapters.get(setup.workload, system.database)
     assert database is not None
     programs, problems = programs_of(database), []

@@ -3,8 +3,9 @@
 from ....support.units import SECOND
 from ...system import TRANSACTIONAL, Tolerance, one_or_minority
 from ..declare import external
-from .connection import ISOLATION
+from ..drivers import DRIVER
 from .server import FLUSH, Galera
+from .session import ISOLATION
 
 LEVELS = {"repeatable_read": "read-committed", "snapshot": "snapshot-isolation", "read_committed": "read-committed"}
 """The isolation level of each setting. At InnoDB's repeatable read an update sees rows that are newer than the
@@ -27,6 +28,7 @@ system = external(
         "transfer": ("locking", "plain"),
         FLUSH: ("1", "0"),
         "isolation": tuple(ISOLATION),
+        **DRIVER,
     },
     tempo=6.0,
     liveness=60 * SECOND,

@@ -1,16 +1,20 @@
 """The client for MariaDB servers that already run: a Galera cluster, or a primary with its replicas."""
 
 from collections.abc import Sequence
-from contextlib import closing, suppress
+from contextlib import closing
 from dataclasses import replace
 from typing import Final
 
-from ...database import Connection, Site, Unknown
+import pymysql
+from pymysql.constants import ER
+
+from ...database import Connection, Site
 from ..cluster_client import LEADER, ClusterClient, Status, Statuses, primaries
 from ..declare import writable
+from ..drivers import os_errors
 from . import system
-from .connection import PORT, Client, query, session, tables_of
-from .wire import Failed, Session
+from .connection import Client, tables_of
+from .session import PORT, Session, query
 
 QUESTIONS: Final = (
     "show global variables where variable_name in ('wsrep_on', 'read_only', 'gtid_slave_pos')",
@@ -26,7 +30,7 @@ class MariaDBClient(ClusterClient):
     system = replace(system, fault_model=replace(system.fault_model, note=LIMITS))
     port = PORT
     data = "database or tables {prefix}*"
-    options = ("isolation", "transfer", "wsrep_sync_wait")
+    options = ("isolation", "transfer", "wsrep_sync_wait", "driver")
     settings = {"database": "database in which the run creates its tables [default: a new one]"}
     variables = {"password": "MYSQL_PWD"}
     negotiates_tls = True
@@ -39,12 +43,12 @@ class MariaDBClient(ClusterClient):
     image_ports = "--port MYSQL_TCP_PORT MARIADB_PORT_NUMBER"
 
     def watch(self, site: Site) -> Statuses:
-        with closing(session(site)) as opened:
+        with closing(Session(site)) as opened:
             while True:
                 yield _status(opened)
 
     def announced(self, site: Site) -> Sequence[str]:
-        rows = query(site, "show global status like 'wsrep_incoming_addresses'").rows
+        rows = query(site, "show global status like 'wsrep_incoming_addresses'")
         found = [address for _, value in rows for address in (value or "").split(",")]
         return [address for address in found if ":" in address and not address.endswith(":0")]
 
@@ -62,22 +66,23 @@ class MariaDBClient(ClusterClient):
 
 
 def _takes_writes(site: Site) -> bool:
-    with closing(session(site)) as opened:
+    with closing(Session(site)) as opened:
         return _status(opened).role != "replica"
 
 
 def _status(opened: Session) -> Status:
     """A replica must be recognised even if it is not read-only, because a write there would break replication."""
-    try:
-        found = {str(name).lower(): value for question in QUESTIONS for name, value in opened.ask(question).rows}
+    with os_errors(pymysql.Error):
+        found = {str(name).lower(): value for question in QUESTIONS for name, value in opened.ask(question)}
         if found.get("wsrep_on") == "ON":
             trouble = "" if found.get("wsrep_ready") == "ON" else "was not in the primary component"
             return Status("member", found.get("wsrep_last_committed"), trouble)
         follows = found.get("read_only") != "OFF" or found.get("slaves_running", "0") != "0"
-        with suppress(Failed):  # it takes a privilege
-            follows = follows or bool(opened.ask("show slave status").rows)
-    except (Failed, Unknown) as error:
-        raise ConnectionAbortedError(str(error)) from None
+        try:
+            follows = follows or bool(opened.ask("show slave status"))
+        except pymysql.OperationalError as error:
+            if error.args[0] != ER.SPECIFIC_ACCESS_DENIED_ERROR:  # it takes a privilege
+                raise
     return Status("replica", found.get("gtid_slave_pos")) if follows else Status(LEADER)
 
 

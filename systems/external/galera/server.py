@@ -6,17 +6,18 @@ from collections.abc import Sequence
 from ...database import Connection, Database, Program, Site
 from ..commands import run, unprivileged
 from ..declare import unequal
-from .connection import DATABASE, GROUP, PORT, Client, query, table_prefix, tables_of
+from .connection import DATABASE, Client, table_prefix, tables_of
+from .session import GROUP, PORT, query
 
 INSTALL = "install MariaDB and Galera (Debian: mariadb-server galera-4 rsync lsof)"
 FLUSH = "innodb_flush_log_at_trx_commit"
 ACCOUNTS, BALANCE = 6, 10
 """The accounts of the bank and what each holds at first, as the workload expects it."""
 TABLES = (
-    "create table {tables}registers (name varchar(64) primary key, value text)",
-    "create table {tables}elements (element bigint primary key)",
-    "create table {tables}accounts (number int primary key, balance int not null)",
-    "insert into {tables}accounts values " + ", ".join(f"({number}, {BALANCE})" for number in range(ACCOUNTS)),
+    "create table if not exists {tables}registers (name varchar(64) primary key, value text)",
+    "create table if not exists {tables}elements (element bigint primary key)",
+    "create table if not exists {tables}accounts (number int primary key, balance int not null)",
+    "insert ignore into {tables}accounts values " + ", ".join(f"({number}, {BALANCE})" for number in range(ACCOUNTS)),
 )
 TIMES = "evs.keepalive_period=PT0.5S;evs.suspect_timeout=PT2S;evs.inactive_timeout=PT4S;evs.install_timeout=PT4S"
 """How long nodes wait for each other: the keepalive must be shorter than a third of the suspicion."""
@@ -79,12 +80,12 @@ class Galera(Database):
     def ready(self, site: Site) -> bool:
         """Whether it is a member that has caught up."""
         names = "'wsrep_ready', 'wsrep_local_state_comment', 'wsrep_cluster_status'"
-        rows = query(site, f"show global status where variable_name in ({names})").rows
+        rows = query(site, f"show global status where variable_name in ({names})")
         return {value for _, value in rows} == {"ON", "Synced", "Primary"}
 
     def set_up(self, site: Site) -> None:
         if "database" not in site.settings:
-            query(site, f"create database {site.prefix or DATABASE}")
+            query(site, f"create database if not exists {site.prefix or DATABASE}")
         for statement in TABLES:
             query(site, statement.format(tables=table_prefix(site)))
 
@@ -93,4 +94,4 @@ class Galera(Database):
 
     def differences(self, sites: Sequence[Site]) -> str:
         """All nodes must have the same rows."""
-        return unequal(sites, lambda site: query(site, f"checksum table {tables_of(site)}").rows)
+        return unequal(sites, lambda site: query(site, f"checksum table {tables_of(site)}"))

@@ -1,6 +1,7 @@
-"""NATS JetStream: a key-value bucket with three replicas, asked in the text protocol of NATS."""
+"""NATS JetStream: a key-value bucket with three replicas."""
 
 from ..declare import external
+from ..drivers import DRIVER
 from ..watches.watcher import with_watches
 from .server import Nats
 from .watch import WatchedNats
@@ -12,7 +13,7 @@ unwatched = external(
     note="a majority of servers must be up and connected; direct reads are answered by any replica, and may be stale; "
     "without sync=always a power failure loses acknowledged writes",
     workloads=("register", "set"),
-    options={"reads": ("leader", "direct"), "sync": ("default", "always")},
+    options={"reads": ("leader", "direct"), "sync": ("default", "always"), **DRIVER},
     defaults={"rate": 200},
 )
 """The system without the workload `watch`, which a running cluster must not get."""

@@ -1,14 +1,17 @@
 """The client for NATS servers with JetStream that already run."""
 
+import json
 from collections.abc import Sequence
 from contextlib import closing
 from time import monotonic
-from typing import Final
+from typing import Any, Final
+
+from nats.aio.subscription import Subscription
 
 from ...database import Site
 from ..cluster_client import LEADER, ClusterClient, Status, Statuses
 from . import unwatched
-from .connection import CLIENTS, Session
+from .connection import CLIENTS, Bucket
 
 REPLICAS: Final = 3
 SILENCE: Final = 1.5
@@ -17,7 +20,7 @@ SILENCE: Final = 1.5
 
 class NatsClient(ClusterClient):
     system = unwatched
-    options = ("reads",)
+    options = ("reads", "driver")
     port = CLIENTS
     data = "bucket {prefix}"
     variables = {
@@ -32,28 +35,40 @@ class NatsClient(ClusterClient):
     image_ports = "--port --p NATS_CLIENT_PORT_NUMBER"
 
     def watch(self, site: Site) -> Statuses:
-        with closing(Session(site)) as session:
-            name, role, heard = session.info.get("server_name"), "", monotonic()
+        with closing(Bucket(site)) as bucket:
+            name, role, heard = bucket.info.get("server_name"), "", monotonic()
+            inbox = bucket.run(bucket.driver.subscribe(bucket.driver.new_inbox()))
             while True:
-                for state in session.poll():
+                for state in bucket.run(_poll(bucket, inbox)):
                     if "error" not in state and (leader := state.get("cluster", {"leader": name}).get("leader")):
                         role, heard = LEADER if leader == name else "follower", monotonic()
                 yield Status(role) if monotonic() - heard < SILENCE else Status(trouble="had no leader")
 
     def announced(self, site: Site) -> Sequence[str]:
-        with closing(Session(site)) as session:
-            return list(session.info.get("connect_urls", ()))
+        with closing(Bucket(site)) as bucket:
+            return [url.netloc for url in bucket.driver.discovered_servers]
 
     def set_up(self, site: Site) -> None:
-        with closing(Session(site)) as session:
-            if not session.info.get("jetstream"):
+        with closing(Bucket(site)) as bucket:
+            if not bucket.info.get("jetstream"):
                 raise ConnectionRefusedError("JetStream is not enabled: start the servers with --jetstream")
-            servers = max(len(site.addresses), len(session.info.get("connect_urls", ())))
-            session.create(min(REPLICAS, servers))
+            servers = max(len(site.addresses), len(bucket.info.get("connect_urls") or bucket.driver.servers))
+            bucket.create(min(REPLICAS, servers))
 
     def remove(self, site: Site) -> None:
-        with closing(Session(site)) as session:
-            session.remove()
+        with closing(Bucket(site)) as bucket:
+            bucket.remove()
+
+
+async def _poll(bucket: Bucket, inbox: Subscription) -> list[dict[str, Any]]:
+    """Request the state of the bucket, and return the states that have arrived since the last call.
+
+    Only the bucket's leader answers the request, so this waits just for the server's answer to a ping.
+    """
+    await bucket.driver.publish(f"$JS.API.STREAM.INFO.{bucket.stream}", reply=inbox.subject)
+    await bucket.driver.flush(bucket.timeout)  # type: ignore[arg-type]
+    messages = [await inbox.next_msg() for _ in range(inbox.pending_msgs)]
+    return [json.loads(message.data) for message in messages if message.data]
 
 
 CLIENT = NatsClient()

@@ -9,7 +9,8 @@ from typing import Any
 
 from ...database import Connection, Database, Program, Site, Unknown
 from ..declare import unequal
-from .connection import CLIENTS, MONITOR, PEERS, STREAM, Session
+from ..drivers import is_strict
+from .connection import CLIENTS, MONITOR, PEERS, STREAM, Bucket
 
 
 class Nats(Database):
@@ -24,8 +25,6 @@ class Nats(Database):
             )
         }
     )
-
-    longest_silence = 60.0  # it asks after two minutes whether a client is there, which nobody hears in a silence
 
     def prepare(self, site: Site) -> None:
         routes = ", ".join(f"nats://{address}:{PEERS}" for address in site.addresses.values())
@@ -47,15 +46,15 @@ class Nats(Database):
         return bool(meta.get("leader")) and everybody and all(one["cluster"].get("leader") for one in streams)
 
     def set_up(self, site: Site) -> None:
-        with closing(Session(site)) as session:
-            session.create(len(site.addresses))
+        with closing(Bucket(site)) as bucket:
+            bucket.create(len(site.addresses))
 
     def role(self, site: Site) -> str:
         leaders = [one["cluster"].get("leader") for one in _streams(_monitor(site))]
         return "" if not leaders else "leader" if leaders[0] == site.name else "follower"
 
     def connect(self, site: Site) -> Connection:
-        return Session(site)
+        return Bucket(site, strict=is_strict(site))
 
     def differences(self, sites: Sequence[Site]) -> str:
         return unequal(sites, lambda site: tuple(str(one["state"]["last_seq"]) for one in _streams(_monitor(site))))

@@ -5,67 +5,64 @@ from collections.abc import Iterator
 from contextlib import closing
 from itertools import count
 
+from nats.js.api import AckPolicy, ConsumerConfig, DeliverPolicy
+
 from ....histories.operation import Value
-from ....support.units import SECOND
 from ...database import Connection, Site, Unknown
+from ..drivers import is_strict
 from ..watches.watcher import Change, Watcher
-from .connection import STREAM, Session, checked
+from .connection import STREAM
 from .server import Nats
+from .session import Session
 
 SUBJECT = "changes"
 
 
 class WatchedNats(Nats):
     def set_up(self, site: Site) -> None:
-        stream = {"name": STREAM, "subjects": [f"{SUBJECT}.*"], "num_replicas": len(site.addresses), "storage": "file"}
         with closing(Session(site)) as session:
-            checked(session.api(f"STREAM.CREATE.{STREAM}", stream))
+            replicas = len(site.addresses)
+            session.run(session.streams.add_stream(name=STREAM, subjects=[f"{SUBJECT}.*"], num_replicas=replicas))
 
     def connect(self, site: Site) -> Connection:
-        return Watcher(lambda: Stream(site))
+        return Watcher(lambda: Stream(site, strict=is_strict(site)))
 
 
 class Stream(Session):
     """The stream as a `Feed`. A deletion is a message, as in the key-value buckets of NATS."""
 
     def change(self, key: str, value: Value) -> int:
-        return int(checked(self._publish(f"{SUBJECT}.{key}", value))["seq"])
+        return self.run(self.streams.publish(f"{SUBJECT}.{key}", json.dumps(value).encode())).seq
 
     def compact(self, revision: int) -> None:
-        checked(self.api(f"STREAM.PURGE.{STREAM}", {"seq": revision}))
+        self.run(self.api(f"STREAM.PURGE.{STREAM}", {"seq": revision}))
 
     def changes(self, start: int) -> Iterator[Change | int]:
         """A consumer skips purged messages silently, so the stream's state is requested at a gap."""
         for change in self._consume(start):
             if change[0] > start:
-                state = checked(self.api(f"STREAM.INFO.{STREAM}", {}))["state"]
-                if state["last_seq"] >= change[0]:  # or the answer is that of a server that lags behind
-                    yield state["first_seq"] if state["first_seq"] > start else change
+                state = self.run(self.streams.stream_info(STREAM)).state
+                if state.last_seq >= change[0]:  # or the answer is that of a server that lags behind
+                    yield state.first_seq if state.first_seq > start else change
                 return
             yield change
             start = change[0] + 1
 
     def _consume(self, start: int) -> Iterator[Change]:
-        inbox = f"{self._inbox}.consumer.changes"
-        config = {
-            "deliver_subject": inbox,
-            "deliver_policy": "by_start_sequence",
-            "opt_start_seq": start,
-            "ack_policy": "none",
-            "max_deliver": 1,
-            "num_replicas": 1,
-            "mem_storage": True,
-            "inactive_threshold": 2 * SECOND,
-        }
-        checked(self.api(f"CONSUMER.CREATE.{STREAM}", {"stream_name": STREAM, "config": config}))
-        self._socket.sendall(f"SUB {inbox} 2\r\n".encode())
-        deliveries = count(1)
-        while True:
-            line = self._line()
-            subject = line.split()[1] if line.startswith(("MSG", "HMSG")) else ""
-            said = self._message(line, subject)
-            if said is not None and subject.startswith(SUBJECT):
-                sequence, delivery = map(int, line.split()[3].split(".")[-4:-2])
-                if delivery != next(deliveries):
-                    raise Unknown("a delivery was lost between servers, so the consumer must be made again")
-                yield sequence, subject.partition(".")[2], json.loads(said.data)
+        inbox = self.run(self.driver.subscribe(self.driver.new_inbox()))
+        config = ConsumerConfig(
+            deliver_subject=inbox.subject,
+            deliver_policy=DeliverPolicy.BY_START_SEQUENCE,
+            opt_start_seq=start,
+            ack_policy=AckPolicy.NONE,
+            max_deliver=1,
+            num_replicas=1,
+            mem_storage=True,
+            inactive_threshold=2,
+        )
+        self.run(self.streams.add_consumer(STREAM, config))
+        for delivery in count(1):
+            message = self.run(inbox.next_msg(self.timeout))
+            if not message.subject.startswith(SUBJECT) or message.metadata.sequence.consumer != delivery:
+                raise Unknown("a delivery was lost between servers, so the consumer must be made again")
+            yield message.metadata.sequence.stream, message.subject.partition(".")[2], json.loads(message.data)

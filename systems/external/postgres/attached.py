@@ -4,12 +4,14 @@ from contextlib import closing
 from dataclasses import replace
 from typing import Final
 
-from ...database import Connection, Site, Unknown
+import psycopg
+
+from ...database import Site
 from ..cluster_client import LEADER, ClusterClient, Status, Statuses, primaries
+from ..drivers import os_errors
 from . import unwatched
-from .connection import PORT, Client, follows, primary, query, session
 from .server import TABLES
-from .wire import Failed
+from .session import PORT, follows, primary, query, session
 
 STATUS: Final = "select pg_is_in_recovery(), case when pg_is_in_recovery() then pg_last_wal_receive_lsn() end"
 LIMITS: Final = "a failover to an asynchronous replica may lose the last transactions, as PostgreSQL documents"
@@ -19,7 +21,7 @@ class PostgresClient(ClusterClient):
     system = replace(unwatched, fault_model=replace(unwatched.fault_model, note=LIMITS))
     port = PORT
     data = "schema {prefix}"
-    options = ("isolation",)
+    options = ("isolation", "driver")
     settings = {"database": "database in which the run creates its schema [default: the user's name]"}
     variables = {
         "user": "PGUSER",
@@ -40,20 +42,14 @@ class PostgresClient(ClusterClient):
     image_ports = "--port --p PGPORT POSTGRESQL_PORT_NUMBER"
 
     def watch(self, site: Site) -> Statuses:
-        with closing(session(site)) as opened:
+        with os_errors(psycopg.Error), closing(session(site)) as opened:
             while True:
-                try:
-                    replica, position = opened.ask(STATUS).rows[0]
-                except Failed as error:
-                    raise Unknown(str(error)) from None
-                yield Status("replica" if replica == "t" else LEADER, position)
+                [(replica, position)] = opened.execute(STATUS)
+                yield Status("replica" if replica else LEADER, position)
 
     def set_up(self, site: Site) -> None:
         tables = TABLES.format(schema=site.prefix)
-        query(primary(site), f"create schema {site.prefix}; {tables}")
-
-    def connect(self, site: Site) -> Connection:
-        return Client(primary(site))
+        query(primary(site), f"create schema if not exists {site.prefix}; {tables}")
 
     def remove(self, site: Site) -> None:
         """Drop the schema at every primary, because a promoted replica may run beside the old one."""

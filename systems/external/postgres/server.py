@@ -5,17 +5,19 @@ from collections.abc import Sequence
 from ....errors import UsageError
 from ...database import Connection, Database, Program, Site
 from ..commands import run, unprivileged
-from .connection import PORT, USER, Client, query
+from .connection import Client
+from .session import PORT, USER, follows, query
 
 PLACES = [f"/usr/lib/postgresql/{version}/bin" for version in range(18, 12, -1)]
 INSTALL = "install PostgreSQL (Debian: postgresql; PyPI: pgserver)"
 ACCOUNTS, BALANCE = 6, 10
 """The accounts of the bank and what each holds at first, as the workload expects it."""
 TABLES = f"""
-create table {{schema}}.registers (key text primary key, value text);
-create table {{schema}}.elements (element bigint primary key);
-create table {{schema}}.accounts (number int primary key, balance int not null);
-insert into {{schema}}.accounts select number, {BALANCE} from generate_series(0, {ACCOUNTS - 1}) number;
+create table if not exists {{schema}}.registers (key text primary key, value text);
+create table if not exists {{schema}}.elements (element bigint primary key);
+create table if not exists {{schema}}.accounts (number int primary key, balance int not null);
+insert into {{schema}}.accounts select number, {BALANCE} from generate_series(0, {ACCOUNTS - 1}) number
+on conflict do nothing;
 """
 
 
@@ -40,8 +42,7 @@ class Postgres(Database):
         return [server(site, {"synchronous_commit": site.options.get("synchronous_commit", "on")})]
 
     def ready(self, site: Site) -> bool:
-        answer = query(site, "select pg_is_in_recovery()")
-        return answer.rows == (("f",),)
+        return not follows(site)
 
     def set_up(self, site: Site) -> None:
         query(site, TABLES.format(schema="public"))

@@ -4,16 +4,24 @@ A writer does not learn where its commit is in the log. So each transaction ends
 and the position of this message is its revision. Each stream reads from a copy of one slot, which compaction advances.
 """
 
+import os
 import re
+import socket
 import struct
+import threading
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from select import select
+
+import psycopg
+from psycopg.pq import ExecStatus
 
 from ....histories.operation import Value
 from ...database import Connection, Site, Unknown
+from ..drivers import os_errors
 from ..watches.watcher import Change, Watcher
-from .connection import PORT, USER, query
 from .server import Postgres
-from .wire import Failed, QueryResult, Session
+from .session import Row, query, session
 
 SETTINGS = ("wal_level=logical", "max_wal_senders=100", "max_replication_slots=100")
 ROW = re.compile(r"table public\.watched: \w+: key\[text\]:'(\w+)'(?: value\[bigint\]:(\d+))?")
@@ -24,29 +32,39 @@ class WatchedPostgres(Postgres):
         return [[*command, *(f"--{setting}" for setting in SETTINGS)] for command in super().commands(site)]
 
     def set_up(self, site: Site) -> None:
-        query(site, "create table watched (key text primary key, value bigint); create table origin (at pg_lsn)")
-        slot = "pg_create_logical_replication_slot('kept', 'test_decoding')"
-        query(site, f"insert into origin select lsn from {slot}")
+        for table in ("watched (key text primary key, value bigint)", "origin (at pg_lsn)"):
+            query(site, f"create table if not exists {table}")
+        if not query(site, "select at from origin"):
+            slot = "pg_create_logical_replication_slot('kept', 'test_decoding')"
+            query(site, f"insert into origin select lsn from {slot}")
 
     def connect(self, site: Site) -> Connection:
         return Watcher(lambda: Table(site))
 
 
-class Table(Session):
-    """The table as a `Feed`. A replication connection takes SQL too."""
+class Table:
+    """The table as a `Feed`. A replication connection takes SQL too, but no parameters."""
 
     def __init__(self, site: Site) -> None:
-        try:
-            super().__init__(site.connect(PORT), USER, USER, replication=True)
-        except Failed as error:
-            raise ConnectionRefusedError(str(error)) from None
+        self._session = session(site, replication="database")
+        self._socket = socket.socket(fileno=os.dup(self._session.fileno()))
+        self._reading = threading.Lock()
+
+    def close(self) -> None:
+        """libpq's connection must not be freed while another thread reads from it, so that one is woken first."""
+        with suppress(OSError):  # it was broken already
+            self._socket.shutdown(socket.SHUT_RDWR)
+        with self._reading:
+            self._session.close()
+            self._socket.close()
 
     def change(self, key: str, value: Value) -> int | None:
         put = f"insert into watched values ('{key}', {value}) on conflict (key) do update set value = excluded.value"
         revision = None
-        if self._sql("begin; " + (f"delete from watched where key = '{key}'" if value is None else put)).affected:
-            mark = "select pg_advisory_xact_lock(1); select pg_logical_emit_message(true, 'revision', '') - '0/0'"
-            revision = int(self._sql(mark).rows[-1][0] or 0)
+        self._sql("begin")
+        if self._sql((f"delete from watched where key = '{key}'" if value is None else put) + " returning key"):
+            self._sql("select pg_advisory_xact_lock(1)")
+            revision = int(self._sql("select pg_logical_emit_message(true, 'revision', '') - '0/0'")[0][0])
         self._sql("commit")
         return revision
 
@@ -55,33 +73,49 @@ class Table(Session):
 
     def changes(self, start: int) -> Iterator[Change | int]:
         copy = "pg_copy_logical_replication_slot('kept', 'copy' || pg_backend_pid(), true)"
-        [(slot, first, advanced)] = self._sql(f"select slot_name, lsn - '0/0', lsn > at from {copy}, origin").rows
-        if advanced == "t" and int(first or 0) > start:
-            yield int(first or 0)
-            return
-        for number, change in enumerate(self._replicate(f"SLOT {slot} LOGICAL {_position(start)}")):
-            if number or change[0] >= start:  # the commit of the revision before `start` may lie after `start`
-                yield change
+        with self._reading, os_errors(psycopg.Error):
+            [(slot, first, advanced)] = self._sql(f"select slot_name, lsn - '0/0', lsn > at from {copy}, origin")
+            if advanced and first > start:
+                yield int(first)
+                return
+            for number, change in enumerate(self._replicate(f"SLOT {slot} LOGICAL {_position(start)}")):
+                if number or change[0] >= start:  # the commit of the revision before `start` may lie after `start`
+                    yield change
 
     def _replicate(self, source: str) -> Iterator[Change]:
-        self._send(b"Q", f"START_REPLICATION {source}\0".encode())
         rows = []
-        while True:
-            kind, body = self._message()
-            if kind == b"E":
-                raise Unknown(body.replace(b"\0", b" ").decode(errors="replace"))
-            text = body[25:].decode() if kind == b"d" and body.startswith(b"w") else ""
+        for body in self._copied(f"START_REPLICATION {source}"):
+            text = body[25:].decode() if body.startswith(b"w") else ""
             if row := ROW.match(text):
                 rows.append((row[1], None if row[2] is None else int(row[2])))
             elif text.startswith("message:"):
                 yield from ((struct.unpack_from("!Q", body, 1)[0], key, value) for key, value in rows)
                 rows.clear()
 
-    def _sql(self, statements: str) -> QueryResult:
-        try:
-            return self.ask(statements)
-        except Failed as error:
-            raise Unknown(str(error)) from None
+    def _copied(self, command: str) -> Iterator[bytes]:
+        """The messages of a replication stream. psycopg has no interface for it, so this uses that of libpq."""
+        libpq = self._session.pgconn
+        libpq.send_query(command.encode())
+        while libpq.is_busy():
+            self._receive()
+        result = libpq.get_result()
+        if result is None or result.status != ExecStatus.COPY_BOTH:
+            raise Unknown(libpq.get_error_message())
+        while (message := libpq.get_copy_data(1))[0] >= 0:
+            if message[0]:
+                yield bytes(message[1])
+            else:
+                self._receive()
+
+    def _receive(self) -> None:
+        if not select([self._socket], [], [], self._session.seconds)[0]:
+            raise TimeoutError("timed out")
+        self._session.pgconn.consume_input()
+
+    def _sql(self, statement: str) -> list[Row]:
+        with os_errors(psycopg.Error):
+            cursor = self._session.execute(statement)
+            return cursor.fetchall() if cursor.description else []
 
 
 def _position(revision: int) -> str:

@@ -2,6 +2,7 @@
 
 from ....support.units import SECOND
 from ..declare import external
+from ..drivers import DRIVER
 from .server import RabbitMQ
 
 system = external(
@@ -11,7 +12,7 @@ system = external(
     note="a majority of nodes must be up and connected; without publisher confirms messages may be lost; a message may "
     "be handed out more than once, as RabbitMQ documents",
     workloads=("queue",),
-    options={"confirms": ("on", "off")},
+    options={"confirms": ("on", "off"), **DRIVER},
     tempo=6.0,
     liveness=60 * SECOND,
     defaults={"rate": 100, "time": 60 * SECOND, "timeout": 5 * SECOND},

@@ -1,18 +1,17 @@
 """The client for RabbitMQ nodes that already run. AMQP does not report which node leads a queue."""
 
-from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing
 
 from ...database import Site
 from ..cluster_client import ClusterClient, Status, Statuses
 from . import system
-from .connection import PORT, opened
-from .wire import Channel, Closed
+from .channel import Channel, Closed
+from .connection import PORT
 
 
 class RabbitMQClient(ClusterClient):
     system = system
-    options = ("confirms",)
+    options = ("confirms", "driver")
     port = PORT
     scheme_ports = {"amqps": 5671}
     tls_schemes = ("amqps",)
@@ -27,29 +26,23 @@ class RabbitMQClient(ClusterClient):
     image_ports = "RABBITMQ_NODE_PORT RABBITMQ_NODE_PORT_NUMBER"
 
     def watch(self, site: Site) -> Statuses:
-        with _channel(site) as channel:
+        with closing(Channel(site)) as channel:
             while True:
-                channel.ping()
+                channel.ask("basic_qos")  # the node answers this without any other node
                 yield Status("member")
 
     def set_up(self, site: Site) -> None:
         super().set_up(site)
         for other in site.others:  # a node of another cluster does not have the queue
-            with _channel(other) as channel:
-                channel.declare(site.prefix, None)
+            try:
+                with closing(Channel(other)) as channel:
+                    channel.ask("queue_declare", site.prefix, passive=True)
+            except Closed as error:
+                raise ConnectionAbortedError(f"{other.name}: {error}") from None
 
     def remove(self, site: Site) -> None:
-        with _channel(site) as channel:
-            channel.delete(site.prefix)
-
-
-@contextmanager
-def _channel(site: Site) -> Iterator[Channel]:
-    try:
-        with closing(opened(site)) as channel:
-            yield channel
-    except Closed as error:
-        raise ConnectionAbortedError(f"{site.name}: {error}") from None
+        with closing(Channel(site)) as channel:
+            channel.ask("queue_delete", site.prefix)
 
 
 CLIENT = RabbitMQClient()

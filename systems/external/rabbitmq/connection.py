@@ -2,22 +2,12 @@
 
 from ....histories.event import Invocation
 from ....histories.operation import Value
-from ...database import Refused, Site, Unknown
-from .wire import Channel, Closed
+from ...database import Refused, Site, closed_on_error
+from ..drivers import is_strict
+from .channel import Channel
 
 PORT = 5672
 QUEUE = "splitbrain"
-EARLIER = 0.8
-"""A client gives up after this part of the time of an operation: before the bench does, to say what it knows."""
-
-
-def opened(site: Site) -> Channel:
-    """A channel to the node. Raises OSError if there is none."""
-    user, password = site.settings.get("user", "guest"), site.settings.get("password", "guest")
-    try:
-        return Channel(site.connect(PORT), EARLIER * site.timeout, user, password, site.settings.get("database", "/"))
-    except Closed as error:
-        raise ConnectionAbortedError(str(error)) from None
 
 
 class Client:
@@ -28,6 +18,7 @@ class Client:
 
     def __init__(self, site: Site) -> None:
         self._site = site
+        self.answered_by = site.name
         self._queue = site.prefix or QUEUE
         self._confirms = site.options.get("confirms") != "off"
         self._channel: Channel | None = None
@@ -41,7 +32,7 @@ class Client:
     def invoke(self, op: Invocation) -> Value:
         match op.f, op.input:
             case "enqueue", int() as element:
-                self._enqueue(element)
+                self._open().publish(self._queue, str(element).encode())
                 return None
             case "dequeue", None:
                 taken = self._take(1)
@@ -51,32 +42,23 @@ class Client:
             case _:
                 raise Refused(f"RabbitMQ is not asked to {op.f}")
 
-    def _enqueue(self, element: int) -> None:
-        channel = self._open()
-        try:
-            channel.publish(self._queue, str(element).encode())
-            if self._confirms and not channel.confirmed():
-                raise Unknown("not confirmed")
-        except Closed as error:
-            raise Unknown(str(error)) from None
-
     def _take(self, most: int | None) -> tuple[int, ...]:
         """Take so many elements at most, or all (None)."""
         taken: list[int] = []
         try:
-            channel = self._open()
+            opened = self._open()
             while most is None or len(taken) < most:
-                message = channel.get(self._queue)
+                message = opened.get(self._queue)
                 if message is None:
                     break
                 tag, body = message
                 taken.append(int(body))
-        except (Closed, OSError) as error:
+        except OSError as error:
             self.close()
             raise Refused(f"nothing taken: {error}") from None
         if taken:
             try:
-                channel.acknowledge(tag)
+                opened.acknowledge(tag)
             except OSError:
                 self.close()  # the elements will be handed out once more
         return tuple(taken)
@@ -84,12 +66,9 @@ class Client:
     def _open(self) -> Channel:
         """The channel, made anew after it was closed."""
         if self._channel is None:
-            channel = opened(self._site)
-            try:
-                if self._confirms:
-                    channel.confirm()
-            except (Closed, OSError) as error:
-                channel.close()
-                raise ConnectionAbortedError(str(error)) from None
-            self._channel = channel
+            opened = Channel(self._site, strict=is_strict(self._site))
+            if self._confirms:
+                with closed_on_error(opened):
+                    opened.confirm()
+            self._channel = opened
         return self._channel

@@ -1,11 +1,12 @@
 """Starts the servers of RabbitMQ, and reads their state."""
 
 from collections.abc import Mapping, Sequence
+from contextlib import closing
 
 from ....errors import UsageError
 from ...database import Connection, Database, Program, Site
-from .connection import PORT, QUEUE, Client, opened
-from .wire import BEAT, Closed
+from .channel import BEAT, Channel, Closed
+from .connection import PORT, QUEUE, Client
 
 ARGUMENTS: Mapping[str, str | int] = {"x-queue-type": "quorum", "x-delivery-limit": (1 << 31) - 1}
 """Of the queue. RabbitMQ 4 drops a message that was handed out more than 20 times unless it is told another limit."""
@@ -24,7 +25,7 @@ class RabbitMQ(Database):
         )
     }
 
-    longest_silence = BEAT
+    longest_silence = BEAT  # pika sends heartbeats only while it is called
 
     def prepare(self, site: Site) -> None:
         if site.address.startswith("127."):
@@ -63,23 +64,15 @@ class RabbitMQ(Database):
     def ready(self, site: Site) -> bool:
         """Whether the node answers, and so does the queue if it is there."""
         try:
-            channel = opened(site)
-            try:
-                channel.declare(QUEUE, None)
-            finally:
-                channel.close()
+            with closing(Channel(site)) as channel:
+                channel.ask("queue_declare", QUEUE, passive=True)
         except Closed as error:
             return error.code == MISSING
         return True
 
     def set_up(self, site: Site) -> None:
-        channel = opened(site)
-        try:
-            channel.declare(site.prefix or QUEUE, ARGUMENTS)
-        except Closed as error:
-            raise OSError(f"no queue: {error}") from None
-        finally:
-            channel.close()
+        with closing(Channel(site)) as channel:
+            channel.ask("queue_declare", site.prefix or QUEUE, durable=True, arguments=dict(ARGUMENTS))
 
     def connect(self, site: Site) -> Connection:
         return Client(site)

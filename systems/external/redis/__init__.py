@@ -4,6 +4,7 @@ A server is a redis-server and a sentinel. A client asks its server's sentinel w
 """
 
 from ..declare import external
+from ..drivers import DRIVER
 from ..watches.watcher import with_watches
 from .server import Redis
 from .watch import WatchedRedis
@@ -14,7 +15,7 @@ unwatched = external(
     Redis(),
     note="what the primary has not replicated is lost with it; neither WAIT nor min-replicas makes Redis linearizable",
     workloads=("register", "set"),
-    options={"guarantee": ("default", "wait", "min-replicas")},
+    options={"guarantee": ("default", "wait", "min-replicas"), **DRIVER},
 )
 """The system without the workload `watch`, which a running cluster must not get."""
 system = with_watches(unwatched, WatchedRedis())

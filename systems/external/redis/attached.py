@@ -1,23 +1,26 @@
 """The client for Redis or Valkey servers that already run, with or without sentinels."""
 
-from collections.abc import Mapping, Sequence
-from contextlib import closing, suppress
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager, suppress
 from dataclasses import replace
-from typing import Final
+from typing import Any, Final
 
-from ...database import Connection, Site, closed_on_error
+from redis import RedisError
+
+from ...database import Connection, Site
 from ..cluster_client import LEADER, ClusterClient, Status, Statuses
 from ..declare import writable
+from ..drivers import DRIVER, is_strict, os_errors
 from . import unwatched
-from .connection import ELEMENTS, PORT, Client, key_of, pairs
-from .wire import ErrorReply, Link
+from .connection import ELEMENTS, PORT, Client, key_of
+from .link import Link, following, link
 
 SENTINEL: Final = "sentinel"
 
 
 class RedisClient(ClusterClient):
-    system = replace(unwatched, options={"guarantee": ("default", "wait")})
-    options = ("guarantee",)
+    system = replace(unwatched, options={"guarantee": ("default", "wait"), **DRIVER})
+    options = ("guarantee", "driver")
     port = PORT
     scheme_ports = {SENTINEL: 26379}
     tls_schemes = ("rediss", "valkeys")
@@ -37,13 +40,13 @@ class RedisClient(ClusterClient):
     image_ports = "--port REDIS_SENTINEL_PORT_NUMBER VALKEY_SENTINEL_PORT_NUMBER REDIS_PORT_NUMBER VALKEY_PORT_NUMBER"
 
     def watch(self, site: Site) -> Statuses:
-        with closing(_link(site)) as link:
+        with _opened(site) as (opened, _):
             while True:
-                info = _info(link)
+                info = opened.info()
                 if _mode(info) == "cluster":
                     raise ConnectionRefusedError("it is in cluster mode, which this client does not support")
                 if _mode(info) == SENTINEL:
-                    down = "down" in _watched(site, link)["flags"]
+                    down = "down" in _watched(site, opened)["flags"]
                     yield Status(SENTINEL, trouble="reported the primary as down" if down else "")
                 elif info["role"] == "master":
                     yield Status(LEADER)
@@ -58,47 +61,50 @@ class RedisClient(ClusterClient):
         return all(status.role == SENTINEL for status in statuses.values())
 
     def announced(self, site: Site) -> Sequence[str]:
-        with closing(_link(site)) as link:
-            if _mode(_info(link)) != SENTINEL:
+        with _opened(site) as (opened, _):
+            if _mode(opened.info()) != SENTINEL:
                 return ()
-            primary = _watched(site, link)
-            return [f"{each['ip']}:{each['port']}" for each in (primary, *_table(link, "SLAVES", primary["name"]))]
+            primary = _watched(site, opened)
+            return [f"{each['ip']}:{each['port']}" for each in (primary, *opened.sentinel_slaves(primary["name"]))]
 
     def set_up(self, site: Site) -> None:
-        with closing(_primary(site)[1]) as link:
-            link.ask("DEL", key_of(site, ELEMENTS))  # the key is new, so this only checks the permission
+        _delete(_primary(site), [ELEMENTS])  # the key is new, so this only checks the permission
 
     def connect(self, site: Site) -> Connection:
-        return Client(site, _primary, replicas=1)
+        return Client(site, _for_operations, replicas=1)
 
     def remove(self, site: Site) -> None:
         """Delete the keys at every primary, because there are two for a while after a failover."""
-        keys = [key_of(site, key) for key in (ELEMENTS, *site.keys)]
-        with closing(_primary(site)[1]) as link:
-            link.ask("DEL", *keys)
+        _delete(_primary(site), [ELEMENTS, *site.keys])
         for each in (site, *site.others):
-            with suppress(OSError), closing(_link(each)) as link:
-                if _info(link).get("role") == "master":
-                    _select(site, link).ask("DEL", *keys)
+            with suppress(OSError):
+                if _field(each, "role") == "master":
+                    _delete(each, [ELEMENTS, *site.keys])
 
 
-def _primary(site: Site) -> tuple[str, Link]:
-    """The name of the primary and a link to it, found through a sentinel or by asking the servers in turn."""
+def _for_operations(site: Site) -> Link:
+    """A link to the primary. With `driver=defaults`, and if this server is a sentinel, redis-py follows the primary."""
+    if not is_strict(site):
+        with suppress(OSError), _opened(site) as (opened, login):
+            if _mode(opened.info()) == SENTINEL:
+                return following([site, *site.others], _watched(site, opened)["name"], login, **_data_login(site))
+    return link(_primary(site), strict=is_strict(site), **_data_login(site))
+
+
+def _primary(site: Site) -> Site:
+    """The primary, found through a sentinel or by asking the servers in turn."""
     watched = None
-    with suppress(OSError), closing(_link(site)) as link:
-        if _mode(_info(link)) == SENTINEL:
-            watched = _watched(site, link)
-    found = _announced(site, watched) if watched else writable(site, lambda each: _field(each, "role") == "master")
-    link = _link(found)
-    with closed_on_error(link):
-        return found.name, _select(site, link)
+    with suppress(OSError), _opened(site) as (opened, _):
+        if _mode(opened.info()) == SENTINEL:
+            watched = _watched(site, opened)
+    return _announced(site, watched) if watched else writable(site, lambda each: _field(each, "role") == "master")
 
 
-def _announced(site: Site, primary: Mapping[str, str]) -> Site:
+def _announced(site: Site, primary: Mapping[str, Any]) -> Site:
     """The server that a sentinel names. In a container network it has another address than here, but the same id."""
-    host, port = primary["ip"], int(primary["port"])
+    host, port = primary["ip"], primary["port"]
     for each in site.others:
-        if each.name == host or (each.address, each.ports[each.name]) == (host, port):
+        if each.name == host or (each.address, each.port) == (host, port):
             return each
     with suppress(OSError):
         return writable(site, lambda each: _field(each, "run_id") == primary["runid"])
@@ -106,53 +112,53 @@ def _announced(site: Site, primary: Mapping[str, str]) -> Site:
     return replace(site, name=name, addresses={name: host}, ports={name: port})
 
 
-def _link(site: Site) -> Link:
-    """A link that has logged in. A sentinel may have the servers' password, its own, or none."""
-    link = Link(site.connect())
+@contextmanager
+def _opened(site: Site) -> Iterator[tuple[Link, dict[str, Any]]]:
+    """A link, and the login that the server took. A sentinel may have the servers' password, its own, or none."""
+    login = _login(site)
+    try:
+        opened = link(site, **login)
+    except ConnectionAbortedError as refusal:
+        own = site.settings.get("sentinel_password")
+        login, opened = _sentinel(site, [{"password": own}, {}] if own else [{}], refusal)
+    with closing(opened), os_errors(RedisError):
+        yield opened, login
+
+
+def _sentinel(site: Site, logins: Sequence[dict[str, Any]], refusal: OSError) -> tuple[dict[str, Any], Link]:
+    for login in logins:
+        with suppress(OSError, RedisError), closing(link(site, **login)) as opened:
+            if _mode(opened.info()) == SENTINEL:
+                return login, link(site, **login)
+    raise refusal
+
+
+def _login(site: Site) -> dict[str, Any]:
     settings = site.settings
-    with closed_on_error(link):
-        try:
-            if "password" in settings:
-                link.ask("AUTH", *(settings[name] for name in ("user", "password") if name in settings))
-            else:
-                link.ask("PING")
-        except ErrorReply:
-            with suppress(ErrorReply):
-                if "sentinel_password" in settings:
-                    link.ask("AUTH", settings["sentinel_password"])
-                if _mode(_info(link)) == SENTINEL:
-                    return link
-            raise
-    return link
+    return {"username": settings.get("user"), "password": settings["password"]} if "password" in settings else {}
 
 
-def _select(site: Site, link: Link) -> Link:
-    if "database" in site.settings:
-        link.ask("SELECT", site.settings["database"])
-    return link
+def _data_login(site: Site) -> dict[str, Any]:
+    return {**_login(site), "db": site.settings.get("database", 0)}
 
 
-def _watched(site: Site, sentinel: Link) -> Mapping[str, str]:
+def _delete(site: Site, names: Sequence[str]) -> None:
+    with closing(link(site, **_data_login(site))) as opened, os_errors(RedisError):
+        opened.delete(*(key_of(site, name) for name in names))
+
+
+def _watched(site: Site, sentinel: Link) -> Mapping[str, Any]:
     """The sentinel's record of the primary."""
-    primaries = {each["name"]: each for each in _table(sentinel, "MASTERS")}
+    primaries: dict[str, Mapping[str, Any]] = sentinel.sentinel_masters()
     name = site.settings.get("master", next(iter(primaries)) if len(primaries) == 1 else "")
     if name not in primaries:
         raise ConnectionRefusedError(f"the sentinel watches {', '.join(primaries) or 'nothing'}: set master=NAME")
     return primaries[name]
 
 
-def _table(sentinel: Link, *words: str) -> list[dict[str, str]]:
-    rows = sentinel.ask("SENTINEL", *words)
-    return [pairs(row) for row in rows] if isinstance(rows, list) else []
-
-
-def _field(site: Site, name: str) -> str | None:
-    with closing(_link(site)) as link:
-        return _info(link).get(name)
-
-
-def _info(link: Link) -> dict[str, str]:
-    return dict(line.split(":", 1) for line in str(link.ask("INFO")).splitlines() if ":" in line)
+def _field(site: Site, name: str) -> object:
+    with _opened(site) as (opened, _):
+        return opened.info().get(name)
 
 
 def _mode(info: Mapping[str, str]) -> str | None:

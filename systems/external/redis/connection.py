@@ -2,11 +2,16 @@
 
 import json
 from collections.abc import Callable
+from contextlib import closing
+from typing import Any
+
+from redis import BusyLoadingError, RedisError, ResponseError
 
 from ....histories.event import Invocation
 from ....histories.operation import Value
 from ...database import Refused, Site, Unknown
-from .wire import ErrorReply, Link, Reply
+from ..drivers import is_strict, os_errors, server_at, words
+from .link import Link, following, link
 
 PORT, SENTINEL = 6379, 26379
 NAME = "splitbrain"
@@ -24,65 +29,76 @@ return 1
 class Client:
     """A connection to the primary that the server's sentinel names, until something goes wrong with it.
 
-    `find` is another way to the primary's name and a link to it. `replicas` is how many replicas must acknowledge a
-    write with `guarantee=wait`, by default enough for a majority.
+    With `driver=defaults` it is the client that redis-py has for sentinels, or that for a single server.
+
+    `find` is another way to a link to the primary. `replicas` is how many replicas must acknowledge a write with
+    `guarantee=wait`, by default enough for a majority.
     """
 
-    def __init__(self, site: Site, find: Callable[[Site], tuple[str, Link]] | None = None, replicas: int = 0) -> None:
+    def __init__(self, site: Site, find: Callable[[Site], Link] | None = None, replicas: int = 0) -> None:
         self._find = find or _primary
         self._site = site
         self._replicas = (replicas or majority(site) - 1) if site.options.get("guarantee") == "wait" else 0
-        self._link: Link | None
-        self.answered_by, self._link = self._find(site)
+        self._link = self._find(site)
+        self._deposed = False
+        self._follows = hasattr(self._link.connection_pool, "master_address")
+        self.reconnects = self._follows or not (is_strict(site) or site.others)
+
+    @property
+    def answered_by(self) -> object:
+        pool = self._link.connection_pool
+        return pool.master_address if self._follows else tuple(pool.connection_kwargs[key] for key in ("host", "port"))
 
     def close(self) -> None:
-        if self._link is not None:
-            self._link.close()
+        self._link.close()
 
     def invoke(self, op: Invocation) -> Value:
         key = key_of(self._site, ELEMENTS if op.key is None else str(op.key))
         match op.f, op.input:
             case "read", _ if op.key is None:
-                return tuple(sorted(int(each) for each in texts(self._ask("SMEMBERS", key))))
+                return tuple(sorted(map(int, self._ask("smembers", key))))
             case "read", _:
-                value = self._ask("GET", key)
-                return None if value is None else json.loads(str(value))
+                found: Value = json.loads(self._ask("get", key) or "null")
+                return found
             case "write", value:
-                self._change("SET", key, json.dumps(value))
+                self._change("set", key, json.dumps(value))
                 return None
             case "cas", (old, new):
                 expected = "" if old is None else json.dumps(old)
-                return self._change("EVAL", COMPARE_AND_SET, 1, key, expected, json.dumps(new)) == 1
+                return bool(self._change("eval", COMPARE_AND_SET, 1, key, expected, json.dumps(new)))
             case "add", element:
-                self._change("SADD", key, str(element))
+                self._change("sadd", key, str(element))
                 return None
         raise Refused(f"Redis is not asked for {op.f}")
 
-    def _change(self, *words: str | int) -> Reply:
+    def _change(self, command: str, *arguments: object) -> Any:
         """A command that writes, which replicas must acknowledge if that was chosen."""
-        answer = self._ask(*words)
-        if self._replicas and self._link is not None:
+        answer = self._ask(command, *arguments)
+        if self._replicas:
             try:
-                acknowledged = self._link.ask("WAIT", self._replicas, int(self._site.timeout * 500))
-            except ErrorReply as error:
-                raise Unknown(str(error)) from None
-            if not isinstance(acknowledged, int) or acknowledged < self._replicas:
+                acknowledged = self._link.wait(self._replicas, int(self._site.timeout * 500))
+            except RedisError as error:
+                raise Unknown(words(error)) from None
+            if acknowledged < self._replicas:
                 raise Unknown(f"{acknowledged} of {self._replicas} replicas acknowledged the write")
         return answer
 
-    def _ask(self, *words: str | int) -> Reply:
-        """Ask the primary. What it answers with an error it has not done; then another primary is looked for."""
-        if self._link is None:
+    def _ask(self, command: str, *arguments: object, **named: object) -> Any:
+        """Ask the primary. It has not done what it answers with an error; then another primary is looked for."""
+        if self._deposed:
             try:
-                self.answered_by, self._link = self._find(self._site)
+                self._link, self._deposed = self._find(self._site), False
             except OSError as error:
                 raise Refused(f"no connection: {error}") from None
         try:
-            return self._link.ask(*words)
-        except ErrorReply as error:
-            self._link.close()
-            self._link = None
-            raise Refused(str(error)) from None
+            return getattr(self._link, command)(*arguments, **named)
+        except (ResponseError, BusyLoadingError) as error:  # redis-py counts the second among broken connections
+            if not self.reconnects:
+                self._link.close()
+                self._deposed = True
+            raise Refused(words(error)) from None
+        except RedisError as error:
+            raise Unknown(words(error)) from None
 
 
 def key_of(site: Site, name: str) -> str:
@@ -90,32 +106,20 @@ def key_of(site: Site, name: str) -> str:
     return f"{site.prefix}:{name}" if site.prefix else name
 
 
-def _primary(site: Site) -> tuple[str, Link]:
-    match ask_once(site, SENTINEL, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", NAME):
-        case [str() as address, str() as port]:
-            name = next((name for name, its in site.addresses.items() if its == address), address)
-            return name, Link(site.dial(address, int(port), site.timeout))
-    raise ConnectionError(f"the sentinel of {site.name} knows no primary")
-
-
-def ask_once(site: Site, port: int, *words: str | int) -> Reply:
-    """One question on a connection of its own."""
-    link = Link(site.connect(port))
-    try:
-        return link.ask(*words)
-    finally:
-        link.close()
-
-
-def texts(reply: Reply) -> list[str]:
-    return [str(each) for each in reply] if isinstance(reply, list) else []
-
-
-def pairs(reply: Reply) -> dict[str, str]:
-    """A list of names and values in turn."""
-    flat = texts(reply)
-    return dict(zip(flat[::2], flat[1::2], strict=True))
+def ask_once(site: Site, port: int, command: str, *arguments: object) -> Any:
+    """The answer of redis-py's method of this name, on a connection of its own. Raises OSError."""
+    with closing(link(site, port)) as opened, os_errors(RedisError):
+        return getattr(opened, command)(*arguments)
 
 
 def majority(site: Site) -> int:
     return len(site.addresses) // 2 + 1
+
+
+def _primary(site: Site) -> Link:
+    if is_strict(site):
+        primary = ask_once(site, SENTINEL, "sentinel_master", NAME)
+        return link(server_at(site, primary["ip"], primary["port"]))
+    if site.others:
+        return following([server_at(each, each.address, SENTINEL) for each in (site, *site.others)], NAME, {})
+    return link(site, PORT, strict=False)

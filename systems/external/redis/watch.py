@@ -2,7 +2,6 @@
 
 import json
 from collections.abc import Iterator
-from typing import Any
 
 from ....histories.operation import Value
 from ...database import Connection, Site
@@ -14,8 +13,8 @@ STREAM, FIRST = "changes", "first"
 PER_MILLISECOND = 1000
 """A revision is an entry's id as one number: its milliseconds times this, plus its sequence number."""
 TRIM = """
-if tonumber(call('GET', KEYS[2]) or 0) < tonumber(ARGV[2]) then call('SET', KEYS[2], ARGV[2]) end
-return call('XTRIM', KEYS[1], 'MINID', ARGV[1])
+if tonumber(redis.call('GET', KEYS[2]) or 0) < tonumber(ARGV[2]) then redis.call('SET', KEYS[2], ARGV[2]) end
+return redis.call('XTRIM', KEYS[1], 'MINID', ARGV[1])
 """
 """XREAD skips trimmed entries silently, so the first revision that is left is stored beside the stream."""
 
@@ -29,19 +28,20 @@ class Stream(Client):
     """The stream as a `Feed`. A deletion is an entry."""
 
     def change(self, key: str, value: Value) -> int:
-        return _revision(str(self._change("XADD", STREAM, "*", key, json.dumps(value))))
+        return _revision(self._change("xadd", STREAM, {key: json.dumps(value)}))
 
     def compact(self, revision: int) -> None:
-        self._change("EVAL", TRIM, 2, STREAM, FIRST, _identity(revision), revision)
+        self._change("eval", TRIM, 2, STREAM, FIRST, _identity(revision), revision)
 
     def changes(self, start: int) -> Iterator[Change | int]:
         while True:
-            answer: Any = self._ask("XREAD", "BLOCK", 0, "STREAMS", STREAM, _identity(start - 1))
-            first = int(str(self._ask("GET", FIRST) or 0))
+            [(_, entries)] = self._ask("xread", {STREAM: _identity(start - 1)}, block=0)
+            first = int(self._ask("get", FIRST) or 0)
             if first > start:
                 yield first
                 return
-            for identity, (key, value) in answer[0][1]:
+            for identity, fields in entries:
+                [(key, value)] = fields.items()
                 yield _revision(identity), key, json.loads(value)
                 start = _revision(identity) + 1
 

@@ -1,6 +1,7 @@
 """ZooKeeper: a tree of nodes, replicated by atomic broadcast. Each server answers reads from what it has itself."""
 
 from ..declare import external
+from ..drivers import DRIVER
 from .server import ZooKeeper
 
 system = external(
@@ -9,5 +10,5 @@ system = external(
     ZooKeeper(),
     note="a majority of servers must be up and connected; plain reads may be stale, as ZooKeeper documents",
     workloads=("register", "readers", "set"),
-    options={"reads": ("plain", "sync")},
+    options={"reads": ("plain", "sync"), **DRIVER},
 )

@@ -4,18 +4,21 @@ from collections.abc import Sequence
 from contextlib import closing
 from dataclasses import replace
 
+from kazoo.exceptions import KazooException, NoNodeError
+
 from ...database import Site
 from ..cluster_client import ClusterClient, Status, Statuses
+from ..drivers import DRIVER, os_errors
 from . import system
-from .connection import NO_NODE, PORT, root_of, session_with
+from .connection import PORT, root_of
 from .server import statistics
-from .wire import ErrorCode
+from .session import Session
 
 
 class ZooKeeperClient(ClusterClient):
     # Plain reads may be stale without any fault, so by default they would make a healthy ensemble invalid.
-    system = replace(system, options={"reads": ("sync", "plain")})
-    options = ("reads",)
+    system = replace(system, options={"reads": ("sync", "plain"), **DRIVER})
+    options = ("reads", "driver")
     port = PORT
     data = "node {prefix}"
     settings = {"database": "path of the node under which the run creates its own [default: /]"}
@@ -27,22 +30,25 @@ class ZooKeeperClient(ClusterClient):
             found = statistics(site)
             yield Status(found.get("Mode", ""), found.get("Zxid"), "" if found else "did not serve")
 
+    def set_up(self, site: Site) -> None:
+        with os_errors(KazooException):
+            super().set_up(site)
+
     def differences(self, sites: Sequence[Site]) -> str:
-        return self.database.differences(sites)
+        with os_errors(KazooException):
+            return self.database.differences(sites)
 
     def remove(self, site: Site) -> None:
         root = root_of(site)
-        with closing(session_with(site)) as session:
-            session.sync(root)
+        with closing(Session(site)) as session, os_errors(KazooException):
+            session.ask("sync", root)
             try:
-                folders = [f"{root}/{name}" for name in session.children(root)]
-            except ErrorCode as error:
-                if error.code == NO_NODE:
-                    return
-                raise
-            leaves = [f"{folder}/{name}" for folder in folders for name in session.children(folder)]
+                folders = [f"{root}/{name}" for name in session.ask("get_children", root)]
+            except NoNodeError:
+                return
+            leaves = [f"{folder}/{name}" for folder in folders for name in session.ask("get_children", folder)]
             for path in (*leaves, *folders, root):
-                session.delete(path)
+                session.ask("delete", path)
 
 
 CLIENT = ZooKeeperClient()

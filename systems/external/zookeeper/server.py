@@ -1,13 +1,15 @@
 """Starts the servers of ZooKeeper, and reads their state."""
 
 from collections.abc import Mapping, Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 from pathlib import Path
 from types import MappingProxyType
 
+from kazoo.exceptions import KazooException, NodeExistsError
+
 from ...database import Connection, Database, Program, Site
-from .connection import ELECTION, ELEMENTS, PEERS, PORT, REGISTERS, Client, root_of, session_with
-from .wire import LIFE
+from .connection import ELECTION, ELEMENTS, PEERS, PORT, REGISTERS, Client, root_of
+from .session import Session
 
 JARS = "/usr/share/java"
 SETTINGS = """
@@ -36,7 +38,7 @@ class ZooKeeper(Database):
         }
     )
 
-    longest_silence = LIFE / 2000
+    unknown = (KazooException,)
 
     def prepare(self, site: Site) -> None:
         data = site.directory / "data"
@@ -66,10 +68,11 @@ class ZooKeeper(Database):
         return statistics(site).get("Mode", "")
 
     def set_up(self, site: Site) -> None:
-        with closing(session_with(site)) as session:
+        with closing(Session(site)) as session:
             root = root_of(site)
             for path in filter(None, (root, root + REGISTERS, root + ELEMENTS)):
-                session.create(path, b"")
+                with suppress(NodeExistsError):
+                    session.ask("create", path)
 
     def reads_by_quorum(self, site: Site) -> bool:
         return site.options.get("reads") == "sync"
@@ -101,11 +104,9 @@ def statistics(site: Site) -> dict[str, str]:
 
 def _everything(site: Site) -> Mapping[str, object]:
     """All nodes that clients have made, with the transactions that made and changed them."""
-    session = session_with(site)
-    try:
-        session.sync("/")
+    with closing(Session(site)) as session:
+        session.ask("sync", "/")
         parents = (root_of(site) + REGISTERS, root_of(site) + ELEMENTS)
-        paths = [f"{parent}/{name}" for parent in parents for name in session.children(parent)]
-        return {path: session.get(path) for path in paths}
-    finally:
-        session.close()
+        paths = [f"{parent}/{name}" for parent in parents for name in session.ask("get_children", parent)]
+        nodes = {path: session.ask("get", path) for path in paths}
+    return {path: (data, facts.czxid, facts.mzxid, facts.version) for path, (data, facts) in nodes.items()}

@@ -23,3 +23,13 @@ def test_a_short_run_is_valid(name: str, installed: Callable[[str], object]) -> 
     done = [op.f for op in result.history.operations if op.outcome == "ok"]
     assert len(done) >= 50
     assert len(set(done)) > 1
+
+
+@pytest.mark.parametrize("name", ["nats", "redis", "postgres"])
+def test_a_change_stream_is_delivered_and_compacted(name: str, installed: Callable[[str], object]) -> None:
+    installed(name)
+    result = run(Test(system=name, workload="watch", faults="none", seed=1, time=20 * SECOND, operations=400, rate=200))
+    assert result.record.grade == "valid", result.record.sentence
+    operations = result.history.operations
+    assert {op.outcome for op in operations if op.f == "compact"} == {"ok"}
+    assert any(op.output for op in operations if op.f == "follow")

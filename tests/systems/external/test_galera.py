@@ -3,14 +3,15 @@
 from pathlib import Path
 
 import pytest
+from pymysql import Error, IntegrityError, OperationalError
 
 from splitbrain import Invocation, Site
 from splitbrain.systems.database import Refused, Unknown
 from splitbrain.systems.external.galera import connection as galera
 from splitbrain.systems.external.galera.connection import Client
-from splitbrain.systems.external.galera.wire import Failed, QueryResult
+from splitbrain.systems.external.galera.session import Rows
 
-Found = QueryResult | Failed
+Found = Rows | int | Error
 
 
 class Node:
@@ -20,12 +21,13 @@ class Node:
         self.answers = answers
         self.asked: list[str] = []
 
-    def ask(self, statement: str) -> QueryResult:
-        self.asked.append(statement)
-        found = self.answers.get(statement.partition(" ")[0], QueryResult((), 0))
-        if isinstance(found, Failed):
+    def ask(self, statement: str, *arguments: object) -> Rows:
+        self.asked.append(statement % arguments)
+        found = self.answers.get(statement.partition(" ")[0], ())
+        if isinstance(found, Error):
             raise found
-        return found
+        self.affected = found if isinstance(found, int) else len(found)
+        return () if isinstance(found, int) else found
 
     def close(self) -> None:
         pass
@@ -33,7 +35,7 @@ class Node:
 
 def client(monkeypatch: pytest.MonkeyPatch, answers: dict[str, Found], **options: str) -> tuple[Client, Node]:
     node = Node(answers)
-    monkeypatch.setattr(galera, "session", lambda site: node)
+    monkeypatch.setattr(galera, "Session", lambda site, strict: node)
     return Client(Site("n1", {"n1": ""}, Path(), options, {}, lambda *_: pytest.fail("nobody is asked"), 1.0)), node
 
 
@@ -42,21 +44,21 @@ def op(f: str, value: object, key: str | None = "x") -> Invocation:
 
 
 def test_an_element_that_is_there_already_may_be_from_the_node_s_own_first_try(monkeypatch: pytest.MonkeyPatch) -> None:
-    asked, _ = client(monkeypatch, {"insert": Failed(1062, "Duplicate entry")})
+    asked, _ = client(monkeypatch, {"insert": IntegrityError(1062, "Duplicate entry")})
     with pytest.raises(Unknown):
         asked.invoke(op("add", 3, key=None))
 
 
 def test_a_cas_is_a_transaction_which_no_node_repeats(monkeypatch: pytest.MonkeyPatch) -> None:
-    asked, node = client(monkeypatch, {"update": QueryResult((), 1), "insert": QueryResult((), 0)})
+    asked, node = client(monkeypatch, {"update": 1, "insert": 0})
     assert asked.invoke(op("cas", (1, 2))) is True
     assert [statement.partition(" ")[0] for statement in node.asked] == ["begin", "update", "commit"]
     assert asked.invoke(op("cas", (None, 2))) is False
-    asked, node = client(monkeypatch, {"update": Failed(1205, "Lock wait timeout exceeded")})
+    asked, node = client(monkeypatch, {"update": OperationalError(1205, "Lock wait timeout exceeded")})
     with pytest.raises(Refused):
         asked.invoke(op("cas", (1, 2)))
     assert node.asked[-1] == "rollback"
-    asked, _ = client(monkeypatch, {"commit": Failed(1180, "Got error during COMMIT")})
+    asked, _ = client(monkeypatch, {"commit": OperationalError(1180, "Got error during COMMIT")})
     with pytest.raises(Unknown):
         asked.invoke(op("cas", (1, 2)))
 
@@ -65,7 +67,7 @@ def test_a_cas_is_a_transaction_which_no_node_repeats(monkeypatch: pytest.Monkey
 def test_transfers_lock_what_they_read_if_that_is_chosen(
     monkeypatch: pytest.MonkeyPatch, transfer: str, locks: bool
 ) -> None:
-    rows = QueryResult((("0", "10"), ("1", "10")), 0)
+    rows = ((0, 10), (1, 10))
     asked, node = client(monkeypatch, {"select": rows}, transfer=transfer)
     asked.invoke(op("transfer", (0, 1, 4), key=None))
     assert node.asked[1].endswith("for update") == locks
@@ -74,3 +76,10 @@ def test_transfers_lock_what_they_read_if_that_is_chosen(
         "update splitbrain.accounts set balance = 14 where number = 1",
         "commit",
     ]
+
+
+def test_a_connection_that_breaks_in_a_transaction_is_not_kept(monkeypatch: pytest.MonkeyPatch) -> None:
+    """After Refused the bench would go on with it, and PyMySQL never connects again."""
+    asked, _ = client(monkeypatch, {"update": OperationalError(2013, "Lost connection"), "rollback": Error(0, "")})
+    with pytest.raises(Unknown, match="2013 Lost connection"):
+        asked.invoke(op("cas", (1, 2)))

@@ -1,32 +1,68 @@
-"""NATS: what a client makes of JetStream's answers."""
+"""NATS: the meaning of nats-py's errors, with a real server."""
 
-import json
-from base64 import b64encode
-from contextlib import closing
-from types import SimpleNamespace
+import subprocess
+from collections.abc import Callable, Iterator
+from contextlib import closing, suppress
+from pathlib import Path
 
 import pytest
-from canned import Canned
+from compose_project import own_address, until
+from nats.js.errors import APIError
 
-from splitbrain import Invocation
-from splitbrain.systems.database import Refused, Unknown
-from splitbrain.systems.external.nats.connection import CLIENTS, Session
+from splitbrain import Invocation, Site
+from splitbrain.systems.database import Refused, Unknown, dial
+from splitbrain.systems.external.nats.connection import Bucket
 
-
-def message(number: int, **said: object) -> str:
-    data = json.dumps(said)
-    return f"MSG _INBOX.ours.{number} 1 {len(data)}\r\n{data}\r\n"
+HOST, PORT = own_address(21), 17000
 
 
-@pytest.mark.parametrize(("code", "outcome"), [(10071, Refused), (10164, Refused), (10008, Unknown)])
-def test_a_write_that_was_never_proposed_has_certainly_not_happened(
-    code: int, outcome: type[Exception], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("uuid.uuid4", lambda: SimpleNamespace(hex="ours"))
-    last = message(1, message={"data": b64encode(b"7").decode(), "seq": 4})
-    refusal = message(2, error={"code": 400, "err_code": code, "description": "wrong last sequence"})
-    answers = iter([f"INFO {{}}\r\nPONG\r\n{last}{refusal}".encode()])
-    with Canned(**{f"port{CLIENTS}": answers}) as server, closing(Session(server.site({}))) as session:
-        op = Invocation(operation=1, process=0, f="cas", key="x", input=(7, 8), time=0)
-        with pytest.raises(outcome, match="wrong last sequence"):
-            session.invoke(op)
+def op(f: str, value: object = None) -> Invocation:
+    return Invocation(operation=1, process=0, f=f, key="x", input=value, time=0)  # type: ignore[arg-type]
+
+
+@pytest.fixture
+def site(installed: Callable[[str], dict[str, str]], tmp_path: Path) -> Iterator[Site]:
+    command = [installed("nats")["nats-server"], "-js", "-sd", str(tmp_path), "-a", HOST, "-p", str(PORT)]
+    site = Site("n1", {"n1": HOST}, tmp_path, {}, {}, dial, 30.0, ports={"n1": PORT})
+
+    def has_bucket() -> bool:
+        with suppress(OSError, Refused, Unknown), closing(Bucket(site)) as bucket:
+            bucket.create(1)
+            return True
+        return False
+
+    with subprocess.Popen(command, stderr=subprocess.DEVNULL) as server:
+        try:
+            until(has_bucket)
+            yield site
+        finally:
+            server.kill()
+
+
+def test_a_write_whose_condition_does_not_hold_has_certainly_not_happened(site: Site) -> None:
+    with closing(Bucket(site)) as ours, closing(Bucket(site)) as other:
+        ours.invoke(op("write", 7))
+        other.invoke(op("write", 8))
+        with pytest.raises(Refused, match="wrong last sequence"):
+            ours.invoke(op("cas", (7, 9)))
+        assert ours.invoke(op("cas", (8, 9))) is True
+        assert other.invoke(op("read")) == 9
+
+
+def test_other_errors_of_jetstream_say_nothing_certain(site: Site) -> None:
+    async def unavailable() -> None:
+        APIError.from_error({"code": 503, "err_code": 10008, "description": "temporarily unavailable"})
+
+    with closing(Bucket(site)) as bucket, pytest.raises(Unknown, match="temporarily unavailable"):
+        bucket.run(unavailable())
+
+
+def test_a_missing_stream_is_not_read_as_a_missing_key(site: Site) -> None:
+    with closing(Bucket(site)) as bucket:
+        assert bucket.invoke(op("read")) is None
+        bucket.remove()
+        bucket.remove()
+        with pytest.raises(Unknown, match="stream not found"):
+            bucket.invoke(op("read"))
+        with pytest.raises(Refused):
+            bucket.invoke(op("write", 1))

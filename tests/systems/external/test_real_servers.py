@@ -35,12 +35,6 @@ def wrapped(path: Path, *words: str) -> Path:
     return path
 
 
-@pytest.mark.parametrize("system", ["nats", "redis", "postgres"])
-def test_a_change_stream_without_faults_is_valid(system: str) -> None:
-    program(system)
-    assert run(Test(system=system, workload="watch", faults="none", **SHORT))
-
-
 def test_the_watch_of_an_old_etcd_misses_a_compacted_deletion() -> None:
     said = subprocess.run([program("etcd"), "--version"], capture_output=True, text=True).stdout
     version = tuple(map(int, re.findall(r"\d+", said)[:3]))

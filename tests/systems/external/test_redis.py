@@ -1,47 +1,71 @@
-"""Redis: what its answers mean, and a run with its servers."""
+"""Redis: the meaning of redis-py's answers and errors, and its retries."""
 
+import socket
+import subprocess
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, closing
+from contextlib import closing, suppress
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
 
 import pytest
+import redis
 from canned import Canned
+from compose_project import own_address, until
 
-from splitbrain import Invocation, Test, UsageError, run
-from splitbrain.bench.worlds.databases.programs import find
-from splitbrain.systems.database import Refused, Unknown
-from splitbrain.systems.external.redis.connection import Client
+from splitbrain import Invocation, Site
+from splitbrain.systems.database import Refused, Unknown, dial
+from splitbrain.systems.external.redis import server
+from splitbrain.systems.external.redis.connection import Client, ask_once
+from splitbrain.systems.external.redis.link import link
 from splitbrain.systems.external.redis.server import Redis, _id
 
-Make = Callable[..., tuple[Client, Canned]]
-SECOND = 1_000_000_000
-SENTINEL = b"*2\r\n$9\r\n127.0.0.2\r\n$4\r\n6379\r\n"
+HOST, PORT = own_address(22), 17000
+
+
+class Scripted:
+    """A link that gives these answers in turn, and raises those that are errors."""
+
+    connection_pool = SimpleNamespace()
+
+    def __init__(self, *answers: object) -> None:
+        self.answers = list(answers)
+        self.asked: list[tuple[object, ...]] = []
+
+    def __getattr__(self, command: str) -> Callable[..., object]:
+        def ask(*arguments: object) -> object:
+            self.asked.append((command, *arguments))
+            answer = self.answers.pop(0)
+            if isinstance(answer, Exception):
+                raise answer
+            return answer
+
+        return ask
+
+    def close(self) -> None:
+        pass
 
 
 def op(f: str, value: object = None, key: str | None = "x") -> Invocation:
     return Invocation(operation=1, process=0, f=f, key=key, input=value, time=0)  # type: ignore[arg-type]
 
 
-def sentinels() -> Iterator[bytes]:
-    while True:
-        yield SENTINEL
+def client(*links: Scripted, guarantee: str = "default") -> Client:
+    """A client that finds these primaries in turn, and then none."""
+    left = list(links)
+
+    def find(site: Site) -> Scripted:
+        if not left:
+            raise ConnectionRefusedError("nobody")
+        return left.pop(0)
+
+    return Client(Canned().site({"guarantee": guarantee}), find)
 
 
-@pytest.fixture
-def client() -> Iterator[Make]:
-    """Makes a client of a primary that gives these answers, one string for each connection."""
-    with ExitStack() as stack:
-
-        def make(*answers: bytes, guarantee: str = "default") -> tuple[Client, Canned]:
-            server = stack.enter_context(Canned(port26379=sentinels(), port6379=iter(answers)))
-            return stack.enter_context(closing(Client(server.site({"guarantee": guarantee})))), server
-
-        yield make
-
-
-def test_operations_and_their_answers(client: Make) -> None:
-    asked, server = client(b"+OK\r\n$1\r\n7\r\n$-1\r\n:1\r\n:0\r\n:1\r\n*2\r\n$2\r\n12\r\n$1\r\n3\r\n")
+def test_operations_and_their_answers() -> None:
+    primary = Scripted(True, "7", None, 1, 0, 1, {"12", "3"})
+    asked = client(primary)
     assert asked.invoke(op("write", 7)) is None
     assert asked.invoke(op("read")) == 7
     assert asked.invoke(op("read")) is None
@@ -49,39 +73,37 @@ def test_operations_and_their_answers(client: Make) -> None:
     assert asked.invoke(op("cas", (7, 9))) is False
     assert asked.invoke(op("add", 3, key=None)) is None
     assert asked.invoke(op("read", key=None)) == (3, 12)
-    assert server.dialled == [("127.0.0.1", 26379), ("127.0.0.2", 6379)]
-    assert server.asked(1).startswith(b"*3\r\n$3\r\nSET\r\n$1\r\nx\r\n$1\r\n7\r\n")
+    assert primary.asked[0] == ("set", "x", "7")
 
 
-@pytest.mark.parametrize("answer", [b"-READONLY You can't\r\n", b"-NOREPLICAS Not enough\r\n", b"-LOADING\r\n"])
-def test_an_error_is_a_refusal_and_another_primary_is_looked_for(client: Make, answer: bytes) -> None:
-    asked, _ = client(answer, b"+OK\r\n")
+@pytest.mark.parametrize("error", [redis.ReadOnlyError(), redis.ResponseError("NOREPLICAS"), redis.BusyLoadingError()])
+def test_an_error_is_a_refusal_and_another_primary_is_looked_for(error: Exception) -> None:
+    asked = client(Scripted(error), Scripted(True))
     with pytest.raises(Refused):
         asked.invoke(op("write", 1))
     assert asked.invoke(op("write", 2)) is None
 
 
-def test_nobody_knows_what_became_of_a_request_without_an_answer(client: Make) -> None:
-    asked, _ = client(b"")
-    with pytest.raises(OSError, match="closed the connection"):
-        asked.invoke(op("write", 1))
-
-
-@pytest.mark.parametrize("answer", [b"+OK\r\n:0\r\n", b"+OK\r\n-UNBLOCKED instance state changed\r\n"])
-def test_a_write_that_replicas_have_not_acknowledged_may_have_happened(client: Make, answer: bytes) -> None:
-    asked, _ = client(answer, guarantee="wait")
+@pytest.mark.parametrize("error", [redis.ConnectionError(), redis.TimeoutError()])
+def test_nobody_knows_what_became_of_a_request_without_an_answer(error: Exception) -> None:
     with pytest.raises(Unknown):
-        asked.invoke(op("write", 1))
+        client(Scripted(error)).invoke(op("write", 1))
 
 
-def test_a_write_that_a_replica_has_acknowledged_is_done(client: Make) -> None:
-    asked, server = client(b"+OK\r\n:1\r\n", guarantee="wait")
-    assert asked.invoke(op("write", 1)) is None
-    assert b"WAIT\r\n$1\r\n1\r\n" in server.asked(1)
+@pytest.mark.parametrize("answer", [0, redis.ResponseError("UNBLOCKED instance state changed")])
+def test_a_write_that_replicas_have_not_acknowledged_may_have_happened(answer: object) -> None:
+    with pytest.raises(Unknown):
+        client(Scripted(True, answer), guarantee="wait").invoke(op("write", 1))
 
 
-def test_nothing_has_happened_if_no_primary_is_found(client: Make) -> None:
-    asked, _ = client(b"-READONLY\r\n")
+def test_a_write_that_a_replica_has_acknowledged_is_done() -> None:
+    primary = Scripted(True, 1)
+    assert client(primary, guarantee="wait").invoke(op("write", 1)) is None
+    assert primary.asked[1][:2] == ("wait", 1)
+
+
+def test_nothing_has_happened_if_no_primary_is_found() -> None:
+    asked = client(Scripted(redis.ReadOnlyError()))
     with pytest.raises(Refused):
         asked.invoke(op("write", 1))
     with pytest.raises(Refused, match="no connection"):
@@ -98,45 +120,72 @@ def test_servers_know_each_other_before_they_start(tmp_path: Path) -> None:
     assert sentinel.count("known-replica") == 2
 
 
-def held(value: bytes, *elements: bytes) -> bytes:
-    """What a server with one register and these elements says when it is asked for all that it has."""
-    members = b"".join(b"$%d\r\n%b\r\n" % (len(element), element) for element in elements)
-    return b"*%d\r\n%b$%d\r\n%b\r\n" % (len(elements), members, len(value), value)
-
-
-PRIMARY = b"*3\r\n$6\r\nmaster\r\n:9\r\n*0\r\n"
+def compared(monkeypatch: pytest.MonkeyPatch, *links: Scripted) -> str:
+    """The differences of three servers, of which the first is the primary."""
+    left = list(links)
+    monkeypatch.setattr(server, "link", lambda site, port: left.pop(0))
+    monkeypatch.setattr(server, "ask_once", lambda *_: ["master"])
+    return Redis().differences(replace(Canned().site({}), keys=["x"]).servers())
 
 
 @pytest.mark.parametrize(
     ("third", "difference"),
     [
-        (held(b"7", b"3"), ""),
-        (held(b"8", b"3"), "n3 has 8 for x, the primary n1 7"),
-        (held(b"7"), "n3 has None for element 3, the primary n1 it"),
+        (({"3"}, "7"), ""),
+        (({"3"}, "8"), "n3 has 8 for x, the primary n1 7"),
+        ((set(), "7"), "n3 has None for element 3, the primary n1 it"),
     ],
 )
-def test_replicas_hold_what_the_primary_holds(third: bytes, difference: str) -> None:
-    same = held(b"7", b"3")
-    with Canned(port6379=iter([PRIMARY, b"+OK\r\n:2\r\n", same, same, same, third])) as server:
-        site = replace(server.site({}), keys=["x"])
-        assert Redis().differences([site, *site.others]) == difference
+def test_replicas_hold_what_the_primary_holds(monkeypatch: pytest.MonkeyPatch, third: Any, difference: str) -> None:
+    same = [Scripted({"3"}, "7") for _ in range(3)]
+    assert compared(monkeypatch, Scripted(True, 2), *same, Scripted(*third)) == difference
 
 
-def test_replicas_that_have_not_caught_up_are_not_compared() -> None:
-    with Canned(port6379=iter([PRIMARY, b"+OK\r\n:1\r\n"])) as server:
-        site = server.site({})
-        with pytest.raises(OSError, match="not all"):
-            Redis().differences([site, *site.others])
+def test_replicas_that_have_not_caught_up_are_not_compared(monkeypatch: pytest.MonkeyPatch) -> None:
+    with pytest.raises(OSError, match="not all"):
+        compared(monkeypatch, Scripted(True, 1))
 
 
-@pytest.mark.parametrize("workload", ["register", "set"])
-@pytest.mark.slow
-def test_without_faults_a_run_is_valid(workload: str) -> None:
-    try:
-        find(Redis.programs, {})
-    except UsageError as error:
-        pytest.skip(str(error))
-    test = Test(
-        system="redis", workload=workload, seed=1, world="local", faults="none", time=SECOND, operations=300, rate=300
-    )
-    assert run(test).record.grade == "valid"
+@pytest.fixture
+def site(installed: Callable[[str], dict[str, str]], tmp_path: Path) -> Iterator[Site]:
+    """A real server. The connection breaks when the answer to the first script has arrived, before it is read."""
+    command = [installed("redis")["redis-server"], "--bind", HOST, "--port", str(PORT), "--dir", str(tmp_path)]
+    scripts = []
+
+    class Lossy(socket.socket):
+        def sendall(self, data: Any, *_: Any) -> None:
+            super().sendall(data)
+            if b"EVAL" in data:
+                scripts.append(data)
+                if len(scripts) == 1:
+                    self.recv(100)
+                    self.shutdown(socket.SHUT_RDWR)
+
+    def lossy(host: str, port: int, timeout: float) -> socket.socket:
+        return Lossy(fileno=dial(host, port, timeout).detach())
+
+    def answers() -> bool:
+        with suppress(OSError):
+            return bool(ask_once(site, PORT, "ping"))
+        return False
+
+    site = Site("n1", {"n1": HOST}, tmp_path, {}, {}, lossy, 30.0, ports={"n1": PORT})
+    with subprocess.Popen([*command, "--protected-mode", "no"], stdout=subprocess.DEVNULL) as process:
+        try:
+            until(answers)
+            yield site
+        finally:
+            process.kill()
+
+
+@pytest.mark.servers
+def test_a_strict_driver_sends_a_command_once(site: Site) -> None:
+    with closing(Client(site, link)) as asked, pytest.raises(Unknown):
+        asked.invoke(op("cas", (None, 1)))
+
+
+@pytest.mark.servers
+def test_with_its_defaults_the_driver_sends_it_again_and_denies_what_it_has_done(site: Site) -> None:
+    with closing(Client(site, lambda site: link(site, strict=False))) as asked:
+        assert asked.invoke(op("cas", (None, 1))) is False
+        assert asked.invoke(op("read")) == 1

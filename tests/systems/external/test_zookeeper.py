@@ -1,41 +1,45 @@
-"""ZooKeeper: what its answers mean, and a run with its servers."""
+"""ZooKeeper: the requests of a client, and the meaning of their answers."""
 
 import struct
-from collections.abc import Callable, Iterator
-from contextlib import ExitStack, closing
+from collections.abc import Callable
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from canned import Canned
+from kazoo.exceptions import BadVersionError, ConnectionLoss, NodeExistsError, NoNodeError
 
 from splitbrain import Invocation
+from splitbrain.systems.database import Unknown
+from splitbrain.systems.external.zookeeper import connection, server
 from splitbrain.systems.external.zookeeper.connection import Client
 from splitbrain.systems.external.zookeeper.server import ZooKeeper
-
-Make = Callable[..., tuple[Client, Canned]]
-SECOND = 1_000_000_000
-NO_NODE, BAD_VERSION, NODE_EXISTS, LOST = -101, -103, -110, -4
+from splitbrain.systems.external.zookeeper.session import Session
 
 
-def framed(message: bytes) -> bytes:
-    return struct.pack(">i", len(message)) + message
+class Scripted:
+    """A session that gives these answers in turn, and raises those that are errors."""
+
+    def __init__(self, *answers: object) -> None:
+        self.answers = list(answers)
+        self.asked: list[str] = []
+
+    def ask(self, request: str, *_: object) -> object:
+        self.asked.append(request)
+        answer = self.answers.pop(0)
+        if isinstance(answer, type):
+            raise answer
+        return answer
+
+    def close(self) -> None:
+        pass
 
 
-WELCOME = framed(struct.pack(">iiq", 0, 10_000, 77) + framed(bytes(16)) + b"\0")
-NOTICE = framed(struct.pack(">iqi", -1, 0, 0) + b"something changed")
+Make = Callable[..., tuple[Client, Scripted]]
 
 
-def answers(*bodies: bytes | int) -> bytes:
-    """The answers to the first requests: what is in them, or error codes."""
-    replies = [
-        struct.pack(">iqi", number, 9, body if isinstance(body, int) else 0) + (b"" if isinstance(body, int) else body)
-        for number, body in enumerate(bodies, 1)
-    ]
-    return WELCOME + b"".join(framed(reply) for reply in replies)
-
-
-def node(data: bytes, version: int) -> bytes:
-    return framed(data) + struct.pack(">qqqqiiiqiiq", 1, 2, 3, 4, version, 0, 0, 0, len(data), 0, 1)
+def node(data: bytes, version: int) -> object:
+    return data, SimpleNamespace(czxid=1, mzxid=2, version=version)
 
 
 def op(f: str, value: object = None, key: str | None = "x") -> Invocation:
@@ -43,62 +47,57 @@ def op(f: str, value: object = None, key: str | None = "x") -> Invocation:
 
 
 @pytest.fixture
-def client() -> Iterator[Make]:
-    """Makes a client of a server that sends this."""
-    with ExitStack() as stack:
+def client(monkeypatch: pytest.MonkeyPatch) -> Make:
+    def make(*answers: object, reads: str = "plain") -> tuple[Client, Scripted]:
+        session = Scripted(*answers)
+        monkeypatch.setattr(connection, "Session", lambda site, strict: session)
+        return Client(Canned().site({"reads": reads})), session
 
-        def make(answer: bytes, reads: str = "plain") -> tuple[Client, Canned]:
-            server = stack.enter_context(Canned(port2181=iter([answer])))
-            return stack.enter_context(closing(Client(server.site({"reads": reads})))), server
-
-        yield make
+    return make
 
 
 def test_operations_and_their_answers(client: Make) -> None:
-    children = struct.pack(">i", 2) + framed(b"12") + framed(b"3")
-    asked, _ = client(answers(NO_NODE, NO_NODE, b"", b"", node(b"7", 4), b"", children))
+    asked, session = client(NoNodeError, NoNodeError, "", "", node(b"7", 4), "", ["12", "3"])
     assert asked.invoke(op("read")) is None
     assert asked.invoke(op("write", 6)) is None  # there was nothing: it was made
     assert asked.invoke(op("write", 7)) is None
     assert asked.invoke(op("cas", (7, 8))) is True
     assert asked.invoke(op("read", key=None)) == (3, 12)
+    assert session.asked == ["get", "set", "create", "set", "get", "set", "get_children"]
 
 
 def test_compare_and_set_sees_that_something_else_is_there(client: Make) -> None:
-    asked, _ = client(answers(node(b"7", 4), node(b"8", 5), BAD_VERSION, NO_NODE, NODE_EXISTS))
+    asked, _ = client(node(b"7", 4), node(b"8", 5), BadVersionError, NoNodeError, NodeExistsError)
     assert asked.invoke(op("cas", (8, 9))) is False
     assert asked.invoke(op("cas", (8, 9))) is False  # it had the version, until it was written
     assert asked.invoke(op("cas", (None, 9))) is False
 
 
 def test_a_node_that_another_made_meanwhile_is_set(client: Make) -> None:
-    asked, _ = client(answers(NO_NODE, NODE_EXISTS, b""))
+    asked, session = client(NoNodeError, NodeExistsError, "")
     assert asked.invoke(op("write", 7)) is None
-
-
-def test_notices_are_no_answers(client: Make) -> None:
-    asked, _ = client(answers().replace(WELCOME, WELCOME + NOTICE) + answers(node(b"7", 4))[len(WELCOME) :])
-    assert asked.invoke(op("read")) == 7
+    assert session.asked == ["set", "create", "set"]
 
 
 def test_a_read_is_preceded_by_sync_if_that_was_chosen(client: Make) -> None:
-    asked, server = client(answers(framed(b"/registers/x"), node(b"7", 4)), reads="sync")
+    asked, session = client("", node(b"7", 4), reads="sync")
     assert asked.invoke(op("read")) == 7
-    sync, get = struct.pack(">ii", 1, 9), struct.pack(">ii", 2, 4)
-    sent = server.asked(0)
-    assert 0 < sent.index(sync) < sent.index(get)
+    assert session.asked == ["sync", "get"]
 
 
-@pytest.mark.parametrize("answer", [answers(LOST), answers()])
-def test_nobody_knows_what_became_of_a_write_that_failed_otherwise(client: Make, answer: bytes) -> None:
-    asked, _ = client(answer)
-    with pytest.raises(OSError, match=r"error -4|closed the connection"):
+def test_nobody_knows_what_became_of_a_write_that_failed_otherwise(client: Make) -> None:
+    asked, _ = client(ConnectionLoss)
+    with pytest.raises(ConnectionLoss) as raised:
         asked.invoke(op("write", 1))
+    assert isinstance(ZooKeeper().translated(raised.value), Unknown)
 
 
-def test_no_session_is_no_connection(client: Make) -> None:
-    with pytest.raises(OSError, match="grants no session"):
-        client(framed(struct.pack(">iiq", 0, 0, 0) + framed(bytes(16)) + b"\0"))
+@pytest.mark.parametrize("answer", [b"", struct.pack(">iiiqi", 37, 0, 0, 0, 16) + bytes(17)])
+def test_no_session_is_no_connection_and_kazoo_does_not_try_again(answer: bytes) -> None:
+    with Canned(port2181=iter([answer, answer])) as canned:
+        with pytest.raises(OSError, match="grants no session"):
+            Session(canned.site({}, port=2181))
+        assert canned.dialled == [("127.0.0.1", 2181)]
 
 
 def test_servers_know_each_other(tmp_path: Path) -> None:
@@ -107,20 +106,15 @@ def test_servers_know_each_other(tmp_path: Path) -> None:
     assert "server.3=127.0.0.3:2888:3888\n" in (tmp_path / "zoo.cfg").read_text()
 
 
-def names(*found: bytes) -> bytes:
-    return struct.pack(">i", len(found)) + b"".join(framed(name) for name in found)
-
-
 @pytest.mark.parametrize(
     ("third", "difference"),
     [
-        (answers(b"", names(b"x"), names(), node(b"7", 4)), False),
-        (answers(b"", names(b"x"), names(), node(b"7", 5)), True),
-        (answers(b"", names(b"x"), names(b"3"), node(b"7", 4), node(b"", 0)), True),
+        (("", ["x"], [], node(b"7", 4)), False),
+        (("", ["x"], [], node(b"7", 5)), True),
+        (("", ["x"], ["3"], node(b"7", 4), node(b"", 0)), True),
     ],
 )
-def test_servers_hold_the_same(third: bytes, difference: bool) -> None:
-    same = answers(b"", names(b"x"), names(), node(b"7", 4))
-    with Canned(port2181=iter([same, same, third])) as server:
-        site = server.site({})
-        assert ZooKeeper().differences([site, *site.others]).startswith("n3 has") is difference
+def test_servers_hold_the_same(third: tuple[object, ...], difference: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    same = ("", ["x"], [], node(b"7", 4))
+    monkeypatch.setattr(server, "Session", lambda site: Scripted(*(third if site.name == "n3" else same)))
+    assert ZooKeeper().differences(Canned().site({}).servers()).startswith("n3 has") is difference

@@ -18,13 +18,12 @@ from splitbrain.bench.worlds.machine.server_processes import Processes
 from splitbrain.systems.database import Refused, Unknown
 from splitbrain.systems.external.commands import unprivileged
 from splitbrain.systems.external.etcd import connection as etcd
-from splitbrain.systems.external.galera import connection as galera
+from splitbrain.systems.external.galera import session as galera
 from splitbrain.systems.external.nats import connection as nats
-from splitbrain.systems.external.postgres import connection as postgres
-from splitbrain.systems.external.rabbitmq import connection as rabbitmq
-from splitbrain.systems.external.rabbitmq.wire import Closed
-from splitbrain.systems.external.redis.wire import Link
-from splitbrain.systems.external.zookeeper import connection as zookeeper
+from splitbrain.systems.external.postgres import session as postgres
+from splitbrain.systems.external.rabbitmq.channel import Channel, Closed
+from splitbrain.systems.external.redis.link import link
+from splitbrain.systems.external.zookeeper import session as zookeeper
 from splitbrain.systems.running.clients import client_named, sites_of
 from splitbrain.systems.running.description import cluster_of
 
@@ -47,25 +46,23 @@ def etcd_keys(site: Site) -> object:
 
 
 def redis_keys(site: Site) -> object:
-    with closing(Link(site.connect())) as link:
-        link.ask("AUTH", PASSWORD)
-        link.ask("SELECT", 3)
-        return link.ask("KEYS", "*")
+    with closing(link(site, password=PASSWORD, db=3)) as opened:
+        return opened.keys()
 
 
 def streams(site: Site) -> object:
-    with closing(nats.Session(site)) as session:
-        return session.api("STREAM.NAMES", {})["streams"]
+    with closing(nats.Bucket(site)) as bucket:
+        return bucket.run(bucket.api("STREAM.NAMES", {}))["streams"]
 
 
 def nodes(site: Site) -> object:
-    with closing(zookeeper.session_with(site)) as session:
-        return sorted(session.children("/"))
+    with closing(zookeeper.Session(site)) as session:
+        return sorted(session.ask("get_children", "/"))
 
 
 def has_queue(site: Site) -> object:
-    with suppress(Closed), closing(rabbitmq.opened(site)) as channel:
-        channel.declare(site.prefix, None)
+    with suppress(Closed), closing(Channel(site)) as channel:
+        channel.ask("queue_declare", site.prefix, passive=True)
         return True
     return False
 
@@ -97,7 +94,7 @@ SERVERS = {
         echo hostssl all all all scram-sha-256 >data/pg_hba.conf
         $AS {postgres} -D data -h $HOST -p $PORT -k '' -l -c ssl_cert_file=../cert -c ssl_key_file=../key \
             -c dynamic_shared_memory_type=mmap""",
-        lambda site: postgres.query(site, "select nspname from pg_namespace order by 1").rows,
+        lambda site: postgres.query(site, "select nspname from pg_namespace order by 1"),
     ),
     "mariadb": Server(
         "mariadb://app:{}/shop",
@@ -106,7 +103,7 @@ SERVERS = {
         echo "create database shop;\ngrant all on shop.* to app identified by '$PASSWORD' require ssl;" >init
         $AS {mariadbd} $how --bind-address=$HOST --port=$PORT --socket=s --init-file=$PWD/init \
             --ssl-ca=$PWD/cert --ssl-cert=$PWD/cert --ssl-key=$PWD/key""",
-        lambda site: galera.query(site, "show tables from shop").rows,
+        lambda site: galera.query(site, "show tables from shop"),
     ),
     "zookeeper": Server(
         "zookeeper://app:{}",
@@ -185,7 +182,7 @@ def test_a_run_leaves_neither_data_nor_the_password(kind: str, process: Processe
     assert record.grade == "valid", record.sentence
     (prefix,) = re.findall(r"splitbrain_\w+", dict(record.facts)["data"])
     assert server.names(replace(team, prefix=prefix)) == before
-    assert invoke(kind, team, "read") == 4242
+    assert invoke(kind, replace(team, options={"driver": "defaults"}), "read") == 4242
     assert [path for path in Path("run").rglob("*.*") if b"s3cret" in path.read_bytes()] == []
     assert any(f"cannot be reached from here: {HOST}:17003" in each for each in record.warnings) == (kind == "etcd")
     with pytest.raises(UsageError, match="its certificate is not trusted"):
@@ -194,3 +191,8 @@ def test_a_run_leaves_neither_data_nor_the_password(kind: str, process: Processe
         with pytest.raises(UsageError, match=r"(?i)auth|access|password") as raised:
             run(Test(system=url.replace("s3cret", "mistaken"), seed=1, faults="none"))
         assert "mistaken" not in str(raised.value)
+    with closing(client_named(kind).watch(replace(team, timeout=2.0))) as statuses:
+        next(statuses)
+        process.pause()  # the bench itself watches servers, so a driver must not wait for ever
+        with pytest.raises((OSError, Unknown), match=r"(?i)time|heartbeat"):
+            list(statuses)

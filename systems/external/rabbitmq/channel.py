@@ -1,0 +1,139 @@
+"""A channel to RabbitMQ through pika, which neither repeats a request nor connects again."""
+
+from collections import deque
+from typing import Any, Final
+
+import pika
+from pika.exceptions import AMQPError, ChannelClosedByBroker
+from pika.spec import Basic
+
+from ...database import Site, Unknown, closed_on_error
+from ..drivers import EARLIER, os_errors, words
+
+BEAT: Final = 2
+"""Seconds of silence, twice, after which the server gives up a connection and puts back what it has handed out. With
+the default of 60 s the last read of a run could miss these messages, so both values of `driver` have this one."""
+PERSISTENT: Final = 2
+
+
+class Closed(ConnectionAbortedError):  # noqa: N818
+    """The server closed the channel. `code` is the reply code (404: there is no such queue)."""
+
+    code = 0
+
+
+class Channel:
+    """The only channel of its connection. Unless it is `strict`, its requests have no timeout.
+
+    Raises Closed, or another OSError if the connection breaks or the time is up. It runs pika's event loop while it
+    waits: `BlockingConnection` has no timeouts, and `Connection` leaves its descriptors open.
+    """
+
+    def __init__(self, site: Site, *, strict: bool = True) -> None:
+        self._timeout = EARLIER * site.timeout if strict else None
+        self._news: deque[Any] = deque()
+        self._confirms = False
+        self._connection: Any = pika.SelectConnection(
+            _parameters(site, self._timeout), self._tell, self._end, self._end
+        )
+        self._loop = self._connection.ioloop
+        self._loop.activate_poller()
+        with closed_on_error(self), os_errors(AMQPError):
+            self._next(None)  # pika has a timeout for this step
+            self._connection.channel(on_open_callback=self._tell)
+            self._channel = self._next(self._timeout)
+            self._channel.add_on_close_callback(self._end)
+            self._channel.add_on_return_callback(lambda _, returned, *__: self._tell(returned))
+            self._channel.add_callback(lambda _: self._tell(None), [Basic.GetEmpty], one_shot=False)
+
+    def close(self) -> None:
+        """End the connection at once. pika's public `close` would wait for the server."""
+        loop, self._loop = self._loop, None
+        if loop is not None:
+            if self._connection.is_open:
+                self._connection._terminate_stream(ConnectionAbortedError("closed"))
+                while not self._connection.is_closed:
+                    _turn(loop)
+            loop.close()
+
+    def ask(self, request: str, *arguments: object, **named: object) -> Any:
+        """The server's answer to pika's method of this name."""
+        with os_errors(AMQPError):
+            getattr(self._channel, request)(*arguments, **named, callback=self._tell)
+        return self._next(self._timeout)
+
+    def confirm(self) -> None:
+        """Have the server confirm the messages that are published from now on."""
+        self.ask("confirm_delivery", lambda frame: self._tell(frame.method))
+        self._confirms = True
+
+    def publish(self, queue: str, body: bytes) -> None:
+        """Send a persistent message. With confirms, raises Unknown unless the queue has taken it."""
+        self._send("basic_publish", "", queue, body, pika.BasicProperties(delivery_mode=PERSISTENT), mandatory=True)
+        if self._confirms and not isinstance(self._next(self._timeout), Basic.Ack):
+            raise Unknown("not confirmed")  # also if the message comes back, although it is acknowledged afterwards
+
+    def get(self, queue: str) -> tuple[int, bytes] | None:
+        """The tag and the body of the next message, which must be acknowledged; None if the queue is empty."""
+        with os_errors(AMQPError):
+            self._channel.basic_get(queue, lambda _, got, __, body: self._tell((got.delivery_tag, body)))
+        while isinstance(answer := self._next(self._timeout), Basic.Return):
+            pass  # of a message that was published without confirms
+        return answer  # type: ignore[no-any-return]
+
+    def acknowledge(self, tag: int) -> None:
+        """Say that all messages up to this one are done with. The server does not answer."""
+        self._send("basic_ack", tag, multiple=True)
+
+    def _send(self, request: str, *arguments: object, **named: object) -> None:
+        with os_errors(AMQPError):
+            getattr(self._channel, request)(*arguments, **named)
+        self._loop.call_later(0, lambda: None)  # so that the turn writes, and does not wait
+        _turn(self._loop)
+
+    def _tell(self, news: object) -> None:
+        self._news.append(news)
+
+    def _end(self, _: object, reason: BaseException) -> None:
+        self._tell(_os_error(reason))
+
+    def _next(self, timeout: float | None) -> Any:
+        timer = timeout and self._loop.call_later(timeout, lambda: self._tell(TimeoutError("timed out")))
+        while not self._news:
+            _turn(self._loop)
+        if timer:
+            self._loop.remove_timeout(timer)
+        if isinstance(self._news[0], OSError):
+            raise self._news[0]  # it stays, because a late answer must not be taken for that of the next request
+        return self._news.popleft()
+
+
+def _turn(loop: Any) -> None:
+    loop.poll()
+    loop.process_timeouts()
+
+
+def _os_error(error: Any) -> OSError:
+    """pika wraps the reason why a connection was not made: for all attempts, for one of them, and for its phase."""
+    if isinstance(error, ChannelClosedByBroker):
+        closed = Closed(f"{error.reply_code} {error.reply_text}")
+        closed.code = error.reply_code
+        return closed
+    for inner in (getattr(error, "exception", None), *getattr(error, "exceptions", ()), *error.args):
+        if isinstance(inner, Exception):
+            return _os_error(inner)
+    return error if isinstance(error, OSError) else ConnectionAbortedError(words(error))
+
+
+def _parameters(site: Site, timeout: float | None) -> pika.ConnectionParameters:
+    settings = site.settings
+    timeouts: Any = {"socket_timeout": timeout, "stack_timeout": timeout} if timeout else {}
+    return pika.ConnectionParameters(
+        site.address,
+        site.port,
+        settings.get("database", "/"),
+        pika.PlainCredentials(settings.get("user", "guest"), settings.get("password", "guest")),
+        ssl_options=pika.SSLOptions(site.tls, site.address) if site.tls else None,
+        heartbeat=BEAT,
+        **timeouts,
+    )
