@@ -1,4 +1,4 @@
-"""Writes docs/explanation/stories.md: ten planted bugs of ten systems, each as the story of a run that found it.
+"""Writes benchmarks/stories.md: ten planted bugs of ten systems, each as the story of a run that found it.
 
     python benchmarks/stories.py
 
@@ -17,14 +17,14 @@ from splitbrain.reports.story.story import Story
 from splitbrain.reports.violation import violation_of
 
 ROOT = Path(__file__).resolve().parents[1]
-STORIES = ROOT / "docs/explanation/stories.md"
+STORIES = ROOT / "benchmarks/stories.md"
 TABLE = ROOT / "tests" / "quality" / "found.json"
 
 INTRODUCTION = """# Ten bugs, and how they came about
 
 Each was planted in a bundled system and found by a run. This is what the report of that run says, with a picture of the
 messages that took part. The bug itself stands at the end of each story: try to name it before.
-[Results](../reference/results.md#how-it-came-about) says where stories come from.
+[Results](../docs/reference/results.md#how-it-came-about) says where stories come from.
 `python benchmarks/stories.py` writes this page.
 """
 

@@ -74,7 +74,7 @@ class _Watches:
 def _judge(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly], int, str]:
     """The findings, the number of changes that were delivered, and why the history may prove too little."""
     if odd := next((each for each in operations if not _well_formed(each)), None):
-        return [], 0, f"operation {odd.index} ({odd.f}) has another form than docs/reference/watches.md describes"
+        return [], 0, f"operation {odd.index} ({odd.f}) has another form than docs/reference/models.md describes"
     values = [(each.key, each.input) for each in operations if each.f == "put"]
     if len(set(values)) < len(values):
         return [], 0, "a value was put twice under one key, so changes cannot be told apart: write unique values"

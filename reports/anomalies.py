@@ -1,6 +1,6 @@
 """The meaning and the usual causes of each anomaly, for reports that are read without the manual.
 
-docs/reference/anomalies.md says the same (tests/reports/test_anomalies.py).
+docs/generate.py copies them into the manual.
 """
 
 from collections.abc import Mapping
@@ -205,7 +205,7 @@ OF_TRANSACTIONS: Final[Mapping[str, tuple[str, str]]] = {
         "start with the marked transaction: it has missed a write",
     ),
 }
-"""The same for those of transactions, of which docs/how-to/transactions.md has a table."""
+"""The same for those of transactions, of which docs/reference/anomalies.md has a table."""
 
 
 def about(anomaly: str) -> str:

@@ -2,12 +2,16 @@
 
 import re
 import runpy
+import subprocess
+import sys
 from pathlib import Path
+from types import ModuleType, SimpleNamespace
 from typing import Any, get_args
 
 import pytest
 from handmade import build
 
+import splitbrain
 from splitbrain import check
 from splitbrain.bench.cli.campaign_file import read
 from splitbrain.bench.cli.main import run
@@ -22,7 +26,8 @@ from splitbrain.nemesis.selection import PATTERNS
 
 ROOT = Path(__file__).resolve().parents[1]
 LAYERS = ("histories", "checkers", "systems", "nemesis", "reports", "bench")
-DOCUMENTS = [*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")]
+PAGES = sorted((ROOT / "docs").rglob("*.md"))
+DOCUMENTS = [*ROOT.glob("*.md"), *ROOT.glob("benchmarks/*.md"), ROOT / "checkers/README.md", *PAGES]
 
 
 def test_the_map_of_the_architecture_names_every_folder() -> None:
@@ -40,7 +45,7 @@ def test_the_map_of_the_architecture_names_every_folder() -> None:
 
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: path.name)
 def test_links_lead_somewhere(document: Path) -> None:
-    for target in re.findall(r"\]\(([^)#:]+)\)", document.read_text()):
+    for target in re.findall(r"\]\(([^)#:]+)[)#]", document.read_text()):
         assert (document.parent / target).exists(), target
 
 
@@ -76,8 +81,8 @@ def test_the_example_of_the_readme_runs(tmp_path: Path, monkeypatch: pytest.Monk
 def test_the_model_in_the_docs_finds_the_history_beside_it_wrong(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    text = (ROOT / "docs/explanation/checking.md").read_text()
-    example = re.search(r"```python\n(.*?)```", text, re.DOTALL)
+    text = (ROOT / "docs/how-to/workloads.md").read_text()
+    example = re.search(r"```python\n(import splitbrain.*?)```", text, re.DOTALL)
     history = re.search(r"```\n(\{\"format\".*?)```", text, re.DOTALL)
     assert example
     assert history
@@ -87,20 +92,23 @@ def test_the_model_in_the_docs_finds_the_history_beside_it_wrong(
     assert capsys.readouterr().out.startswith("invalid ")
 
 
-def test_the_demo_prints_what_the_readme_shows(
-    brief: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+def test_the_demo_prints_what_the_readme_and_the_tutorial_show(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], brief: None
 ) -> None:
-    shown = re.search(r"```\n(Three Raft servers.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)
-    assert shown
     monkeypatch.chdir(tmp_path)
     assert run(["demo"]) == 0
-    assert capsys.readouterr().out == shown[1]
+    printed = capsys.readouterr().out.splitlines()
+    for page in ("README.md", "docs/tutorial/split-brain.md"):
+        blocks = re.findall(r"```(\w*)\n(.*?)```", (ROOT / page).read_text(), re.DOTALL)
+        shown = "".join(text for language, text in blocks if not language and "pip install" not in text).splitlines()
+        assert len(shown) > 5
+        assert {*shown} - {*printed, "…"} == set(), page
 
 
 def test_the_model_that_looks_at_the_answer() -> None:
-    examples = re.findall(r"```python\n(.*?)```", (ROOT / "docs/explanation/checking.md").read_text(), re.DOTALL)
+    examples = re.findall(r"```python\n(.*?)```", (ROOT / "docs/how-to/workloads.md").read_text(), re.DOTALL)
     names: dict[str, Any] = {}
-    exec(next(example for example in examples if "ticket" in example), names)
+    exec(next(example for example in examples if "beside=" in example), names)
     for answers, validity in (((3, 7, 8), "valid"), ((3, 7, 7), "invalid")):
         steps = [(0, "next", None, answer, "ok", 2 * place, 2 * place + 1) for place, answer in enumerate(answers)]
         crashed = (1, "next", None, None, "info", 0, None)
@@ -133,9 +141,31 @@ def test_the_page_for_python_runs_as_it_stands(
         assert not printed or f"```\n{printed}```" in text, printed
 
 
-def test_the_readme_names_every_page_of_the_manual() -> None:
-    named = {(ROOT / target).resolve() for target in re.findall(r"\]\(([^)#:]+)\)", (ROOT / "README.md").read_text())}
-    assert {*(ROOT / "docs").rglob("*.md")} <= named
+def test_the_index_names_every_page_of_the_manual() -> None:
+    index = ROOT / "docs/index.md"
+    assert {index, *(index.parent / page for page in re.findall(r"\]\(([^)#:]+)\)", index.read_text()))} == {*PAGES}
+
+
+def test_the_readme_is_short() -> None:
+    assert len((ROOT / "README.md").read_text().split()) <= 800
+
+
+def test_the_generated_parts_are_current() -> None:
+    # In a process of its own, because the generator imports the modules of a template.
+    done = subprocess.run([sys.executable, ROOT / "docs/generate.py", "--check"], capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr
+
+
+def test_the_invariant_of_the_manual_holds_for_raft_and_finds_two_leaders(monkeypatch: pytest.MonkeyPatch) -> None:
+    example = re.findall(r"```python\n(.*?)```", (ROOT / "docs/how-to/own-nodes.md").read_text(), re.DOTALL)[-1]
+    module = ModuleType("watched")
+    monkeypatch.setitem(sys.modules, module.__name__, module)
+    exec(example, vars(module))
+    assert splitbrain.run(splitbrain.Test(system="watched:system", seed=3)).record.grade == "valid"
+    (monitor,) = module.system.monitors
+    leader = SimpleNamespace(role=lambda: "leader", term=4)
+    broken = monitor.observe(monitor.observe({}, "start", leader, "s1"), "start", leader, "s2")
+    assert broken == splitbrain.Broken("s1 and s2 both lead in term 4")
 
 
 def test_every_system_has_a_place_in_its_overview() -> None:

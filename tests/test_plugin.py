@@ -16,7 +16,7 @@ from splitbrain.bench.cli.new import KINDS, TEMPLATES
 from splitbrain.bench.worlds.simulated import Simulation
 
 DOCS = Path(__file__).parents[1] / "docs"
-PAGES = ("own-service", "own-server", "workloads", "maelstrom", "own-nodes", "plugging-in")
+PAGES = ("own-service", "own-server", "workloads", "maelstrom", "own-nodes")
 PAGE = "\n".join(next(DOCS.glob(f"*/{name}.md")).read_text() for name in PAGES)
 FILES = dict(re.findall(r"`(\w+\.py)`:\n\n```python\n(.*?)```", PAGE, re.DOTALL))
 SHELL = "".join(re.findall(r"```sh\n(.*?)```", PAGE, re.DOTALL))
@@ -60,7 +60,8 @@ def test_the_commands_of_the_page_run_in_a_folder_with_its_files(pasted: Path, c
 
 
 def test_the_page_and_the_projects_are_one() -> None:
-    written = {path.name: path.read_text() for path in TEMPLATES.glob("*/*.py") if not path.name.startswith("test_")}
+    files = (path for kind in ("server", "nodes") for path in (TEMPLATES / kind).glob("*.py"))
+    written = {path.name: path.read_text() for path in files if not path.name.startswith("test_")}
     assert {name: written[name] for name in written.keys() - UNSHOWN}.items() <= FILES.items()
 
 
@@ -89,13 +90,14 @@ def test_with_an_entry_point_a_system_has_a_name(pasted: Path, tmp_path: Path) -
 
 @pytest.mark.slow
 def test_new_projects_pass_their_own_tests(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    """The service has a bug; test_tutorial.py finds and fixes it."""
     for kind in KINDS:
         place = tmp_path / f"a {kind}"
         assert main.run(["new", str(place), "--kind", kind]) == 0
         commands = capsys.readouterr().out.partition("Next:\n")[2].splitlines()
         assert commands[0].startswith(f"  cd '{place}' && splitbrain run ")
         assert len(commands) == 3
-    assert " passed" in called(tmp_path, "pytest", "-q", "-p", "no:cacheprovider")
+    assert " passed" in called(tmp_path, "pytest", "-q", "-p", "no:cacheprovider", "--ignore", "a service")
 
 
 def test_whoever_has_no_pytest_is_told_to_install_it(

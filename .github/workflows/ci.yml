@@ -11,6 +11,7 @@ jobs:
         step: [test, slow_bench, slow_others]
         include:
           - {python: "3.11", step: lint}
+          - {python: "3.11", step: docs}
           - {python: "3.11", step: lowest}
           - {python: "3.11", step: packages}
           - {python: "3.14", step: packages}

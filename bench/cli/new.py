@@ -26,18 +26,18 @@ class Kind:
 
 KINDS: Final = {
     "service": Kind(
-        "an asyncio service in Python, and a client that asks it",
+        "an asyncio store on three replicas, with the bug that the tutorial finds",
         (
-            "splitbrain run tested:system --seeds 20",
-            "splitbrain run tested:system --world local --time 5s",
-            "pytest",
+            "splitbrain run adapter.py --operations 20 --until-failure",
+            "splitbrain explain",
+            PYTEST,
         ),
     ),
     "server": Kind(
         "a server with three replicas, and a client that asks them",
         (
-            "splitbrain run registers:system --time 5s",
-            "splitbrain run registers:system --time 5s --workload tickets:workload",
+            "splitbrain run registers.py --time 5s",
+            "splitbrain run registers.py --time 5s --workload tickets:workload",
             PYTEST,
         ),
     ),
@@ -52,8 +52,8 @@ KINDS: Final = {
     "nodes": Kind(
         "nodes and clients written for the simulator",
         (
-            "splitbrain run nodes:system --seeds 20",
-            "splitbrain run nodes:system --world local",
+            "splitbrain run nodes.py --seeds 20",
+            "splitbrain run nodes.py --world local",
             PYTEST,
         ),
     ),
@@ -70,7 +70,7 @@ KINDS: Final = {
     help="; ".join(f"{name}: {kind.about}" for name, kind in KINDS.items()) + ".",
 )
 def command(directory: Path, kind: str) -> int:
-    """Write a small project that works into DIRECTORY: something to test, a client, and a test for pytest.
+    """Write a small project into DIRECTORY: something to test, a client, and a test for pytest.
 
     Existing files are never replaced.
     """

@@ -35,7 +35,7 @@ def test_names_of_somebody_elses_model_are_left_alone() -> None:
 
 
 def test_the_manual_says_the_same_of_transactions() -> None:
-    text = (ROOT / "docs/how-to/transactions.md").read_text()
+    text = (ROOT / "docs/reference/anomalies.md").read_text()
     for name, (meaning, causes) in OF_TRANSACTIONS.items():
         assert f"| {name} | {meaning} | {causes} |" in text
     for level, promise in LEVELS.items():

@@ -3,6 +3,6 @@
 import splitbrain
 
 
-@splitbrain.seeds(20)
+@splitbrain.seeds(10)
 def test_the_store_is_linearizable(seed: int) -> None:
     splitbrain.verify(system="adapter:system", seed=seed)

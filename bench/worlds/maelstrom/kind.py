@@ -1,9 +1,10 @@
 """The kind of the world of programs that speak Maelstrom's protocol, in real time."""
 
 from contextlib import AbstractContextManager
+from dataclasses import replace
 from typing import Final
 
-from msgspec.structs import replace
+import msgspec
 
 from ....errors import UsageError
 from ....nemesis.family import CLOCKS, DISKS, STORAGE
@@ -36,7 +37,7 @@ def _fit(system: System, test: Test) -> System:
 
 
 def _abilities(test: Test) -> Abilities:
-    return replace(of_processes(test), directories=True, lacks=LACKS)
+    return msgspec.structs.replace(of_processes(test), directories=True, lacks=LACKS)
 
 
 def _open(setting: Setting) -> AbstractContextManager[World]:

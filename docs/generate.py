@@ -1,0 +1,194 @@
+"""Writes the parts of the manual that come from the code: python docs/generate.py [--check]
+
+A page marks such a part with `<!-- generated: NAME -->` and `<!-- end -->`. NAME is a function of `PARTS`.
+"""
+
+import inspect
+import re
+import sys
+import tempfile
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
+from importlib import import_module
+from pathlib import Path
+from typing import Any
+from unittest.mock import patch
+
+import click
+
+import splitbrain
+from splitbrain.bench.cli.commands import COMMANDS, cli
+from splitbrain.bench.cli.new import TEMPLATES
+from splitbrain.bench.definition import catalogue
+from splitbrain.bench.driving.preparation import prepare
+from splitbrain.checkers.transactions.levels import MEANINGS as LEVELS
+from splitbrain.nemesis.family import FAMILIES
+from splitbrain.nemesis.selection import PATTERNS
+from splitbrain.reports.anomalies import MEANINGS, OF_TRANSACTIONS
+
+DOCS = Path(__file__).resolve().parent
+PART = re.compile(r"(<!-- generated: (\w+) -->\n).*?(<!-- end -->)", re.DOTALL)
+
+IN_FULL = {
+    "Run and check": ("run", "verify", "seeds", "check", "Test", "Fault", "Trigger"),
+    "Declare a system": ("service", "external", "Site", "Tolerance", "Monitor"),
+}
+"""The names that users write most. The other public names get one sentence."""
+
+CLUSTER = """client = "etcd"
+recipe = "docker compose"
+nodes = {a = "127.0.0.1:1", b = "127.0.0.1:2", c = "127.0.0.1:3"}
+commands = {cut = "cut {node} {from}", mend = "mend {node} {from}"}
+"""
+
+
+def current(page: Path) -> str:
+    """The text of the page, with its generated parts as the code gives them now."""
+    return PART.sub(lambda part: f"{part[1]}\n{PARTS[part[2]]()}\n\n{part[3]}", page.read_text("utf-8"))
+
+
+def commands() -> str:
+    """A section for each command. An option that several commands share is described at the first."""
+    sections, described = [], {}
+    for name, command in _commands():
+        context = click.Context(command, info_name=name)
+        rows, shared = [], {}
+        for option in command.params:
+            if isinstance(option, click.Option) and (record := option.get_help_record(context)):
+                flags, text = record[0], re.sub(r"\s*\[x>=?\d+\]|; x>=?\d+(?=\])", "", record[1])
+                if (first := described.setdefault((flags, text), name)) == name:
+                    rows.append((f"`{flags}`", _prose(text)))
+                else:
+                    shared.setdefault(first, []).append(f"`{max(option.opts, key=len)}`")
+        usage = " ".join(("splitbrain", name, *command.collect_usage_pieces(context)))
+        sections += [f"### {name}", f"`{usage}`", _prose(command.help or "")]
+        sections += [_table(("option", "meaning"), rows)] if rows else []
+        sections += [f"As in `{first}`: {', '.join(flags)}." for first, flags in shared.items()]
+    return "\n\n".join(sections)
+
+
+def api() -> str:
+    sections = []
+    for title, names in IN_FULL.items():
+        sections.append(f"## {title}")
+        for name in names:
+            value = getattr(splitbrain, name)
+            sections += [f"### {name}", f"`{name}({_parameters(value)})`" if name != "Monitor" else ""]
+            sections.append(_prose(value.__doc__))
+    shown = {name for names in IN_FULL.values() for name in names}
+    others = [name for name in sorted(splitbrain._HOME, key=str.lower) if name not in shown]
+    rows = [(f"`{name}`", _first_sentence(getattr(splitbrain, name))) for name in others]
+    values = ", ".join(name for name, sentence in rows if not sentence)
+    sections += ["## Other names", _table(("name", "meaning"), [row for row in rows if row[1]])]
+    return "\n\n".join(filter(None, [*sections, f"Constants, type aliases and ready-made objects: {values}."]))
+
+
+def faults() -> str:
+    meanings = {name: about.does for name, about in FAMILIES.items()} | dict(PATTERNS)
+    return _table(("fault", "what happens"), [(f"`{name}`", does) for name, does in meanings.items()])
+
+
+def faults_by_world() -> str:
+    """Asks the kind of each world to prepare a test with each fault. Nothing is started."""
+    with tempfile.TemporaryDirectory() as folder, patch.object(sys, "path", [str(TEMPLATES / "service"), *sys.path]):
+        (cluster := Path(folder, "cluster.toml")).write_text(CLUSTER)
+        nodes, hosts = tuple(catalogue.SYSTEMS), {"remote": ["a", "b", "c"]}
+        adapter, promises = import_module("adapter"), splitbrain.Tolerance(kill=1, pause=1, crash=1)
+        service = splitbrain.service("store", adapter.store.main, adapter.Session, tolerance=promises, liveness=10**9)
+        worlds: dict[str, tuple[Sequence[Any], dict[str, Any]]] = {
+            "simulated nodes": (nodes, {}),
+            "simulated service": ((service,), {}),
+            "local nodes": (nodes, {"world": "local", "network": "namespaces"}),
+            "local database": (("etcd",), {"network": "namespaces"}),
+            "Maelstrom": (("maelstrom_restarts",), {"binaries": {"": sys.executable}}),
+            "remote nodes": (nodes, hosts),
+            "remote database": (("etcd",), {**hosts, "network": "proxies"}),
+            "running cluster": ((str(cluster),), {}),
+        }
+        rows: dict[tuple[str, ...], list[str]] = {}
+        for name in (*FAMILIES, *PATTERNS):
+            cells = tuple("✓" if _accepts(name, *world) else "" for world in worlds.values())
+            rows.setdefault(cells, []).append(f"`{name}`")
+    return _table(("faults", *worlds), [(", ".join(names), *cells) for cells, names in rows.items()])
+
+
+def workloads() -> str:
+    return _table(
+        ("workload", "operations"), [(f"`{name}`", catalogue.workload(name).summary) for name in catalogue.WORKLOADS]
+    )
+
+
+def systems() -> str:
+    return _table(("system", "design"), [(f"`{name}`", catalogue.system(name).summary) for name in catalogue.SYSTEMS])
+
+
+def levels() -> str:
+    return _table(("level", "promise"), [(f"`{level}`", promise) for level, promise in LEVELS.items()])
+
+
+def anomalies() -> str:
+    return _table(("name", "meaning", "usual causes"), [(name, *texts) for name, texts in MEANINGS.items()])
+
+
+def transaction_anomalies() -> str:
+    return _table(("name", "meaning", "usual causes"), [(name, *texts) for name, texts in OF_TRANSACTIONS.items()])
+
+
+PARTS: dict[str, Callable[[], str]] = {
+    part.__name__: part
+    for part in (commands, api, faults, faults_by_world, workloads, systems, levels, anomalies, transaction_anomalies)
+}
+
+
+def _commands() -> Iterable[tuple[str, click.Command]]:
+    for name in sorted(COMMANDS, key=lambda name: name != "run"):
+        command = cli.get_command(click.Context(cli), name)
+        assert command is not None
+        if isinstance(command, click.Group):
+            yield from ((f"{name} {word}", inner) for word, inner in command.commands.items())
+        else:
+            yield name, command
+
+
+def _accepts(fault: str, names: Sequence[Any], settings: dict[str, Any]) -> bool:
+    asked = {"faults": "none", "upgrade": "old:new"} if fault == "upgrade" else {"faults": fault}
+    for name in names:
+        for beyond in (False, True):
+            with suppress(splitbrain.UsageError):
+                test = splitbrain.Test(system=name, seed=1, beyond_tolerance=beyond, **asked, **settings)
+                if prepare(test, None, pcap=False, keep_data=False).faults:
+                    return True
+    return False
+
+
+def _parameters(value: Callable[..., object]) -> str:
+    """The names of the parameters. Defaults and types are left to the editor, which shows them better."""
+    stars = {inspect.Parameter.VAR_POSITIONAL: "*", inspect.Parameter.VAR_KEYWORD: "**"}
+    parameters = inspect.signature(value).parameters.values()
+    return ", ".join(stars.get(each.kind, "") + each.name for each in parameters if not each.name.startswith("_"))
+
+
+def _first_sentence(value: object) -> str:
+    """Empty for values without a docstring of their own."""
+    if not getattr(value, "__module__", "").startswith("splitbrain") or not hasattr(value, "__qualname__"):
+        return ""
+    return re.split(r"(?<=\.) (?=[A-Z`])", " ".join((value.__doc__ or "").split()))[0]
+
+
+def _prose(text: str) -> str:
+    return inspect.cleandoc(text).replace("\b\n", "")
+
+
+def _table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
+    def line(cells: Sequence[str]) -> str:
+        return "| " + " | ".join(" ".join(cell.split()).replace("|", "\\|") for cell in cells) + " |"
+
+    return "\n".join((line(head), "|---" * len(head) + "|", *map(line, rows)))
+
+
+if __name__ == "__main__":
+    stale = {page: text for page in sorted(DOCS.rglob("*.md")) if (text := current(page)) != page.read_text("utf-8")}
+    if stale and "--check" in sys.argv:
+        sys.exit(f"out of date: {', '.join(page.name for page in stale)}; run python docs/generate.py")
+    for page, text in stale.items():
+        page.write_text(text, "utf-8")
