@@ -49,7 +49,7 @@ SHORT, LONG = 40, 160
 HEAD = """## Cases
 `python benchmarks/findings.py --write PAGE` wrote this section on {processors} processors, with a row for
 each case of `benchmarks/cases.py` that it ran. *Found* means that the history shows a defect, or a behaviour of which
-the documentation warns. *Confirmed* means that no run showed an error, which is not a proof. Runs in real time never
+the documentation warns. *No error* is not a proof. Runs in real time never
 repeat exactly, so the same command may need more tries.
 
 `python benchmarks/findings.py --commands CASE` prints the command of a case with seed 1. Further runs had the next
@@ -141,7 +141,7 @@ def row(one: Outcome) -> str:
     assert last.directory is not None
     said_to_be = read_recorded(last.directory).provenance.programs.values()
     versions = ", ".join(textwrap.shorten(version, SHORT, placeholder="…") for version in said_to_be)
-    came = ("found" if one.found else "NOT FOUND") if case.finds else ("NOT VALID" if one.others else "confirmed")
+    came = ("found" if one.found else "NOT FOUND") if case.finds else ("NOT VALID" if one.others else "no error")
     settings = " ".join(f"`{name}={value}`" for name, value in case.options.items())
     asked = f"{case.workload}; {case.faults}, {last.test.time // 10**9} s"
     database = " ".join(filter(None, (case.system, settings)))

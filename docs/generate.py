@@ -30,8 +30,8 @@ DOCS = Path(__file__).resolve().parent
 PART = re.compile(r"(<!-- generated: (\w+) -->\n).*?(<!-- end -->)", re.DOTALL)
 
 IN_FULL = {
-    "Run and check": ("run", "verify", "seeds", "check", "Test", "Fault", "Trigger"),
-    "Declare a system": ("service", "external", "Site", "Tolerance", "Monitor"),
+    "Run and check": ("verify", "check", "Test", "Fault", "Trigger"),
+    "Declare a system": ("service", "Tolerance", "Monitor"),
 }
 """The names that users write most. The other public names get one sentence."""
 

@@ -59,11 +59,9 @@ def test_the_faults_are_all_described_and_the_schedule_loads(tmp_path: Path) -> 
 
 
 def test_the_files_of_campaigns_are_as_they_are_described(tmp_path: Path) -> None:
-    sizes = []
-    for text in re.findall(r"```toml\n(.*?)```", (ROOT / "docs/how-to/campaigns.md").read_text(), flags=re.DOTALL):
-        (tmp_path / "campaign.toml").write_text(text)
-        sizes.append(len(read(tmp_path / "campaign.toml").tests))
-    assert sizes == [9, 3]
+    (text,) = re.findall(r"```toml\n(.*?)```", (ROOT / "docs/how-to/campaigns.md").read_text(), flags=re.DOTALL)
+    (tmp_path / "campaign.toml").write_text(text)
+    assert len(read(tmp_path / "campaign.toml").tests) == 9
 
 
 def test_the_example_of_the_readme_runs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -163,7 +161,7 @@ def test_the_invariant_of_the_manual_holds_for_raft_and_finds_two_leaders(monkey
     exec(example, vars(module))
     assert splitbrain.run(splitbrain.Test(system="watched:system", seed=3)).record.grade == "valid"
     (monitor,) = module.system.monitors
-    leader = SimpleNamespace(role=lambda: "leader", term=4)
+    leader = SimpleNamespace(role=lambda: "leader", replica=SimpleNamespace(term=4))
     broken = monitor.observe(monitor.observe({}, "start", leader, "s1"), "start", leader, "s2")
     assert broken == splitbrain.Broken("s1 and s2 both lead in term 4")
 
