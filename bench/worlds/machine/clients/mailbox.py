@@ -1,5 +1,6 @@
 """Lets the main loop wait for the answers of workers and for the events of other threads at once."""
 
+import select
 import selectors
 import socket
 from collections import deque
@@ -43,6 +44,10 @@ class Mailbox(Generic[T]):
     def get(self, timeout: float | None) -> T | None:
         """The next event. None if there is none within that many seconds, and sometimes sooner."""
         if not self._events:
+            if timeout:  # epoll would round it up to a millisecond, and the gaps in a burst of requests are shorter
+                with suppress(ValueError):  # select cannot watch a descriptor with a high number
+                    select.select([self._selector], [], [], timeout)
+                    timeout = 0
             for key, _ in self._selector.select(timeout):
                 key.data()
         return self._events.popleft() if self._events else None
