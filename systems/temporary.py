@@ -6,7 +6,6 @@ of processes cannot tell that: a container with the same temporary directory doe
 
 import os
 import shutil
-import sys
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -14,9 +13,6 @@ from pathlib import Path
 from typing import Final
 
 from ..errors import RunDirectoryError, WorldError
-
-if sys.platform != "win32":
-    import fcntl
 
 MARKER: Final = ".splitbrain"
 """A file that shows whether somebody has emptied a directory."""
@@ -27,9 +23,9 @@ class TemporaryDirectory:
 
     def __init__(self) -> None:
         try:
-            with _locked(root(), fcntl.LOCK_SH) as place:  # `abandoned` must not see it before it has its lock
+            with _locked(root(), shared=True) as place:  # `abandoned` must not see it before it has its lock
                 self.path = Path(tempfile.mkdtemp(prefix=f"{os.getpid()}-", dir=place)).resolve()
-                self._lock: int | None = _lock(self.path, fcntl.LOCK_EX)
+                self._lock: int | None = _lock(self.path, shared=False)
             (self.path / MARKER).touch()
         except OSError as error:
             raise RunDirectoryError(f"{error.filename or root()}: cannot be made: {error.strerror}") from None
@@ -64,7 +60,7 @@ class TemporaryDirectory:
 
 def abandoned() -> list[Path]:
     """The directories on which no process holds a lock."""
-    with _locked(root(), fcntl.LOCK_EX) as place:
+    with _locked(root(), shared=False) as place:
         return [path for path in sorted(place.iterdir()) if path.name.partition("-")[0].isdecimal() and _is_free(path)]
 
 
@@ -83,26 +79,28 @@ def root() -> Path:
 
 def _is_free(directory: Path) -> bool:
     try:
-        os.close(_lock(directory, fcntl.LOCK_SH | fcntl.LOCK_NB))
+        os.close(_lock(directory, shared=True, wait=False))
     except OSError:  # it is locked, or was removed just now
         return False
     return True
 
 
 @contextmanager
-def _locked(directory: Path, how: int) -> Iterator[Path]:
-    lock = _lock(directory, how)
+def _locked(directory: Path, *, shared: bool) -> Iterator[Path]:
+    lock = _lock(directory, shared=shared)
     try:
         yield directory
     finally:
         os.close(lock)
 
 
-def _lock(directory: Path, how: int) -> int:
+def _lock(directory: Path, *, shared: bool, wait: bool = True) -> int:
     """A file descriptor that holds a lock on the directory until it is closed."""
+    import fcntl  # Windows lacks it, and needs no such directories.
+
     descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:
-        fcntl.flock(descriptor, how)
+        fcntl.flock(descriptor, (fcntl.LOCK_SH if shared else fcntl.LOCK_EX) | (0 if wait else fcntl.LOCK_NB))
     except BaseException:
         os.close(descriptor)
         raise
