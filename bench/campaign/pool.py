@@ -221,6 +221,8 @@ class _Worker:
 
     def memory(self) -> int:
         """The bytes that it takes, 0 where the system does not tell."""
+        if not sys.platform.startswith("linux"):
+            return 0
         try:
             pages = int(Path(f"/proc/{self._process.pid}/statm").read_text(encoding="ascii").split()[1])
         except (OSError, IndexError):

@@ -37,6 +37,8 @@ from ..campaign.tally import Tally
 from ..definition import catalogue
 from ..directories.directory import link_latest, place
 from ..exits import BAD_INPUT, NOT_A_PASS, worst
+from ..worlds.abilities import require_platform
+from ..worlds.choice import kind_of_test
 from . import completion
 from .campaign_file import Contents, of_tests, read
 from .common_options import isolation, runs_dir
@@ -130,6 +132,8 @@ def command(
         seconds=time_for / SECOND if time_for else None,
     )
     name = _name(name or _usual_name(tuple(map(public, what))))
+    for job in plan.tests if cluster is None else ():
+        require_platform(kind_of_test(job.test).abilities(job.test), job.test)
     about = About(plan=plan, provenance=code_of(plan.tests))
     earlier = campaigns(runs_dir, name)
     if resume:

@@ -48,10 +48,7 @@ def require_world(able: Abilities, test: Test, *, capture: bool, keep_data: bool
         raise UsageError(f"--keep-data is for servers that are programs: those of {test.system} have no directories")
     if keep_data and test.remote is not None:
         raise UsageError("--keep-data is for servers on this machine: leave it out")
-    if able.needs_linux and not sys.platform.startswith("linux"):
-        raise UsageError(
-            f"--world {test.world} starts processes, which needs Linux, and this is {sys.platform}: {ELSEWHERE}"
-        )
+    require_platform(able, test)
     if (test.world == "remote") != (test.remote is not None):
         raise UsageError("hosts (--host, --hosts) and --world remote need each other")
     if test.network not in NETWORKS:
@@ -62,6 +59,14 @@ def require_world(able: Abilities, test: Test, *, capture: bool, keep_data: bool
         raise UsageError("--upgrade is for databases that the bench starts on this machine: leave it out")
     if capture and not (able.local and test.network in CAPTURING):
         raise UsageError(f"--pcap: {able.name} has no packets: use --world local --network {' or '.join(CAPTURING)}")
+
+
+def require_platform(able: Abilities, test: Test) -> None:
+    """Raises UsageError if the world needs Linux, and this is another system."""
+    if able.needs_linux and not sys.platform.startswith("linux"):
+        raise UsageError(
+            f"--world {test.world} starts processes, which needs Linux, and this is {sys.platform}: {ELSEWHERE}"
+        )
 
 
 def require_families(able: Abilities, test: Test, families: Collection[str]) -> None:

@@ -3,7 +3,6 @@
 One press often arrives as two signals: one from the terminal, one from the program that started this one.
 """
 
-import os
 import signal
 import threading
 from collections.abc import Iterator
@@ -15,12 +14,13 @@ from typing import Final
 
 SAME: Final = 0.5
 """Seconds within which it is the same press."""
+_HAS_MASKS: Final = hasattr(signal, "pthread_sigmask")
 
 
 @contextmanager
 def blocked() -> Iterator[None]:
     """Keep Ctrl-C from this thread during the block, and from processes started in it until they call `unblocked`."""
-    before = _mask(signal.SIG_BLOCK) if os.name == "posix" else None
+    before = _mask(signal.SIG_BLOCK) if _HAS_MASKS else None
     try:
         yield
     finally:
@@ -32,11 +32,11 @@ def blocked() -> Iterator[None]:
 def unblocked() -> Iterator[None]:
     """Let Ctrl-C interrupt the block, also one that came before."""
     try:
-        if os.name == "posix":
+        if _HAS_MASKS:
             _mask(signal.SIG_UNBLOCK)
         yield
     finally:
-        if os.name == "posix":
+        if _HAS_MASKS:
             _mask(signal.SIG_BLOCK)
 
 

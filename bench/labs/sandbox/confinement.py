@@ -8,7 +8,6 @@ import ctypes
 import errno
 import os
 import platform
-import resource
 import signal
 import struct
 import sys
@@ -46,6 +45,8 @@ AVAILABLE: Final = sys.platform == "linux" and platform.machine() in _MACHINES a
 
 def limit() -> None:
     """Limit the memory and the processor time of this process and of each child."""
+    import resource  # Windows lacks it.
+
     limits = {resource.RLIMIT_CPU: SECONDS, resource.RLIMIT_CORE: 0, resource.RLIMIT_AS: MEMORY}
     for kind, most in limits.items():
         with suppress(ValueError):  # The limit is lower already, or macOS does not have it.

@@ -104,7 +104,9 @@ def start_of(pid: int) -> int | None:
 
 
 def cpu_of(pid: int) -> float:
-    """The seconds of the processor that a process has taken; 0 if it is gone."""
+    """The seconds of the processor that a process has taken; 0 if it is gone, and on other systems than Linux."""
+    if not sys.platform.startswith("linux"):
+        return 0.0
     try:
         user, system = _fields(pid)[11:13]
     except (OSError, ValueError):
