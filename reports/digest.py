@@ -5,7 +5,7 @@ from typing import Final
 
 from .record import RunRecord
 from .summary import TONES, Line, finding_lines, headline, violation_lines
-from .violation import Violation
+from .violation import HANDOUT, Violation
 from .words import clipped, counted, plain
 
 PASS_ROWS: Final = 5
@@ -20,10 +20,12 @@ def verdict_line(record: RunRecord, violation: Violation | None) -> Line:
     """The grade of a run, with the kind of its violation or else the reason for the grade."""
     if violation is None:
         return headline(record)
-    if violation.kind in ("crash", "checker", "invariant", "liveness"):
-        reason = clipped(plain(violation.title if violation.kind == "crash" else record.sentence, 1_000), 160)
+    if violation.kind == "invariant":
+        reason = violation.heading + ("" if violation.found_by == HANDOUT else " broken")
+    elif violation.kind in ("crash", "checker", "liveness"):
+        reason = clipped(plain(violation.title.partition("; ")[0], 1_000), 160)
     else:
-        reason = violation.kind + ("" if violation.key in (None, "nil") else f" on key {violation.key}")
+        reason = violation.kind + ("" if violation.key is None else f" on key {violation.key}")
         reason = f"not linearizable: {reason}" if violation.found_by == "linearizable" else reason
     return Line(f"{record.grade.upper()}  {reason}", TONES[record.grade], verdict=True)
 

@@ -106,7 +106,7 @@ def brief(
     warnings = (*record.warnings, *warnings)
     if shown.violation is None:
         return [*digest.warning_lines(warnings, room, rows), *end]
-    sizes = [] if smallest is None else [Line(f"{shrinkage(smallest.size, results.size)}:", "dim")]
+    sizes = [] if shown.size == results.size else [Line(f"{shrinkage(shown.size, results.size)}:", "dim")]
     warned = digest.warning_lines(warnings, 3, rows)
     room -= sum(map(rows, (*sizes, *warned))) + 1
     return [*sizes, *digest.counterexample(shown.record, shown.violation, room, rows), Line(""), *warned, *end]
@@ -124,7 +124,7 @@ def shrunk(
         small, finished = None, False
     except SplitbrainError as error:
         return None, [Line(f"warning: the run was not shrunk: {error}", "unsure")]
-    advice = Line(f"Shrinking did not finish in {seconds:g} s. Go on with: {_command('shrink', directory)}", "dim")
+    advice = Line(f"Shrinking stopped early. To finish it: {_command('shrink', directory)}", "command")
     smallest = None if small is None else JudgedRun(small.record, small.history, small.verdicts)
     return smallest, [] if finished else [advice]
 

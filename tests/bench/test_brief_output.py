@@ -16,6 +16,7 @@ from splitbrain.bench.cli.terminal import rows
 from splitbrain.bench.directories.directory import find_run, read_results
 from splitbrain.reports.cause import title
 from splitbrain.reports.summary import Line
+from splitbrain.reports.violation import Violation
 
 BUG = ("ping_pong", "--bug", "previous-ping", "--faults", "none")
 STALE = ("raft", "--bug", "reads-locally", "--planner", 1)
@@ -71,6 +72,15 @@ def test_a_shrunk_failure_shows_only_the_smallest_run_in_30_rows(printed, termin
     assert f"Shrunk to {smallest.operations} of " in lines[1]
     assert sum("How it came about" in line for line in lines) == 1
     assert "1 failed in " in lines[-1]
+
+
+def test_the_verdict_names_the_violation_that_is_shown(printed):
+    printed(1, "run", *BUG, "--seed", 1, "--operations", 5)
+    results = read_results(find_run("latest", Path("runs")))
+    broken = Violation(kind="invariant", found_by="one-vote", sentence="s1 has voted twice")
+    lines = [line.text for line in lines_of(results, replace(results, violation=broken, operations=2), [], [])]
+    assert lines[1] == "invariant one-vote: s1 has voted twice"
+    assert "INVALID  invariant one-vote broken" in lines
 
 
 def test_long_evidence_and_many_warnings_are_cut(printed, terminal):
