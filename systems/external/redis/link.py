@@ -21,7 +21,7 @@ def link(site: Site, port: int = 0, *, strict: bool = True, **login: Any) -> Lin
     Unless it is `strict`, redis-py sends a command up to ten more times after a timeout or a broken connection.
     """
     timeouts = {"socket_timeout": site.timeout, "socket_connect_timeout": site.timeout}
-    given: Any = {"retry": Retry(NoBackoff(), 0), "protocol": 2, **timeouts} if strict else {}
+    given: Any = {"retry": Retry(NoBackoff(), 0), "protocol": 2, "driver_info": None, **timeouts} if strict else {}
     driver = _through(site, Redis(site.address, port or site.port, decode_responses=True, **given, **login))
     with closed_on_error(driver), os_errors(RedisError):
         driver.connection = driver.connection_pool.get_connection()

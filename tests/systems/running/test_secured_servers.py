@@ -15,6 +15,7 @@ from compose_project import own_address, until
 
 from splitbrain import Invocation, Site, Test, UsageError, Value, run
 from splitbrain.bench.worlds.machine.server_processes import Processes
+from splitbrain.support.units import SECOND
 from splitbrain.systems.database import Refused, Unknown
 from splitbrain.systems.external.commands import unprivileged
 from splitbrain.systems.external.etcd import connection as etcd
@@ -178,7 +179,7 @@ def test_a_run_leaves_neither_data_nor_the_password(kind: str, process: Processe
     until(is_set_up)
     invoke(kind, team, "write", 4242)
     before = server.names(replace(team, prefix="absent"))
-    record = run(Test(system=url, seed=1, faults="none", operations=60), "run").record
+    record = run(Test(system=url, seed=1, faults="none", operations=60, timeout=20 * SECOND), "run").record
     assert record.grade == "valid", record.sentence
     (prefix,) = re.findall(r"splitbrain_\w+", dict(record.facts)["data"])
     assert server.names(replace(team, prefix=prefix)) == before
