@@ -19,7 +19,7 @@ from ..nemesis.cluster import PRIMARY_ROLES
 from .faults import Span, active
 from .server_record import ServerRecord
 from .times import TimeFormat
-from .words import answer, clipped, keyed_request, label, show
+from .words import answer, clipped, keyed_request, label
 
 WIDTH, LEFT, RIGHT, ROW = 1200, 150, 50, 24
 """Pixels: of the picture, of its margins, and of a row."""
@@ -125,18 +125,21 @@ def _path(row: int, bars: Iterable[tuple[int, int]]) -> str:
 
 
 def _labels(axis: Axis, operations: Sequence[Operation], row: int, keyed: bool) -> Iterator[str]:
-    """A label for each operation of a row that has room for one: on its bar, or else beside it."""
+    """A label for each operation of a row that has room for one: on its bar, or else beside a bar that stands alone."""
     starts = [*(axis.x(each.invoked) for each in operations), WIDTH]
     free = LEFT // 2
     for each, start, following in zip(operations, starts, starts[1:], strict=False):
         stop = min(max(axis.x(each.completed), start + 2), following)
-        text = clipped(f"{show(each.key, 12)}: {label(each)}" if keyed and each.key is not None else label(each), 40)
+        text = clipped(
+            f"{clipped(str(each.key), 12)}: {label(each)}" if keyed and each.key is not None else label(each), 40
+        )
         width = round(LETTER * len(text)) + 6
+        alone = free + 1 < start and stop + 1 < following
         if width <= stop - start:
             x, css_class = start, f"on {each.outcome}"
-        elif width <= following - stop:
-            x, css_class = stop, "beside"
-        elif width <= start - free:
+        elif alone and width + 2 <= following - stop:
+            x, css_class = stop + 2, "beside"
+        elif alone and width <= start - free:
             x, css_class = start - width, "beside"
         else:
             free = stop

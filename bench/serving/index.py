@@ -111,8 +111,10 @@ class Campaign:
             else replace(each, kind=kinds.get(each.kind._replace(options=""), each.kind))
             for each in kept
         ]
-        known = {(each.kind, each.seed) for each in kept}
-        entries = [*kept, *(each for each in self.entries if (each.kind, each.seed) not in known)]
+        known = {(each.kind, each.seed, each.operations) for each in kept}
+        entries = kept + [  # The first format of results has 0 for the number of operations.
+            each for each in self.entries if known.isdisjoint((each.kind, each.seed, n) for n in (each.operations, 0))
+        ]
         ended = max((each.ended for each in entries), default=self.created)
         return Section(self.name, self.page, ended, _groups(self.counts, entries))
 

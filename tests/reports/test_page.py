@@ -1,5 +1,6 @@
 """The page is one file, equal to the byte for equal runs, and nothing in it can be more than text."""
 
+import html
 import re
 from html.parser import HTMLParser
 
@@ -12,6 +13,7 @@ from splitbrain.histories.history import History
 from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.page import render, render_check
 from splitbrain.reports.server_record import LogLine, RoleSpan, ServerRecord
+from splitbrain.reports.words import label
 
 STEPS: list[Step] = [
     (0, "write", 4, None, "ok", 0, 10),
@@ -160,6 +162,13 @@ def test_a_fault_stands_on_the_lane_of_its_server_or_across_all_lanes() -> None:
     text = render(record(), history, [judge(history, "stale read", [0, 1, 2])], servers)
     rows = re.findall(r'class="row fault( across)?".*?--x:([\d.]+)', text, re.DOTALL)
     assert rows == [(" across", "50.0"), ("", "70.0")]  # n1 is the fourth of five lanes.
+
+
+def test_bars_of_operations_have_labels() -> None:
+    history = build(STEPS, nemesis=NEMESIS)
+    text = render(record(), history, [judge(history, "stale read", [0, 1, 2])])
+    labels = re.findall(r'<text class="(?:on \w+|beside)"[^>]*>([^<]*)', text.partition("The whole run")[0])
+    assert sorted(map(html.unescape, labels)) == sorted(label(each) for each in history.operations[:3])
 
 
 def test_a_valid_run_has_no_evidence() -> None:

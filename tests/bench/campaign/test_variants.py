@@ -1,0 +1,34 @@
+"""Tests that differ only in their options are counted apart."""
+
+from pathlib import Path
+
+from splitbrain import Test
+from splitbrain.bench.campaign.job import Job, without_result
+from splitbrain.bench.campaign.junit import junit
+from splitbrain.bench.campaign.page import overview
+from splitbrain.bench.campaign.plan import Plan
+from splitbrain.bench.campaign.tally import Tally
+from splitbrain.bench.campaign.words import digest, table
+
+
+def test_a_campaign_shows_the_options_of_its_tests(tmp_path: Path) -> None:
+    tests = [
+        Test("mvcc", options={"isolation": "serializable"}),
+        Test("mvcc", options={"isolation": "snapshot"}),
+        Test("raft", servers=3, time="3s"),
+        Test("raft", servers=5, time="3s"),
+        Test("raft", bug="reads-locally"),
+        Test("paxos"),
+    ]
+    plan = Plan(tests=tuple(Job(test=test) for test in tests), seeds=2)
+    named = ["isolation=serializable", "isolation=snapshot", "servers=3", "servers=5", "bug reads-locally"]
+    assert plan.variants == [*named, ""]
+    tally = Tally(variants=plan.variants)
+    for job in plan.left(()):
+        tally.add(without_result(job, "invalid" if job.test.bug else "valid", ""))
+    head, *rows = table(tally)
+    assert head[3:5] == ("options", "valid")
+    assert {row[3]: row[4] for row in rows} == dict.fromkeys([*named, "-"], "2") | {"bug reads-locally": "-"}
+    assert "mvcc with isolation=snapshot: 2 valid" in [line.text for line in digest(tally)]
+    assert all(name in junit("night", tally) for name in named)
+    assert overview(tmp_path, plan, tally, "").title == "raft (bug reads-locally) failed"
