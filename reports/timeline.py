@@ -125,7 +125,7 @@ def _path(row: int, bars: Iterable[tuple[int, int]]) -> str:
 
 
 def _labels(axis: Axis, operations: Sequence[Operation], row: int, keyed: bool) -> Iterator[str]:
-    """A label for each operation of a row that has room for one: on its bar, or else beside a bar that stands alone."""
+    """The labels of a row, as far as there is room: on the bar, or else beside a bar that stands alone."""
     starts = [*(axis.x(each.invoked) for each in operations), WIDTH]
     free = LEFT // 2
     for each, start, following in zip(operations, starts, starts[1:], strict=False):
