@@ -59,7 +59,7 @@ def test_tests_without_them_keep_their_names_and_files(tmp_path: Path) -> None:
     assert run_id(test) == "81e5e734efbd"
     run(test, tmp_path / "mine")
     stored = msgspec.json.decode((tmp_path / "mine" / "test.json").read_bytes())
-    assert list(stored["test"])[-3:] == ["remote", "task_order", "planner"]
+    assert list(stored["test"])[-4:] == ["remote", "task_order", "planner", "open_ended"]
 
 
 def test_values_are_those_of_histories() -> None:
