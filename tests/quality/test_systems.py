@@ -1,6 +1,6 @@
 """The bench's own test: every planted bug is found under the default faults, and correct systems are left alone.
 
-`found.json` has the first seed that finds each bug, and what finds it (tests/helpers/record.py writes it). Campaigns
+`found.json` has a seed that finds each bug, and what finds it (tests/helpers/record.py writes it). Campaigns
 over many seeds are run by `.ci/long`.
 """
 
