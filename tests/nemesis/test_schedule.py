@@ -17,7 +17,7 @@ from splitbrain.nemesis.handwritten import AMOUNTS
 from splitbrain.nemesis.partitions import SHAPES
 from splitbrain.nemesis.resolve import resolve
 from splitbrain.nemesis.schedule import LONGER, OVERTIME, SECTION, plan
-from splitbrain.nemesis.selection import allowed, limit
+from splitbrain.nemesis.selection import DEMANDS, allowed, limit
 from splitbrain.systems.system import FaultModel, Tolerance, everyone, minority, one_or_minority
 
 MILLISECOND, SECOND = 1_000_000, 1_000_000_000
@@ -231,7 +231,7 @@ def test_beyond_tolerance_draws_every_family() -> None:
             beyond_tolerance=True,
         )
     }
-    assert drawn == set(FAMILIES) - {"admin", *BY_NAME}, "nobody can say what to administer"
+    assert drawn == set(FAMILIES) - {"admin", *BY_NAME, *DEMANDS}, "nobody can say what to administer"
 
 
 def test_a_prefix_names_all_its_families() -> None:
