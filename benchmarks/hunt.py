@@ -32,6 +32,12 @@ HUNTS: dict[str, tuple[dict[str, Any], tuple[tuple[str, str], ...]]] = {
     "rabbitmq": ({"time": 80 * SECOND, "rate": 40}, (("queue", LATE), ("queue", POWER), ("queue", HOLDS))),
     "zookeeper": ({"options": {"reads": "sync"}}, (("register", LATE), ("set", POWER), ("set", LATE), ("set", HOLDS))),
     "galera": ({}, (("register", LATE), ("set", HOLDS), ("set", LATE), ("register", HOLDS))),
+    "mongodb": (
+        {"time": 30 * SECOND, "rate": 40},
+        (("set", SWARM), ("register", LATE), ("append", SWARM), ("set", "members,kill,partition"), ("watch", SWARM)),
+    ),
+    "s3": ({"time": 40 * SECOND, "rate": 15}, (("set", SWARM), ("register", SWARM), ("register", "kill"))),
+    "redis_cluster": ({"rate": 40}, (("register", SWARM), ("set", SWARM), ("set", "kill"), ("register", HOLDS))),
 }
 """For each database its settings, and pairs of a workload and faults."""
 EPISODES = ("pause", "kill", "partition", "power")

@@ -84,4 +84,4 @@ def address_of(text: str, port: int) -> Address:
 
 def is_secret(setting: str) -> bool:
     """Whether the value of a setting must never be stored or shown."""
-    return setting.endswith("password")
+    return setting.endswith(("password", "token"))

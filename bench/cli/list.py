@@ -3,6 +3,7 @@
 import textwrap
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import datetime
+from itertools import filterfalse
 from pathlib import Path
 
 import click
@@ -14,7 +15,7 @@ from ...nemesis.family import FAMILIES
 from ...nemesis.selection import PATTERNS
 from ...reports.summary import Line
 from ...reports.words import printable
-from ...systems.external.catalogue import DATABASES
+from ...systems.external.catalogue import DATABASES, missing_driver
 from ...systems.system import System
 from ..definition import catalogue
 from ..directories.kept_runs import KeptRun, kept_runs
@@ -96,6 +97,8 @@ def systems() -> list[Document]:
     items: list[Document] = [
         {"name": name, "summary": system.summary, "origin": _origin(name)} for name, system in loaded()
     ]
+    lacking = {name: missing for name in DATABASES if (missing := missing_driver(name))}
+    items += [{"name": name, "summary": missing, "origin": "database"} for name, missing in lacking.items()]
     gap: list[Line] = []
     for origin, heading in ORIGINS.items():
         if rows := [(f"  {each['name']}", str(each["summary"])) for each in items if each["origin"] == origin]:
@@ -219,7 +222,7 @@ def bugs(chosen: Iterable[tuple[str, System]]) -> list[Document]:
 
 def loaded() -> Iterator[tuple[str, System]]:
     """The systems with their names. One that cannot be loaded is reported; the others are still to be listed."""
-    for name in catalogue.system_names():
+    for name in filterfalse(missing_driver, catalogue.system_names()):
         try:
             yield name, catalogue.system(name)
         except UsageError as error:

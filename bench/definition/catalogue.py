@@ -11,7 +11,7 @@ from typing import Final, TypeVar
 from ...errors import UsageError
 from ...support.loading import resolve
 from ...support.tracebacks import line_of
-from ...systems.external.catalogue import DATABASES
+from ...systems.external.catalogue import DATABASES, missing_driver
 from ...systems.running.names import is_cluster
 from ...systems.system import Bug, System
 from .workload import Workload
@@ -116,6 +116,8 @@ def system(name: str) -> System:
         described: System = resolve(SOLUTIONS if is_solution(name) else CLUSTERS)(name)
         return described
     name = canonical(name)
+    if missing := missing_driver(name):
+        raise UsageError(f"{name} {missing}")
     known = OWN if name in OWN or ":" in name else system_names()  # which looks through all packages
     if name not in known and os.path.isfile(f"{name}.py"):
         raise UsageError(f"no system named {name!r}: did you mean {name}.py?")

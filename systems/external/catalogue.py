@@ -1,6 +1,7 @@
 """The bundled databases by name. Their code is loaded when it is first needed."""
 
 from collections.abc import Mapping
+from importlib.util import find_spec
 from typing import Final, NamedTuple
 
 
@@ -12,6 +13,8 @@ class Entry(NamedTuple):
     """The `ClusterClient` for a cluster that already runs, if there is one."""
     schemes: tuple[str, ...] = ()
     """The names of that client in URLs and cluster files. The first is the usual one."""
+    driver: str = ""
+    """The package of its driver, if only the extra with the database's name installs it."""
 
 
 DATABASES: Final[Mapping[str, Entry]] = {
@@ -49,4 +52,27 @@ DATABASES: Final[Mapping[str, Entry]] = {
         "splitbrain.systems.external.galera.attached:CLIENT",
         ("mariadb", "galera", "mysql"),
     ),
+    "mongodb": Entry(
+        "splitbrain.systems.external.mongodb:system",
+        "splitbrain.systems.external.mongodb.attached:CLIENT",
+        ("mongodb",),
+        driver="pymongo",
+    ),
+    "s3": Entry(
+        "splitbrain.systems.external.s3:system",
+        "splitbrain.systems.external.s3.attached:CLIENT",
+        ("s3",),
+        driver="botocore",
+    ),
+    "redis_cluster": Entry(
+        "splitbrain.systems.external.redis_cluster:system",
+        "splitbrain.systems.external.redis_cluster.attached:CLIENT",
+        ("redis_cluster",),
+    ),
 }
+
+
+def missing_driver(name: str) -> str:
+    """How to install the driver of the database with this name; "" if nothing is missing."""
+    driver = DATABASES[name].driver if name in DATABASES else ""
+    return f"needs {driver}: pip install 'splitbrain[{name}]'" if driver and find_spec(driver) is None else ""

@@ -8,7 +8,7 @@ from ...errors import UsageError
 from ...support.loading import resolve
 from ..cluster import RunningCluster
 from ..database import Site, dial
-from ..external.catalogue import DATABASES
+from ..external.catalogue import DATABASES, missing_driver
 from ..external.cluster_client import ClusterClient
 from .own_client import OwnClient
 from .settings import tls_context
@@ -25,6 +25,8 @@ def client_named(name: str, directory: str = "") -> ClusterClient:
         return OwnClient(name, directory)
     if name not in ALIASES:
         raise UsageError(f"there is no client {name!r}: choose one of {', '.join(CLIENTS)}, or give module:Class")
+    if missing := missing_driver(ALIASES[name]):
+        raise UsageError(f"{name} {missing}")
     client: ClusterClient = resolve(CLIENTS[ALIASES[name]])
     return client
 

@@ -15,6 +15,7 @@ import yaml
 from dotenv import dotenv_values
 
 from ...errors import UsageError
+from ..external.catalogue import missing_driver
 from .clients import ALIASES, CLIENTS, client_named
 from .interpolation import interpolated
 from .settings import read_text
@@ -175,7 +176,8 @@ def _mapping(environment: Any) -> Any:
 
 def _kind(service: _Service) -> str:
     image = re.split("[:@]", service.image.rpartition("/")[2])[0]
-    return next((client for client in CLIENTS if re.fullmatch(client_named(client).images, image)), "")
+    usable = (client for client in CLIENTS if not missing_driver(client))
+    return next((client for client in usable if re.fullmatch(client_named(client).images, image)), "")
 
 
 def _client(compose: _Compose, choice: str) -> str:

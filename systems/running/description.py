@@ -1,6 +1,7 @@
 """Reads a running cluster from a URL, a cluster file or a compose file, and makes a system under test of it."""
 
 import os
+import re
 import tomllib
 from collections.abc import Mapping
 from dataclasses import replace
@@ -114,7 +115,7 @@ def _url(url: str) -> dict[str, Any]:
     rest, _, query = rest.partition("?")
     user, _, rest = rest.rpartition("@")
     hosts, _, path = rest.partition("/")
-    scheme, *extras = scheme.lower().replace("-", "+").split("+")
+    scheme, *extras = re.sub(r"^redis[-+]cluster", "redis_cluster", scheme.lower()).replace("-", "+").split("+")
     client = scheme if scheme in ALIASES else scheme.removesuffix("s")
     if client not in ALIASES or scheme not in (client, *client_named(client).tls_schemes):
         raise UsageError(f"it must begin with one of {'://, '.join(CLIENTS)}://")

@@ -12,7 +12,7 @@ from ....nemesis.handwritten import is_plan
 from ....nemesis.partitions import SHAPES
 from ....nemesis.schedule import SHAPE_WEIGHTS
 from ....nemesis.selection import NONE, SWARM, parse
-from ....systems.database import programs_of
+from ....systems.database import changes_members, programs_of
 from ....systems.system import FaultModel, System
 from ...definition.network_names import CARRIED, NETWORKS
 from ...definition.test import Test
@@ -35,6 +35,9 @@ def _fit(system: System, test: Test) -> System:
     """The system with the adapter for the workload, and a fault model without what the network cannot do."""
     if test.workload in system.adapters:
         system = replace(system, database=system.adapters[test.workload])
+        if not changes_members(system.adapters[test.workload]):
+            groups = {name: replace(each, members=0) for name, each in system.fault_model.groups.items()}
+            system = replace(system, fault_model=replace(system.fault_model, groups=groups))
     if test.world == "remote" and system.database is not None:
         return replace(system, fault_model=_on_hosts(system.fault_model, test))
     system = system.processes or system

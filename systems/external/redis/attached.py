@@ -44,7 +44,7 @@ class RedisClient(ClusterClient):
             while True:
                 info = opened.info()
                 if _mode(info) == "cluster":
-                    raise ConnectionRefusedError("it is in cluster mode, which this client does not support")
+                    raise ConnectionRefusedError("it is in cluster mode, so use the client redis_cluster")
                 if _mode(info) == SENTINEL:
                     down = "down" in _watched(site, opened)["flags"]
                     yield Status(SENTINEL, trouble="reported the primary as down" if down else "")

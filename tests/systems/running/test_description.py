@@ -52,7 +52,7 @@ def test_a_test_has_the_url_without_its_password(url: str, nodes: str, settings:
 @pytest.mark.parametrize(
     "url",
     [
-        "mongodb://me:xyzzy@a",
+        "cassandra://me:xyzzy@a",
         "etcd://me:xyzzy",
         "etcd://a?pasword=xyzzy",
         "etcd:/me:xyzzy@a",

@@ -4,6 +4,7 @@ import re
 import shlex
 import shutil
 import subprocess
+import sys
 from collections.abc import Callable, Iterator
 from contextlib import closing, suppress
 from dataclasses import dataclass, replace
@@ -46,8 +47,8 @@ def etcd_keys(site: Site) -> object:
         return gateway.ask("kv/range", {"key": "AA==", "range_end": "AA=="})["kvs"]
 
 
-def redis_keys(site: Site) -> object:
-    with closing(link(site, password=PASSWORD, db=3)) as opened:
+def redis_keys(site: Site, database: int = 3) -> object:
+    with closing(link(site, password=PASSWORD, db=database)) as opened:
         return opened.keys()
 
 
@@ -68,6 +69,11 @@ def has_queue(site: Site) -> object:
     return False
 
 
+def collections(site: Site) -> object:
+    with pytest.importorskip("splitbrain.systems.external.mongodb.link").member(site) as opened:
+        return opened.splitbrain.list_collection_names()
+
+
 SERVERS = {
     "etcd": Server(
         "etcd://root:{}",
@@ -83,6 +89,14 @@ SERVERS = {
         """{redis-server} --bind $HOST --port 0 --tls-port $PORT --tls-cert-file cert --tls-key-file key \
             --tls-ca-cert-file cert --requirepass $PASSWORD""",
         redis_keys,
+    ),
+    "redis_cluster": Server(
+        "redis+cluster://:{}",
+        """echo "$(printf %040d 1) $HOST:$PORT@17001 myself,master - 0 0 1 connected 0-16383" >nodes.conf
+        {redis-server} --bind $HOST --port 0 --tls-port $PORT --tls-cert-file cert --tls-key-file key \
+            --tls-ca-cert-file cert --requirepass $PASSWORD --cluster-enabled yes --tls-cluster yes \
+            --cluster-port 17001 --cluster-announce-ip $HOST""",
+        lambda site: redis_keys(site, 0),
     ),
     "nats": Server(
         "nats://app:{}",
@@ -129,6 +143,19 @@ SERVERS = {
             RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS='+S 1:1 +sbwt none' {rabbitmq}""",
         has_queue,
     ),
+    "mongodb": Server(
+        "mongodb://app:{}",
+        """cat key cert >both.pem; mkdir data
+        {mongod} --dbpath data --bind_ip $HOST --port $PORT --nounixsocket --replSet shop --tlsMode preferTLS \
+            --tlsCertificateKeyFile both.pem --tlsCAFile cert &
+        $PYTHON -c "if 1:
+            import pymongo, time
+            admin = pymongo.MongoClient('$HOST', $PORT, directConnection=True).admin
+            admin.command('replSetInitiate', dict(_id='shop', members=[dict(_id=0, host='$HOST:$PORT')]))
+            while not admin.command('hello')['isWritablePrimary']: time.sleep(0.1)
+            admin.command('createUser', 'app', pwd='$PASSWORD', roles=['root'])"; wait""",
+        collections,
+    ),
 }
 
 
@@ -137,8 +164,9 @@ def process(
     kind: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, installed: Callable[[str], dict[str, str]]
 ) -> Iterator[Processes]:
     programs = installed(client_named(kind).system.name)
+    variables = {"HOST": HOST, "PORT": str(PORT), "PASSWORD": PASSWORD, "PYTHON": sys.executable}
     try:
-        variables = {"HOST": HOST, "PORT": str(PORT), "PASSWORD": PASSWORD, "AS": shlex.join(unprivileged())}
+        variables["AS"] = shlex.join(unprivileged())
     except UsageError as error:
         pytest.skip(str(error))
     if not (shutil.which("openssl") and shutil.which("curl")):

@@ -1,0 +1,21 @@
+"""MongoDB: a replica set, asked through pymongo, which finds the primary by itself."""
+
+from ..declare import external
+from ..drivers import DRIVER
+from ..watches.watcher import with_watches
+from .server import MongoDB
+from .watch import WatchedMongoDB
+
+unwatched = external(
+    "mongodb",
+    "document database, a replica set (MongoDB 8)",
+    MongoDB(),
+    note="a majority of members must be up and connected; a failover may roll back writes with w=1, and only "
+    "linearizable reads are never stale, as MongoDB documents",
+    workloads=("register", "set", "append"),
+    options={"w": ("majority", "1"), "reads": ("linearizable", "majority", "local", "secondary"), **DRIVER},
+    isolation="snapshot-isolation",
+    defaults={"rate": 100},
+)
+"""The system without the workload `watch`, which a running cluster must not get."""
+system = with_watches(unwatched, WatchedMongoDB())

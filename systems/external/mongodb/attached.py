@@ -1,0 +1,74 @@
+"""The client for a replica set of MongoDB that already runs, a single server, or the routers of a sharded cluster."""
+
+from collections.abc import Sequence
+from contextlib import suppress
+
+from ...database import Connection, Site
+from ..cluster_client import LEADER, ClusterClient, Status, Statuses
+from ..declare import writable
+from . import unwatched
+from .connection import Client
+from .link import PORT, collection, hello, member
+
+
+class MongoDBClient(ClusterClient):
+    system = unwatched
+    options = ("w", "reads", "driver")
+    port = PORT
+    data = "collection {prefix}"
+    settings = {
+        "database": "database in which the run creates its collection [default: splitbrain]",
+        "authSource": "database that has the user [default: the database of the URL, or admin]",
+        "replicaSet": "name of the replica set, which every server must then have",
+    }
+    images = "mongo|mongodb(-community-server|-enterprise-server)?|percona-server-mongodb"
+    image_logins = {
+        "user": "MONGO_INITDB_ROOT_USERNAME MONGODB_INITDB_ROOT_USERNAME MONGODB_ROOT_USER",
+        "password": "MONGO_INITDB_ROOT_PASSWORD MONGODB_INITDB_ROOT_PASSWORD MONGODB_ROOT_PASSWORD",
+    }
+    image_ports = "--port MONGODB_PORT_NUMBER"
+
+    def watch(self, site: Site) -> Statuses:
+        with member(site) as opened:
+            while True:
+                state = opened.admin.command("hello")
+                if site.settings.get("replicaSet") not in (None, state.get("setName")):
+                    raise ConnectionRefusedError(f"it is not in the replica set {site.settings['replicaSet']}")
+                position = state.get("lastWrite", {}).get("opTime", {}).get("ts")
+                if state.get("msg") == "isdbgrid":
+                    yield Status("router")
+                elif state["isWritablePrimary"]:
+                    yield Status(LEADER, position)
+                else:
+                    role = "arbiter" if state.get("arbiterOnly") else "follower"
+                    yield Status(role, position, "" if "primary" in state else "knew no primary")
+
+    def announced(self, site: Site) -> Sequence[str]:
+        return list(hello(site).get("hosts", ()))
+
+    def set_up(self, site: Site) -> None:
+        with member(_primary(site)) as opened:
+            collection(opened, site).database.create_collection(site.prefix, check_exists=False)
+
+    def connect(self, site: Site) -> Connection:
+        """The driver follows the addresses that servers announce. Behind mapped ports it gets the primary alone."""
+        given = {each.endpoint.lower() for each in site.servers()}
+        for each in (site, *site.others):
+            with suppress(OSError):
+                if given.intersection(self.announced(each) or given):
+                    return Client(site)
+                break
+        if site.options.get("reads") == "secondary":
+            raise ConnectionRefusedError("reads=secondary needs the addresses that the replica set announces")
+        return Client(_primary(site), direct=True)
+
+    def remove(self, site: Site) -> None:
+        with member(_primary(site)) as opened:
+            collection(opened, site).drop()
+
+
+def _primary(site: Site) -> Site:
+    return writable(site, lambda each: bool(hello(each)["isWritablePrimary"]))
+
+
+CLIENT = MongoDBClient()

@@ -1,0 +1,131 @@
+"""Carries out operations on a replica set of MongoDB."""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any, cast
+
+from pymongo import ReadPreference, monitoring
+from pymongo.client_session import ClientSession
+from pymongo.errors import PyMongoError, ServerSelectionTimeoutError
+from pymongo.read_concern import ReadConcern
+
+from ....histories.event import Invocation
+from ....histories.operation import Value
+from ....histories.value import to_value
+from ...database import Refused, Site, Unknown
+from ..drivers import is_strict
+from .link import collection, link, reason
+
+ELEMENTS = "elements"
+"""The document of the set. A linearizable read holds only for a single document."""
+
+
+class Client:
+    """A driver for the whole replica set, or with `direct` for this server alone.
+
+    Each write also counts up the document's `version`. An update that changes nothing is not replicated, so a deposed
+    primary could acknowledge it, whatever the write concern.
+    """
+
+    def __init__(self, site: Site, *, direct: bool = False) -> None:
+        self.reconnects = not direct
+        self._strict = is_strict(site)
+        self._answers = _Answers()
+        strict = {"retryWrites": False, "retryReads": False, "heartbeatFrequencyMS": 500} if self._strict else {}
+        self._link = link(
+            [site] if direct else site.servers(),
+            directConnection=direct,
+            w=1 if site.options.get("w") == "1" else "majority",
+            event_listeners=[self._answers],
+            **strict,
+        )
+        self.documents = collection(self._link, site)
+        level = site.options.get("reads", "linearizable")
+        self._reads = self.documents.with_options(
+            read_concern=ReadConcern("local" if level == "secondary" else level),
+            read_preference=ReadPreference.SECONDARY_PREFERRED if level == "secondary" else None,
+        )
+
+    @property
+    def answered_by(self) -> object:
+        return self._answers.server
+
+    def close(self) -> None:
+        self._link.close()
+
+    def invoke(self, op: Invocation) -> Value:
+        with self.outcomes():
+            match op.f, op.input:
+                case "read", _ if op.key is None:
+                    return self._read(ELEMENTS) or ()
+                case "read", _:
+                    return self._read(op.key)
+                case "write", value:
+                    self._update(op.key, "$set", value)
+                    return None
+                case "cas", (old, new):
+                    return self._compare_and_set(op.key, old, new)
+                case "add", element:
+                    self._update(ELEMENTS, "$push", element)
+                    return None
+                case "txn", steps:
+                    return self._transact(cast("tuple[tuple[str, Value, Value]]", steps))
+        raise Refused(f"MongoDB is not asked for {op.f}")
+
+    @contextmanager
+    def outcomes(self) -> Iterator[None]:
+        """Raise Refused or Unknown for the driver's errors. A driver that retries may lose the primary in between."""
+        try:
+            yield
+        except PyMongoError as error:
+            unsent = self._strict and self.reconnects and isinstance(error, ServerSelectionTimeoutError)
+            raise (Refused("no primary") if unsent else Unknown(reason(error))) from None
+
+    def _read(self, key: Value, session: ClientSession | None = None) -> Value:
+        found = (self._reads if session is None else self.documents).find_one({"_id": key}, session=session)
+        return to_value((found or {}).get("value"))
+
+    def _update(self, key: Value, operator: str, value: Value, session: ClientSession | None = None) -> None:
+        change = {operator: {"value": value}, "$inc": {"version": 1}}
+        self.documents.update_one({"_id": key}, change, upsert=True, session=session)
+
+    def _compare_and_set(self, key: Value, old: Value, new: Value) -> bool:
+        equal = {"$eq": [{"$ifNull": ["$value", None]}, {"$literal": old}]}
+        value = {"$cond": [equal, {"$literal": new}, "$value"]}
+        change = [{"$set": {"value": value, "version": {"$sum": ["$version", 1]}}}]
+        before = self.documents.find_one_and_update({"_id": key}, change, upsert=True)
+        return to_value((before or {}).get("value")) == old
+
+    def _transact(self, steps: tuple[tuple[str, Value, Value], ...]) -> Value:
+        with self._link.start_session() as session:
+            session.start_transaction(ReadConcern("snapshot"))
+            try:
+                done = tuple((f, key, self._step(session, f, key, value)) for f, key, value in steps)
+            except PyMongoError as error:
+                raise (Refused if self.reconnects else Unknown)(f"before commit: {reason(error)}") from None
+            try:
+                session.commit_transaction()
+            except PyMongoError as error:  # pymongo always repeats a commit, so even "no primary" proves nothing
+                raise Unknown(reason(error)) from None
+            return done
+
+    def _step(self, session: ClientSession, f: str, key: Value, value: Value) -> Value:
+        if f == "r":
+            return self._read(key, session)
+        self._update(key, "$push" if f == "append" else "$set", value, session)
+        return value
+
+
+class _Answers(monitoring.CommandListener):
+    """Notes which server has answered last."""
+
+    server: object = None
+
+    def started(self, event: Any) -> None:
+        pass
+
+    def succeeded(self, event: Any) -> None:
+        self.server = event.connection_id
+
+    def failed(self, event: Any) -> None:
+        pass

@@ -1,0 +1,73 @@
+"""Change streams of MongoDB. A revision is the cluster time of a change."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from bson import Timestamp
+
+from ....histories.operation import Value
+from ...database import Connection, Database, Refused, Site
+from ..watches.watcher import Change, Watcher
+from .connection import Client
+from .server import MongoDB
+
+PER_SECOND: Final = 1_000_000
+"""A cluster time as one number is its seconds times this, plus its counter."""
+
+
+class WatchedMongoDB(MongoDB):
+    """Members stay, because a new member has only the end of the oplog, and cannot serve earlier changes."""
+
+    add_member = Database.add_member
+    remove_member = Database.remove_member
+
+    def connect(self, site: Site) -> Connection:
+        return _Follower(Client(site))
+
+
+class _Follower(Watcher):
+    """Writes and streams share one driver, as in an application."""
+
+    reconnects = True
+
+    def __init__(self, client: Client) -> None:
+        super().__init__(lambda: Documents(client))
+        self._client = client
+
+    def close(self) -> None:
+        super().close()
+        self._client.close()
+
+
+class Documents:
+    """The collection as a `Feed`."""
+
+    def __init__(self, client: Client) -> None:
+        self._client = client
+        self._closed = False
+
+    def change(self, key: str, value: Value) -> int | None:
+        documents, which = self._client.documents, {"_id": key}
+        with self._client.outcomes():
+            done = documents.delete_one(which) if value is None else documents.replace_one(which, {"v": value}, True)
+        answer = done.raw_result or {}
+        return _revision(answer["operationTime"]) if answer["n"] else None
+
+    def compact(self, revision: int) -> None:
+        raise Refused("MongoDB trims its oplog only by size and age")
+
+    def changes(self, start: int) -> Iterator[Change | int]:
+        since = Timestamp(*divmod(start, PER_SECOND))
+        watch = self._client.documents.watch
+        with self._client.outcomes(), watch(start_at_operation_time=since, max_await_time_ms=200) as stream:
+            while stream.alive and not self._closed:
+                event = stream.try_next()
+                if event and isinstance(key := event.get("documentKey", {}).get("_id"), str):  # not that of `set_up`
+                    yield _revision(event["clusterTime"]), key, event.get("fullDocument", {}).get("v")
+
+    def close(self) -> None:
+        self._closed = True
+
+
+def _revision(time: Timestamp) -> int:
+    return time.time * PER_SECOND + time.inc

@@ -1,0 +1,18 @@
+"""Redis Cluster: keys are spread over primaries, each with replicas that take over by a vote of the primaries."""
+
+from ...system import Tolerance
+from ..declare import external
+from ..drivers import DRIVER
+from .server import RedisCluster
+
+system = external(
+    "redis_cluster",
+    "Redis Cluster (7), three shards that replicate asynchronously",
+    RedisCluster(),
+    note="a failover loses what the primary has not replicated, as Redis documents",
+    workloads=("register", "set"),
+    options=DRIVER,
+    tolerance=Tolerance(kill=1, pause=1, cut=True),
+    servers=6,
+    defaults={"rate": 100},
+)

@@ -1,0 +1,48 @@
+"""The client for a Redis Cluster or Valkey Cluster that already runs."""
+
+from collections.abc import Sequence
+from contextlib import closing
+
+from redis import RedisError
+
+from ...database import Site
+from ..cluster_client import ClusterClient, Status, Statuses
+from ..drivers import os_errors
+from ..redis.connection import PORT
+from ..redis.link import link
+from . import system
+from .connection import Client, login
+
+
+class RedisClusterClient(ClusterClient):
+    system = system
+    options = ("driver",)
+    port = PORT
+    data = "keys {prefix}:*"
+    settings = {"prefix": "text before the run's own prefix, for a user who may write only certain keys"}
+    variables = {"password": "REDISCLI_AUTH"}
+    images = "(redis|valkey)-cluster"
+    image_logins = {"password": "--requirepass REDIS_PASSWORD VALKEY_PASSWORD"}
+    image_ports = "--port REDIS_PORT_NUMBER VALKEY_PORT_NUMBER"
+
+    def watch(self, site: Site) -> Statuses:
+        """Each shard has a primary, so no server is the leader."""
+        with closing(link(site, **login(site))) as opened, os_errors(RedisError):
+            while True:
+                works = opened.cluster("info")["cluster_state"] == "ok"
+                role = "primary" if opened.info("replication")["role"] == "master" else "replica"
+                yield Status(role, trouble="" if works else "reported the cluster as down")
+
+    def announced(self, site: Site) -> Sequence[str]:
+        with closing(link(site, **login(site))) as opened, os_errors(RedisError):
+            return [address for address in opened.cluster("nodes") if not address.startswith(":")]
+
+    def set_up(self, site: Site) -> None:
+        self.remove(site)  # the keys are new, so this only checks the permission
+
+    def remove(self, site: Site) -> None:
+        with closing(Client(site)) as client:
+            client.remove()
+
+
+CLIENT = RedisClusterClient()

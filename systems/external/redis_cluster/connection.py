@@ -1,0 +1,101 @@
+"""Carries out operations on a Redis Cluster, through the client of redis-py that routes each key to its shard."""
+
+import json
+from collections.abc import Callable
+from dataclasses import replace
+from socket import socket
+from typing import Any, Final
+
+from redis import Connection, RedisError, ResponseError
+from redis.backoff import NoBackoff
+from redis.cluster import ClusterNode, RedisCluster
+from redis.exceptions import RedisClusterException
+from redis.retry import Retry
+
+from ....histories.event import Invocation
+from ....histories.operation import Value
+from ...database import Refused, Site, Unknown
+from ..drivers import is_strict, os_errors, server_at, words
+from ..redis.connection import COMPARE_AND_SET, ELEMENTS, key_of
+
+ERRORS: Final = (RedisError, RedisClusterException)
+COMMANDS: Final = ("GET", "SMEMBERS", "SET", "EVAL", "SADD")
+"""The commands of operations. The driver sends others to log in, and to learn where the keys are."""
+
+
+class Client:
+    """A driver for the whole cluster. It follows redirections, and with `driver=defaults` it also repeats commands."""
+
+    reconnects = True
+
+    def __init__(self, site: Site) -> None:
+        self._site = site
+        self._asked: list[tuple[str, int]] = []
+        timeouts = {"socket_timeout": site.timeout / 2, "socket_connect_timeout": site.timeout / 8}
+        strict = {"retry": Retry(NoBackoff(), 0), "protocol": 2, **timeouts} if is_strict(site) else {}
+        given: Any = {**strict, **login(site), "connection_class": _connections(site, self._asked.append)}
+        with os_errors(*ERRORS):
+            nodes = [ClusterNode(each.address, each.port) for each in (site, *site.others)]
+            self._link: Any = RedisCluster(startup_nodes=nodes, decode_responses=True, **given)
+
+    @property
+    def answered_by(self) -> object:
+        return self._asked[-1] if self._asked else None
+
+    def close(self) -> None:
+        self._link.close()
+
+    def invoke(self, op: Invocation) -> Value:
+        self._asked.clear()
+        try:
+            return self._carry_out(op, key_of(self._site, ELEMENTS if op.key is None else str(op.key)))
+        except ERRORS as error:
+            rejected = isinstance(error, ResponseError) and (is_strict(self._site) or len(self._asked) == 1)
+            raise (Refused if rejected or not self._asked else Unknown)(words(error)) from None
+
+    def remove(self) -> None:
+        """Delete the run's keys. Raises OSError."""
+        with os_errors(*ERRORS):
+            for name in (ELEMENTS, *self._site.keys):
+                self._link.delete(key_of(self._site, name))
+
+    def _carry_out(self, op: Invocation, key: str) -> Value:
+        match op.f, op.input:
+            case "read", _ if op.key is None:
+                return tuple(sorted(map(int, self._link.smembers(key))))
+            case "read", _:
+                found: Value = json.loads(self._link.get(key) or "null")
+                return found
+            case "write", value:
+                self._link.set(key, json.dumps(value))
+                return None
+            case "cas", (old, new):
+                expected = "" if old is None else json.dumps(old)
+                return bool(self._link.eval(COMPARE_AND_SET, 1, key, expected, json.dumps(new)))
+            case "add", element:
+                self._link.sadd(key, str(element))
+                return None
+        raise Refused(f"Redis is not asked for {op.f}")
+
+
+def login(site: Site) -> dict[str, Any]:
+    settings = site.settings
+    return {"username": settings.get("user"), "password": settings["password"]} if "password" in settings else {}
+
+
+def _connections(site: Site, note: Callable[[tuple[str, int]], None]) -> type[Connection]:
+    """Connections that get their sockets from the site, and note each server to which an operation is sent."""
+
+    class Noting(Connection):
+        def _connect(self) -> socket:
+            timeout = self.socket_connect_timeout or site.timeout
+            end = replace(server_at(site, self.host, self.port), timeout=timeout).connect()
+            end.settimeout(self.socket_timeout)
+            return end
+
+        def send_command(self, *args: Any, **kwargs: Any) -> None:
+            if args[0] in COMMANDS:
+                note((self.host, self.port))
+            super().send_command(*args, **kwargs)
+
+    return Noting

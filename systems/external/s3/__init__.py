@@ -1,0 +1,25 @@
+"""Object stores with the API of S3, and their conditional writes. The local servers are those of SeaweedFS."""
+
+from dataclasses import replace
+
+from ....support.units import SECOND
+from ...system import Tolerance
+from ..declare import external
+from ..drivers import DRIVER
+from .server import SeaweedFS
+
+_declared = external(
+    "s3",
+    "object store with conditional writes (SeaweedFS 4; any S3 endpoint that already runs)",
+    SeaweedFS(),
+    note="writes need the master, both volume servers and the filer; gateways with filers of their own are only "
+    "eventually consistent, as SeaweedFS documents",
+    workloads=("register", "set"),
+    options={"filers": ("shared", "own"), **DRIVER},
+    tolerance=Tolerance(kill=1, pause=1, cut=True),
+    liveness=60 * SECOND,
+    tempo=2.0,
+    servers=2,
+    defaults={"rate": 30, "timeout": 5 * SECOND},  # a gateway that finds an object locked tries again after a second
+)
+system = replace(_declared, fault_model=replace(_declared.fault_model, leaders=False, rest=0.5))

@@ -1,0 +1,48 @@
+"""The client for an S3 endpoint that already runs, as in s3://KEY@host:9000/bucket."""
+
+from dataclasses import replace
+from typing import Final
+
+from ...database import Site
+from ..cluster_client import ClusterClient, Status, Statuses
+from . import system
+from .link import bucket, opened
+
+LIMITS: Final = "not every store promises the strong consistency and the conditional writes that Amazon S3 documents"
+
+
+class S3Client(ClusterClient):
+    system = replace(system, fault_model=replace(system.fault_model, note=LIMITS))
+    options = ("driver",)
+    port = 80
+    scheme_ports = {"s3s": 443}
+    tls_schemes = ("s3s",)
+    data = "objects {prefix}/*"
+    settings = {
+        "database": "the bucket, which must exist",
+        "region": "region for which requests are signed [default: us-east-1]",
+        "token": "session token of temporary credentials",
+        "prefix": "text before the run's own prefix, for a user who may write only certain objects",
+    }
+
+    def watch(self, site: Site) -> Statuses:
+        if "database" not in site.settings:
+            raise ConnectionRefusedError("no bucket is named: give one as in s3://KEY@host:port/bucket")
+        with opened(site) as client:
+            while True:
+                client.list_objects_v2(Bucket=bucket(site), Prefix=f"{site.prefix}/", MaxKeys=1)
+                yield Status("gateway")
+
+    def set_up(self, site: Site) -> None:
+        with opened(site) as client:  # this only checks the permission to write
+            client.put_object(Bucket=bucket(site), Key=f"{site.prefix}/start", Body=b"")
+
+    def remove(self, site: Site) -> None:
+        with opened(site) as client:
+            for page in client.get_paginator("list_objects_v2").paginate(Bucket=bucket(site), Prefix=f"{site.prefix}/"):
+                for each in page.get("Contents", ()):
+                    if each["Key"].startswith(f"{site.prefix}/"):  # the store is under test, and so is its listing
+                        client.delete_object(Bucket=bucket(site), Key=each["Key"])
+
+
+CLIENT = S3Client()

@@ -1,0 +1,106 @@
+"""Carries out operations on an S3 endpoint. A register is an object, and so is each element of the set."""
+
+import hashlib
+import json
+from typing import Any, Final
+
+from botocore.exceptions import BotoCoreError, ClientError, ConnectTimeoutError, EndpointConnectionError
+
+from ....histories.event import Invocation
+from ....histories.operation import Value
+from ....histories.value import to_value
+from ...database import Refused, Site, Unknown
+from ..drivers import is_strict
+from .link import bucket, code, link, reason
+
+ELEMENTS: Final = "elements/"
+"""The folder of the set. Reading the set lists it."""
+UNMET: Final = ("PreconditionFailed", "NoSuchKey")
+"""The answers to a conditional write whose condition does not hold."""
+NOT_DONE: Final = ("ConditionalRequestConflict", "AccessDenied", "NoSuchBucket", "NotImplemented")
+
+
+class Client:
+    """A client of one endpoint."""
+
+    reconnects = True
+
+    def __init__(self, site: Site) -> None:
+        self.answered_by = site.name
+        self._link = link(site)
+        self._bucket = bucket(site)
+        self._prefix = site.prefix and f"{site.prefix}/"
+        self._strict = is_strict(site)
+
+    def close(self) -> None:
+        self._link.close()
+
+    def invoke(self, op: Invocation) -> Value:
+        key = f"{self._prefix}{ELEMENTS if op.key is None else op.key}"
+        match op.f, op.input:
+            case "read", _ if op.key is None:
+                return self._elements(key)
+            case "read", _:
+                return to_value(self._get(key)[0])
+            case "write", value:
+                self._put(key, value)
+                return None
+            case "cas", (old, new):
+                return self._compare_and_set(key, old, new)
+            case "add", element:
+                self._put(f"{key}{element}", element)
+                return None
+        raise Refused(f"S3 is not asked for {op.f}")
+
+    def _compare_and_set(self, key: str, old: Value, new: Value) -> bool:
+        """S3 compares tags and not values, so the value is read first.
+
+        If it is another one, the write is sent all the same, because the server must reject it. It has the tag that
+        most stores give to the expected value.
+        """
+        if old is None:
+            return self._put(key, new, IfNoneMatch="*")
+        value, tag = self._get(key)
+        if to_value(value) != old:
+            return self._put(key, new, IfMatch=f'"{hashlib.md5(_body(old), usedforsecurity=False).hexdigest()}"')
+        if not self._put(key, new, IfMatch=tag):
+            raise Refused("the object has changed since it was read")  # perhaps to the same value
+        return True
+
+    def _elements(self, folder: str) -> Value:
+        pages = self._link.get_paginator("list_objects_v2").paginate(Bucket=self._bucket, Prefix=folder)
+        try:
+            names = [each["Key"].removeprefix(folder) for page in pages for each in page.get("Contents", ())]
+        except (BotoCoreError, ClientError) as error:
+            raise Refused(reason(error)) from None
+        return tuple(sorted(map(int, filter(None, names))))
+
+    def _get(self, key: str) -> tuple[Any, str]:
+        """The value and its tag; None and "" if there is no object."""
+        try:
+            answer = self._link.get_object(Bucket=self._bucket, Key=key)
+            body = answer["Body"].read()
+        except (BotoCoreError, ClientError) as error:
+            if code(error) == "NoSuchKey":
+                return None, ""
+            raise Refused(reason(error)) from None
+        try:
+            return json.loads(body), answer["ETag"]
+        except ValueError:
+            return body.decode(errors="replace"), answer["ETag"]  # nobody wrote it, which the checker will say
+
+    def _put(self, key: str, value: object, **condition: str) -> bool:
+        """Write the object. Returns False if the server says that the condition does not hold."""
+        try:
+            self._link.put_object(Bucket=self._bucket, Key=key, Body=_body(value), **condition)
+        except (BotoCoreError, ClientError) as error:
+            if condition and code(error) in UNMET:
+                return False
+            unsent = isinstance(error, EndpointConnectionError | ConnectTimeoutError)
+            certain = self._strict and (unsent or code(error) in NOT_DONE)  # else an earlier attempt may have arrived
+            raise (Refused if certain else Unknown)(reason(error)) from None
+        return True
+
+
+def _body(value: object) -> bytes:
+    return json.dumps(value).encode()

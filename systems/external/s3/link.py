@@ -1,0 +1,90 @@
+"""Makes clients of botocore that know only the site.
+
+Left alone, botocore looks for credentials, endpoints, proxies and plugins in the environment, in ~/.aws and at the
+metadata service of a cloud. A test must never get to another account or host that way.
+"""
+
+import os
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from typing import Any, Final, TypeAlias
+
+from botocore import UNSIGNED
+from botocore.config import Config
+from botocore.credentials import CredentialResolver
+from botocore.exceptions import BotoCoreError, ClientError
+from botocore.loaders import Loader
+from botocore.session import Session
+from botocore.tokens import TokenProviderChain
+
+from ...database import Site
+from ..drivers import EARLIER, is_strict, words
+
+Link: TypeAlias = Any
+"""A client for S3, whose methods botocore makes when it runs."""
+PORT: Final = 8333
+LOCAL: Final = {"user": "splitbrain", "password": "splitbrain", "database": "splitbrain"}
+"""The login and the bucket of the servers that the bench starts."""
+_MODELS: Final = Loader([Loader.BUILTIN_DATA_PATH], include_default_search_paths=False)
+_VARIABLES: Final = {
+    name: (None, None, os.devnull if name in ("config_file", "credentials_file") else default, convert)
+    for name, (_, _, default, convert) in Session.SESSION_VARIABLES.items()
+}
+"""All variables of botocore, each without its name in files and in the environment."""
+
+
+def link(site: Site) -> Link:
+    """A client for this server. Without a user its requests are not signed."""
+    settings = site.settings or LOCAL
+    mode = settings.get("tls", "off")
+    strict = {"retries": {"total_max_attempts": 1}} if is_strict(site) else {}
+    config = Config(
+        signature_version="s3v4" if "user" in settings else UNSIGNED,
+        s3={"addressing_style": "path"},
+        proxies={},
+        ignore_configured_endpoint_urls=True,
+        connect_timeout=site.timeout * EARLIER,
+        read_timeout=site.timeout * EARLIER,
+        client_cert=(settings["cert"], settings.get("key")) if "cert" in settings else None,
+        request_checksum_calculation="when_required",  # many other stores do not know Amazon's newer checksums
+        **strict,
+    )
+    session = Session(_VARIABLES)
+    session.register_component("data_loader", _MODELS)
+    session.register_component("credential_provider", CredentialResolver([]))
+    session.register_component("token_provider", TokenProviderChain([]))
+    if "user" in settings:
+        session.set_credentials(settings["user"], settings.get("password", ""), settings.get("token"))
+    return session.create_client(
+        "s3",
+        region_name=settings.get("region", "us-east-1"),
+        endpoint_url=f"{'http' if mode == 'off' else 'https'}://{site.endpoint}",
+        verify=mode != "unverified" and settings.get("ca", True),
+        config=config,
+    )
+
+
+@contextmanager
+def opened(site: Site) -> Iterator[Link]:
+    """A client for one block. Raises OSError in place of the driver's errors."""
+    site.connect().close()  # its errors say more than the driver's
+    try:
+        with closing(link(site)) as client:
+            yield client
+    except (BotoCoreError, ClientError) as error:
+        raise ConnectionAbortedError(reason(error)) from None
+
+
+def bucket(site: Site) -> str:
+    return (site.settings or LOCAL)["database"]
+
+
+def code(error: Exception) -> str:
+    """The code of the server's answer, such as NoSuchKey; "" if there is no answer."""
+    return str(error.response.get("Error", {}).get("Code", "")) if isinstance(error, ClientError) else ""
+
+
+def reason(error: Exception) -> str:
+    if isinstance(error, ClientError):
+        return f"{code(error)}: {error.response.get('Error', {}).get('Message', '')}"
+    return words(error).partition(': "http')[0]

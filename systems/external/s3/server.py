@@ -1,0 +1,69 @@
+"""Starts the servers of SeaweedFS."""
+
+from collections.abc import Mapping, Sequence
+from contextlib import closing
+from types import MappingProxyType
+from typing import Final
+
+from botocore.exceptions import BotoCoreError, ClientError
+
+from ...database import Connection, Database, Group, Program, Site
+from .connection import Client
+from .link import LOCAL, PORT, bucket, link
+
+MASTER: Final = 9333
+VOLUME: Final = 8080
+FILER: Final = 8888
+
+
+class SeaweedFS(Database):
+    """A master, two volume servers that each have all data, and gateways.
+
+    A filer stores which objects there are. It runs in the first gateway, and with `filers=own` in each.
+    """
+
+    groups = MappingProxyType(
+        {
+            "master": Group(1, port=MASTER, clients=False),
+            "volume": Group(2, port=VOLUME, clients=False),
+            "gateway": Group(port=PORT, one_by_one=True),  # a filer ends if it finds another one half started
+        }
+    )
+    failover = 0
+    unknown = (BotoCoreError, ClientError)
+    programs = MappingProxyType(
+        {"weed": Program(install="install SeaweedFS (conda-forge: seaweedfs)", version=("version",))}
+    )
+
+    def commands(self, site: Site) -> Sequence[Sequence[str]]:
+        here, master = site.directory, f"-master={site.servers('master')[0].endpoint}"
+        first = site.servers("gateway")[0]
+        gateway = (f"localSocket={here}/s3.sock", "port.iceberg=0", "iam=false", f"ip.bind={site.address}")
+        if site.group == "master":
+            arguments = ["master", f"-ip={site.address}", f"-mdir={here}", "-peers=none", "-telemetry=false"]
+            arguments += ["-defaultReplication=001", "-volumeSizeLimitMB=64", "-electionTimeout=1s"]
+        elif site.group == "volume":
+            arguments = ["volume", f"-ip={site.address}", f"-dir={here}", master, "-max=100", "-preStopSeconds=0"]
+        elif site.name == first.name or site.options.get("filers") == "own":
+            arguments = ["filer", f"-ip={site.address}", f"-defaultStoreDir={here}", master]
+            arguments += [f"-localSocket={here}/filer.sock", "-s3", *(f"-s3.{flag}" for flag in gateway)]
+        else:
+            arguments = ["s3", f"-filer={first.address}:{FILER}", *(f"-{flag}" for flag in gateway)]
+        return [[site.binary("weed"), "-logtostderr=true", *arguments]]
+
+    def environment(self, site: Site) -> Mapping[str, str]:
+        """Gateways take their one login from these variables. The user's own login and ~/.seaweedfs stay unused."""
+        login = {"AWS_ACCESS_KEY_ID": LOCAL["user"], "AWS_SECRET_ACCESS_KEY": LOCAL["password"]}
+        return {**login, "AWS_EC2_METADATA_DISABLED": "true", "HOME": str(site.directory)}
+
+    def ready(self, site: Site) -> bool:
+        site.connect().close()
+        return True
+
+    def set_up(self, site: Site) -> None:
+        with closing(link(site)) as client:
+            if not client.list_buckets().get("Buckets"):
+                client.create_bucket(Bucket=bucket(site))
+
+    def connect(self, site: Site) -> Connection:
+        return Client(site)
