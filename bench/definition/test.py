@@ -315,6 +315,10 @@ def as_data(test: Test) -> dict[str, Any]:
 
 _ALWAYS_IN_ID: Final = ("bug", "beyond_tolerance", "schedule")
 """Fields that were part of the hash before those with a usual value were left out of it."""
+_NEVER_IN_ID: Final = ("open_ended", "planner")
+"""Fields whose default differs between releases. A command and a stored test both keep the name that they had."""
+_LATER_IN_FAULTS: Final = ("outage", "linger", "timeout")
+"""Fields of a fault that count only where they are set."""
 
 
 def run_id(test: Test) -> str:
@@ -323,7 +327,12 @@ def run_id(test: Test) -> str:
     Options with their usual value are not part of it, so that a test keeps its name when new options are added.
     """
     data = as_data(test)
-    data.pop("open_ended", None)
+    for name in _NEVER_IN_ID:
+        data.pop(name, None)
+    data["schedule"] = [
+        {name: value for name, value in fault.items() if value or name not in _LATER_IN_FAULTS}
+        for fault in data["schedule"]
+    ]
     for name, option in OPTIONS.items():
         if name not in _ALWAYS_IN_ID and getattr(test, name) == option.usual:
             data.pop(name, None)

@@ -7,6 +7,7 @@ import pytest
 
 import splitbrain
 from splitbrain.bench.cli.main import run
+from splitbrain.bench.definition.test import run_id
 from splitbrain.bench.directories.directory import read_recorded
 from splitbrain.bench.driving.replay_command import command
 
@@ -43,3 +44,10 @@ def test_a_test_that_names_no_planner_was_drawn_by_the_first(tmp_path):
 def test_a_planner_of_the_future_is_refused():
     with pytest.raises(splitbrain.UsageError, match="use a newer Splitbrain"):
         splitbrain.Test(system="ping_pong", seed=1, planner=99)
+
+
+@pytest.mark.parametrize("planner", [1, 2])
+def test_a_test_keeps_the_name_of_its_run_directory(planner):
+    kill = splitbrain.Fault(unit=0, family="kill", at=10**9, lasts=10**9)
+    assert run_id(splitbrain.Test("raft", seed=1, planner=planner)) == "c8dfa8ae7e38"
+    assert run_id(splitbrain.Test("raft", seed=1, planner=planner, schedule=(kill,))) == "a4cbcf2122bf"
