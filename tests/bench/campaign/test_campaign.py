@@ -52,7 +52,7 @@ def test_what_failed_is_kept_and_reported() -> None:
     assert all(f'href="{name}/report.html"' in page for name in kept)
     cases = ElementTree.parse("junit.xml").getroot().findall("testsuite/testcase")
     assert [len(case.findall("failure")) for case in cases] == [0, 1]
-    assert "| ping\\_pong | ping | none | - | 3 |" in Path("summary.md").read_text()
+    assert "| ping\\_pong | ping | none | bug previous-ping | - | 3 |" in Path("summary.md").read_text()
 
 
 def test_all_runs_that_are_kept_can_be_checked(capsys: pytest.CaptureFixture[str]) -> None:
