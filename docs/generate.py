@@ -23,6 +23,7 @@ from splitbrain.bench.definition import catalogue
 from splitbrain.bench.driving.preparation import prepare
 from splitbrain.checkers.transactions.levels import MEANINGS as LEVELS
 from splitbrain.nemesis.family import FAMILIES
+from splitbrain.nemesis.partitions import SHAPES
 from splitbrain.nemesis.selection import PATTERNS
 from splitbrain.reports.anomalies import MEANINGS, OF_TRANSACTIONS
 
@@ -93,11 +94,14 @@ def faults_by_world() -> str:
     with tempfile.TemporaryDirectory() as folder, patch.object(sys, "path", [str(TEMPLATES / "service"), *sys.path]):
         (cluster := Path(folder, "cluster.toml")).write_text(CLUSTER)
         nodes, hosts = tuple(catalogue.SYSTEMS), {"remote": ["a", "b", "c"]}
-        adapter, promises = import_module("adapter"), splitbrain.Tolerance(kill=1, pause=1, crash=1)
-        service = splitbrain.service("store", adapter.store.main, adapter.Session, tolerance=promises, liveness=10**9)
-        worlds: dict[str, tuple[Sequence[Any], dict[str, Any]]] = {
+        adapter: Any = import_module("adapter")
+        promises = splitbrain.Tolerance(kill=1, pause=1, crash=1)
+        adapter.system = splitbrain.service(
+            "s", adapter.store.main, adapter.Session, tolerance=promises, liveness=10**9
+        )
+        worlds: dict[str, tuple[Sequence[str], dict[str, Any]]] = {
             "simulated nodes": (nodes, {}),
-            "simulated service": ((service,), {}),
+            "simulated service": (("adapter:system",), {}),
             "local nodes": (nodes, {"world": "local", "network": "namespaces"}),
             "local database": (("etcd",), {"network": "namespaces"}),
             "Maelstrom": (("maelstrom_restarts",), {"binaries": {"": sys.executable}}),
@@ -109,7 +113,12 @@ def faults_by_world() -> str:
         for name in (*FAMILIES, *PATTERNS):
             cells = tuple("✓" if _accepts(name, *world) else "" for world in worlds.values())
             rows.setdefault(cells, []).append(f"`{name}`")
+    assert all(map(any, zip(*rows, strict=True))), "a world has refused every test"
     return _table(("faults", *worlds), [(", ".join(names), *cells) for cells, names in rows.items()])
+
+
+def shapes() -> str:
+    return _table(("shape", "links that are cut"), [(f"`{name}`", shape.summary) for name, shape in SHAPES.items()])
 
 
 def workloads() -> str:
@@ -136,7 +145,11 @@ def transaction_anomalies() -> str:
 
 PARTS: dict[str, Callable[[], str]] = {
     part.__name__: part
-    for part in (commands, api, faults, faults_by_world, workloads, systems, levels, anomalies, transaction_anomalies)
+    for part in (
+        *(commands, api, systems, workloads),
+        *(faults, faults_by_world, shapes),
+        *(levels, anomalies, transaction_anomalies),
+    )
 }
 
 
@@ -150,7 +163,7 @@ def _commands() -> Iterable[tuple[str, click.Command]]:
             yield name, command
 
 
-def _accepts(fault: str, names: Sequence[Any], settings: dict[str, Any]) -> bool:
+def _accepts(fault: str, names: Sequence[str], settings: dict[str, Any]) -> bool:
     asked = {"faults": "none", "upgrade": "old:new"} if fault == "upgrade" else {"faults": fault}
     for name in names:
         for beyond in (False, True):

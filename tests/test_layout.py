@@ -146,7 +146,7 @@ def test_no_module_is_longer_than_600_lines() -> None:
 def test_scripts_of_ci_name_what_exists() -> None:
     for script in (ROOT / ".ci").iterdir():
         text = script.read_text()
-        for name in re.findall(r"(?:tests|benchmarks)/[\w/]+(?:\.py)?", text):
+        for name in re.findall(r"(?:tests|benchmarks)/[\w/]+(?:\.py|\.md)?", text):
             assert (ROOT / name).exists(), f"{script}: {name}"
         for package, names in re.findall(r"from (splitbrain[\w.]*) import ([\w, ]+)", text):
             for name in names.split(", "):

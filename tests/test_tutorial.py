@@ -32,6 +32,7 @@ def test_the_tutorial_shows_the_code_that_new_writes() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.timeout(900)
 def test_the_bug_is_found_fixed_and_kept_as_a_test(tmp_path: Path, brief: None) -> None:
     environment = os.environ | {
         "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
@@ -56,7 +57,8 @@ def test_the_bug_is_found_fixed_and_kept_as_a_test(tmp_path: Path, brief: None) 
                 printed[line] = done.stdout + done.stderr
                 assert done.returncode == (1 if FAILING.search(line) else 0), f"{line}\n{printed[line]}"
     (found,) = (text for line, text in printed.items() if "--until-failure" in line)
-    assert "before any other server has it" in found
+    assert "INVALID  not linearizable: " in found
+    assert "before any other server has it" in " ".join((folder / "test_partition.py").read_text().split())
     assert "1 failed" in printed["pytest test_partition.py  # fails"]
     assert "1 passed" in printed["pytest test_partition.py"]
     assert " passed" in printed["pytest test_store.py"]

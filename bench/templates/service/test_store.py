@@ -5,4 +5,4 @@ import splitbrain
 
 @splitbrain.seeds(10)
 def test_the_store_is_linearizable(seed: int) -> None:
-    splitbrain.verify(system="adapter:system", seed=seed)
+    splitbrain.verify("adapter:system", seed=seed)
