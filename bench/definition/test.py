@@ -151,28 +151,31 @@ class Test(_OfSystem, frozen=True, kw_only=True):
         ),
     ] = LEFT_OUT
     servers: Annotated[int, Option(arguments.count, "Number of servers. [default: the system's]")] = LEFT_OUT
-    clients: Annotated[
-        int, Option(arguments.count, "Number of clients that send requests at the same time. [default: 5]")
-    ] = LEFT_OUT
-    keys: Annotated[int, Option(arguments.count, "Number of keys that clients read and write. [default: 3]")] = LEFT_OUT
+    clients: Annotated[int, Option(arguments.count, "Number of concurrent clients. [default: the system's, or 5]")] = (
+        LEFT_OUT
+    )
+    keys: Annotated[int, Option(arguments.count, "Number of keys that clients use. [default: the system's, or 3]")] = (
+        LEFT_OUT
+    )
     operations: Annotated[
         int,
         Option(
             arguments.count,
-            "Maximum number of client operations while faults are injected. [default: 100; in real time 300]",
+            "Maximum number of client operations while faults are injected. "
+            "[default: the system's, or 100, in real time 300]",
         ),
     ] = LEFT_OUT
     time: Annotated[
         int,
         Option(
             arguments.duration,
-            "Maximum length of the phase in which faults are injected. [default: 20s, and longer "
+            "Maximum length of the phase in which faults are injected. [default: the system's, or 20s; longer "
             "while a fault waits for a failover]",
         ),
     ] = LEFT_OUT
-    timeout: Annotated[
-        int, Option(arguments.duration, "Time after which a client gives up on an operation. [default: 1s]")
-    ] = LEFT_OUT
+    timeout: Annotated[int, Option(arguments.duration, "Timeout of one operation. [default: the system's, or 1s]")] = (
+        LEFT_OUT
+    )
     beyond_tolerance: Annotated[
         bool,
         Option(
