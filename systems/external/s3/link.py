@@ -85,6 +85,8 @@ def code(error: Exception) -> str:
 
 
 def reason(error: Exception) -> str:
+    if code(error) == "SignatureDoesNotMatch":
+        return "SignatureDoesNotMatch: the password, which is the secret key, or the region is wrong"
     if isinstance(error, ClientError):
         return f"{code(error)}: {error.response.get('Error', {}).get('Message', '')}"
     return words(error).partition(': "http')[0]

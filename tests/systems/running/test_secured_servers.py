@@ -74,6 +74,11 @@ def collections(site: Site) -> object:
         return opened.splitbrain.list_collection_names()
 
 
+def objects(site: Site) -> object:
+    with pytest.importorskip("splitbrain.systems.external.s3.link").opened(site) as client:
+        return [each["Key"] for each in client.list_objects_v2(Bucket="shop")["Contents"]]
+
+
 SERVERS = {
     "etcd": Server(
         "etcd://root:{}",
@@ -155,6 +160,15 @@ SERVERS = {
             while not admin.command('hello')['isWritablePrimary']: time.sleep(0.1)
             admin.command('createUser', 'app', pwd='$PASSWORD', roles=['root'])"; wait""",
         collections,
+    ),
+    "s3": Server(
+        "s3s://app:{}/shop",
+        """export HOME=$PWD AWS_ACCESS_KEY_ID=app AWS_SECRET_ACCESS_KEY=$PASSWORD; weed="{weed} -logtostderr=true"
+        $weed master -ip=$HOST -port=17001 -mdir=. -peers=none -telemetry=false -volumeSizeLimitMB=64 &
+        $weed volume -ip=$HOST -port=17002 -dir=. -master=$HOST:17001 -max=100 &
+        $weed filer -ip=$HOST -port=17003 -master=$HOST:17001 -localSocket=filer.sock -s3 -s3.port=$PORT \
+            -s3.localSocket=s3.sock -s3.port.iceberg=0 -s3.iam=false -s3.cert.file=cert -s3.key.file=key""",
+        objects,
     ),
 }
 
