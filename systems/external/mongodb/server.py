@@ -48,8 +48,7 @@ class MongoDB(Database):
             members = [{"_id": each.number, "host": each.endpoint} for each in servers]
             with link([site], directConnection=True) as opened:
                 opened.admin.command("replSetInitiate", {"_id": NAME, "members": members, "settings": TIMES})
-        with link(servers, w=len(servers), heartbeatFrequencyMS=500) as opened:
-            collection(opened, site).delete_one({"_id": collection(opened, site).insert_one({}).inserted_id})
+        _catch_up(servers)
 
     def role(self, site: Site) -> str:
         return "leader" if _state(site)["isWritablePrimary"] else "follower"
@@ -61,6 +60,8 @@ class MongoDB(Database):
         return Client(site)
 
     def differences(self, sites: Sequence[Site]) -> str:
+        """Members that have acknowledged the last write must be equal. One that lags behind is only a warning."""
+        _catch_up(sites)
         return unequal(sites, _documents)
 
     def remove_member(self, site: Site, member: Site) -> None:
@@ -88,6 +89,12 @@ def _state(site: Site) -> Document:
 def _observer(endpoint: str, timeout: float) -> Link:
     """A driver for one server. It lives as long as its worker, because roles are asked for many times a second."""
     return MongoClient(endpoint, directConnection=True, timeoutMS=int(timeout * 1000))
+
+
+def _catch_up(sites: Sequence[Site]) -> None:
+    """Make a write that all these members acknowledge."""
+    with link(sites, w=len(sites), heartbeatFrequencyMS=500) as opened:
+        collection(opened, sites[0]).update_one({"_id": 0}, {"$inc": {"version": 1}}, upsert=True)
 
 
 def _config(opened: Link) -> Document:

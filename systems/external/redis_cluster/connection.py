@@ -34,8 +34,8 @@ class Client:
         timeouts = {"socket_timeout": site.timeout / 2, "socket_connect_timeout": site.timeout / 8}
         strict = {"retry": Retry(NoBackoff(), 0), "protocol": 2, **timeouts} if is_strict(site) else {}
         given: Any = {**strict, **login(site), "connection_class": _connections(site, self._asked.append)}
+        nodes = [ClusterNode(each.address, each.port) for each in site.servers()]  # type: ignore[no-untyped-call]
         with os_errors(*ERRORS):
-            nodes = [ClusterNode(each.address, each.port) for each in (site, *site.others)]
             self._link: Any = RedisCluster(startup_nodes=nodes, decode_responses=True, **given)
 
     @property
@@ -96,6 +96,6 @@ def _connections(site: Site, note: Callable[[tuple[str, int]], None]) -> type[Co
         def send_command(self, *args: Any, **kwargs: Any) -> None:
             if args[0] in COMMANDS:
                 note((self.host, self.port))
-            super().send_command(*args, **kwargs)
+            super().send_command(*args, **kwargs)  # type: ignore[no-untyped-call]
 
     return Noting
