@@ -24,6 +24,8 @@ EXTENSION: Final = "x-splitbrain"
 """The key under which a compose file may have anything that a cluster file has."""
 SENTINEL_PORT: Final = 26379
 LOCAL: Final = {"": "127.0.0.1", "0.0.0.0": "127.0.0.1", "[::]": "[::1]"}
+LAST_CHOICES: Final = ("mongodb", "redis_cluster")
+"""Chosen only if the file has no other database, because release 0.1.0 chose that other one."""
 
 
 class _Service(msgspec.Struct):
@@ -176,7 +178,7 @@ def _mapping(environment: Any) -> Any:
 
 def _kind(service: _Service) -> str:
     image = re.split("[:@]", service.image.rpartition("/")[2])[0]
-    usable = (client for client in CLIENTS if not missing_driver(client))
+    usable = (client for client in CLIENTS if image and not missing_driver(client))
     return next((client for client in usable if re.fullmatch(client_named(client).images, image)), "")
 
 
@@ -184,6 +186,7 @@ def _client(compose: _Compose, choice: str) -> str:
     if choice:
         return ALIASES.get(choice, choice)
     kinds = sorted({_kind(service) for service in compose.services.values()} - {""})
+    kinds = [kind for kind in kinds if kind not in LAST_CHOICES] or kinds
     if len(kinds) != 1:
         problem = f"it has {' and '.join(kinds)}" if kinds else f"no image is one of {', '.join(CLIENTS)}"
         raise UsageError(f"{problem}: add the client to the file's name, as in compose.yaml#{[*kinds, 'etcd'][0]}")

@@ -216,3 +216,10 @@ def test_options_and_settings_are_listed(capsys: pytest.CaptureFixture[str]) -> 
     text = capsys.readouterr().out
     assert "linearizable | serializable" in text
     assert "ETCDCTL_CACERT" in text
+
+
+@pytest.mark.parametrize(("other", "client"), [("nginx", "mongodb"), ("redis", "redis")])
+def test_mongodb_is_chosen_only_without_another_database(other: str, client: str) -> None:
+    pytest.importorskip("pymongo")
+    services = f"{{a: {{image: mongo, ports: ['27017:27017']}}, b: {{image: {other}, ports: ['6379:6379']}}}}"
+    assert described("compose.yaml", f"services: {services}").client == client
