@@ -8,9 +8,10 @@ from contextlib import contextmanager
 from ....errors import ContractError
 from ....histories.event import Invocation
 from ....histories.operation import Outcome, Value
+from ....nemesis.armed import Armed
 from ....nemesis.family import Family
 from ....nemesis.fault import Effect, Moment
-from ....nemesis.injector import Armed, LeverInjector
+from ....nemesis.injector import LeverInjector
 from ....support.units import SECOND
 from ..actions import Completed, Crashed, Lost, Reports
 from ..machine.networks.channel import LostError
