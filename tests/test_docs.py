@@ -9,7 +9,7 @@ from types import ModuleType, SimpleNamespace
 from typing import Any, get_args
 
 import pytest
-from handmade import build
+from samples.handmade import build
 
 import splitbrain
 from splitbrain import check

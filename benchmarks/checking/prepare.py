@@ -8,8 +8,6 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from evidence import FEW_VALUES, KINDS, broken, made
-
 from splitbrain.histories.history import History
 from splitbrain.histories.store import save
 
@@ -17,6 +15,9 @@ from . import forms, peers
 from .rows import Object, Row, Strings
 from .shapes import record
 from .strings import appends
+
+sys.path.append(str(Path(__file__).parents[2] / "tests" / "helpers"))
+from samples.busy_clients import FEW_VALUES, KINDS, broken, made
 
 NOT_SO: Final = 3
 

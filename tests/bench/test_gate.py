@@ -5,8 +5,8 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from handmade import build
-from valid_histories import ARGUMENTS, in_turn, of_model, of_workload
+from samples.handmade import build
+from samples.valid_histories import ARGUMENTS, in_turn, of_model, of_workload
 
 import splitbrain
 from splitbrain import Budget, History, Test, Verdict, Workload
@@ -193,8 +193,8 @@ BLIND = replace(OWN, checkers=(Own(judged=0),))
 
 @pytest.mark.parametrize(("name", "grade"), [("OWN", "valid"), ("BLIND", "unknown")])
 def test_a_checker_of_a_user_needs_no_declaration(name, grade, monkeypatch):
-    monkeypatch.setattr("valid_histories.chosen", globals()[name], raising=False)
-    test = Test(system="ping_pong", workload="valid_histories:chosen", seed=1, faults="none", operations=10)
+    monkeypatch.setattr("samples.valid_histories.chosen", globals()[name], raising=False)
+    test = Test(system="ping_pong", workload="samples.valid_histories:chosen", seed=1, faults="none", operations=10)
     result = splitbrain.run(test, "one")
     judged = len(result.history) if grade == "valid" else 0
     assert (result.record.grade, result.verdicts[0].judged) == (grade, judged)

@@ -12,7 +12,7 @@ from checking.plot import plot
 from checking.shapes import OPEN, Shape, record
 from checking.targets import TARGETS, judged
 from click.testing import CliRunner
-from random_columns import is_linearizable
+from oracles.random_columns import is_linearizable
 
 import splitbrain
 from splitbrain.checkers.linearizability.engines import kernel

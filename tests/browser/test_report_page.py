@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 from failing_runs import EVERY_SYSTEM, failing_run
-from handmade import Step, build, judge, record
+from samples.handmade import Step, build, judge, record
 from served_runs import LINE, served
 
 from splitbrain import check

@@ -7,7 +7,7 @@ from itertools import combinations, permutations
 
 import msgspec
 import pytest
-from handmade import Step, build
+from samples.handmade import Step, build
 
 from splitbrain.checkers.causal import causal, causal_per_key
 from splitbrain.checkers.checker import Budget

@@ -3,7 +3,7 @@
 import random
 
 import pytest
-from handmade import MS, Step, build
+from samples.handmade import MS, Step, build
 
 from splitbrain.checkers.causal_order import causal_order
 from splitbrain.checkers.checker import Budget

@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 
 import pytest
-from handmade import Step, build
-from small_objects import histories, is_linearizable, medium, tiny
+from oracles.small_objects import histories, is_linearizable, medium, tiny
+from samples.handmade import Step, build
 
 from splitbrain.checkers.checker import Budget, Checker
 from splitbrain.checkers.counters import counter

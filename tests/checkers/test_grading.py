@@ -5,7 +5,7 @@ from collections import Counter
 from pathlib import Path
 
 import pytest
-from register_histories import made, shapes
+from samples.register_histories import made, shapes
 
 from splitbrain.checkers import grading
 from splitbrain.checkers.checker import Budget

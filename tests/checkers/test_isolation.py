@@ -3,7 +3,7 @@
 import random
 
 import pytest
-from handmade import Step, build
+from samples.handmade import Step, build
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.transactions import EVERY, isolation

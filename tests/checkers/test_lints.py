@@ -2,8 +2,8 @@
 
 from typing import TypeAlias
 
-from handmade import build
 from msgspec.structs import replace
+from samples.handmade import build
 
 from splitbrain.checkers.lints import lints
 from splitbrain.histories.history import History

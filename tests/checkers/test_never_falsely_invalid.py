@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from handmade import Step, build
+from samples.handmade import Step, build
 
 from splitbrain.checkers.causal import causal, causal_per_key
 from splitbrain.checkers.causal_order import causal_order

@@ -5,7 +5,7 @@ from collections.abc import Hashable, Sequence
 
 import pytest
 from msgspec.structs import replace
-from register_histories import made, shapes
+from samples.register_histories import made, shapes
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.models import Model, cas_register, counter, grow_only_set, kv, mutex, queue, register

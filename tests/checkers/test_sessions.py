@@ -4,7 +4,7 @@ import random
 from itertools import permutations
 
 import pytest
-from register_histories import Shape, made, shapes
+from samples.register_histories import Shape, made, shapes
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.models import cas_register, register

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from itertools import accumulate, permutations
 
 import pytest
-from register_histories import Shape, made, shapes
+from samples.register_histories import Shape, made, shapes
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import linearizable

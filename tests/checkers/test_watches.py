@@ -8,7 +8,7 @@ from random import Random
 from typing import Any
 
 import pytest
-from handmade import Step, build
+from samples.handmade import Step, build
 
 from splitbrain import Budget, check
 from splitbrain.checkers.verdict import Validity, Verdict

@@ -2,7 +2,7 @@
 
 import pytest
 from msgspec.structs import replace
-from valid_histories import ARGUMENTS, in_turn, of_model, of_workload
+from samples.valid_histories import ARGUMENTS, in_turn, of_model, of_workload
 
 from splitbrain import Budget, check
 from splitbrain.bench.definition.catalogue import WORKLOADS, workload

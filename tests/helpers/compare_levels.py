@@ -7,8 +7,8 @@ from functools import partial
 from random import Random
 from typing import Any
 
-from every_order import Txn, history_of, levels_of, tiny
 from msgspec.structs import replace
+from oracles.every_order import Txn, history_of, levels_of, tiny
 
 from splitbrain.checkers.transactions import judge, transactions_of
 from splitbrain.checkers.verdict import Validity

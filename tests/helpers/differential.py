@@ -21,15 +21,10 @@ from collections import Counter
 from collections.abc import Iterator
 
 import click
-import drained_queues
-import first_look
-import programmed
-import small
-import small_objects
-import step_models
-from agreement import by_porcupine, check_all
-from random_columns import histories, is_linearizable, medium
-from small import UNLIMITED, Maker, makers
+from oracles import drained_queues, first_look, programmed, small, small_objects, step_models
+from oracles.agreement import by_porcupine, check_all
+from oracles.random_columns import histories, is_linearizable, medium
+from oracles.small import UNLIMITED, Maker, makers
 
 from splitbrain import check
 from splitbrain.checkers.linearizability import judge

@@ -20,8 +20,8 @@ from tempfile import TemporaryDirectory
 from typing import Final
 
 import click
-from agreement import by_porcupine, check_kernel, is_linearization
-from random_columns import histories, is_linearizable, medium, rare
+from oracles.agreement import by_porcupine, check_kernel, is_linearization
+from oracles.random_columns import histories, is_linearizable, medium, rare
 
 from splitbrain.checkers._native import _kernel
 from splitbrain.checkers.linearizability.engines import kernel

@@ -20,10 +20,10 @@ from random import Random
 from tempfile import TemporaryDirectory
 
 import click
-from notation_habits import recorded
-from notation_records import Drawing, Notation
-from notation_texts import CONTAINERS
-from object_histories import OBJECTS, drawn
+from oracles.object_histories import OBJECTS, drawn
+from recorders.notation_habits import recorded
+from recorders.notation_records import Drawing, Notation
+from recorders.notation_texts import CONTAINERS
 
 from splitbrain.bench.cli.main import run
 

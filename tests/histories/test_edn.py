@@ -4,9 +4,9 @@ import math
 from typing import Any
 
 import pytest
-from drawn import VALUES
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from samples.drawn import VALUES
 
 from splitbrain.errors import HistoryError
 from splitbrain.histories.formats.notations.edn import CutOffError, Keyword, Tagged, elements, read, write

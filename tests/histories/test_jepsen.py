@@ -5,8 +5,8 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from drawn import histories
 from hypothesis import given, settings
+from samples.drawn import histories
 
 from splitbrain.errors import HistoryError, UsageError
 from splitbrain.histories.event import Completion, Event, Invocation, NemesisEvent

@@ -7,9 +7,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from notation_texts import CONTAINERS
 from notations import judged, written
-from object_histories import OBJECTS, Call, is_linearizable
+from oracles.object_histories import OBJECTS, Call, is_linearizable
+from recorders.notation_texts import CONTAINERS
 
 from splitbrain.bench.cli.main import run
 

@@ -6,9 +6,9 @@ from pathlib import Path
 from random import Random
 
 import pytest
-from drawn import histories
 from fuzz import OURS, damaged
 from hypothesis import given
+from samples.drawn import histories
 
 from splitbrain.errors import HistoryError
 from splitbrain.histories import general_reader

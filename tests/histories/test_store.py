@@ -5,9 +5,9 @@ from contextlib import suppress
 from pathlib import Path
 
 import pytest
-from drawn import histories
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from samples.drawn import histories
 
 from splitbrain.errors import HistoryError, RunDirectoryError, UsageError
 from splitbrain.histories.event import NemesisEvent

@@ -1,7 +1,7 @@
 """Every sentence about a history is true of it."""
 
 import pytest
-from handmade import MS, Step, build, judge
+from samples.handmade import MS, Step, build, judge
 
 from splitbrain.checkers.verdict import Evidence, Validity, Verdict
 from splitbrain.histories.event import Completion, Invocation, NemesisEvent

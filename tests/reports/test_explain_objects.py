@@ -1,7 +1,7 @@
 """What is said of sets, queues, counters and locks."""
 
 import pytest
-from handmade import build
+from samples.handmade import build
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import linearizable

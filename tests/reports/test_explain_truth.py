@@ -8,7 +8,7 @@ import re
 from collections import Counter
 from collections.abc import Callable, Iterator
 
-from handmade import Step, build, judge
+from samples.handmade import Step, build, judge
 
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Outcome, Value

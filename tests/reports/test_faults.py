@@ -3,7 +3,7 @@
 from collections import Counter
 
 import pytest
-from handmade import MS
+from samples.handmade import MS
 
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.reports import faults

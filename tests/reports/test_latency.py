@@ -1,7 +1,7 @@
 """Counts, quantiles and rates of known histories."""
 
 import pytest
-from handmade import MS, Step, build
+from samples.handmade import MS, Step, build
 
 from splitbrain.reports.latency import counts, latencies, quantile, rates
 

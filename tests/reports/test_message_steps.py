@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from itertools import count
 from typing import Any
 
-from handmade import MS, judge
+from samples.handmade import MS, judge
 
 from splitbrain.histories.event import Completion, Event, Invocation
 from splitbrain.histories.history import History

@@ -5,7 +5,7 @@ import re
 from html.parser import HTMLParser
 
 import pytest
-from handmade import MS, Step, build, judge, record
+from samples.handmade import MS, Step, build, judge, record
 
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.event import NemesisEvent

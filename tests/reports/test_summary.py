@@ -1,6 +1,6 @@
 """The terminal's summary: the same words as the page."""
 
-from handmade import Step, build, judge, record
+from samples.handmade import Step, build, judge, record
 
 from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.summary import paint, summary

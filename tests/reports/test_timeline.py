@@ -1,6 +1,6 @@
 """The static timeline."""
 
-from handmade import MS, build
+from samples.handmade import MS, build
 
 from splitbrain.reports.clients import client_names
 from splitbrain.reports.faults import Span

@@ -1,8 +1,8 @@
-"""Verdicts and evidence against an enumeration of all orders, on random small histories (tests/helpers/small.py)."""
+"""Verdicts and evidence against an enumeration of all orders, on random small histories (`oracles.small`)."""
 
 import pytest
-from parts import parts
-from small import MODELS, UNLIMITED, makers
+from oracles.small import MODELS, UNLIMITED, makers
+from samples.parts import parts
 
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.linearizability.checker import judge

@@ -3,7 +3,7 @@
 import json
 import random
 
-from handmade import Step, build
+from samples.handmade import Step, build
 
 from splitbrain import check
 

@@ -2,9 +2,9 @@
 
 from dataclasses import replace
 
-import evidence
-import first_look
 import pytest
+from oracles import first_look
+from samples import busy_clients
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import judge
@@ -35,8 +35,8 @@ def test_the_first_look_agrees_with_the_engines_in_python(name: str, share: floa
 
 @pytest.mark.parametrize("name", ["cas-register", "kv", "set", "counter", "versioned", "bank", "transactions"])
 def test_a_valid_history_needs_no_operation_objects(name: str) -> None:
-    kind = next(each for each in evidence.KINDS if each.name == name)
-    history = History.from_columns(Columns.of(evidence.made(kind, 1_000, clients=5)))
+    kind = next(each for each in busy_clients.KINDS if each.name == name)
+    history = History.from_columns(Columns.of(busy_clients.made(kind, 1_000, clients=5)))
     (judgement,) = judge(kind.model, history, Budget())
     assert (judgement.validity, judgement.result.native) == (Validity.VALID, True)
     assert "operations" not in vars(history)

@@ -11,9 +11,9 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from agreement import by_porcupine, check, check_all, is_linearization
 from msgspec.structs import replace
-from random_columns import Shape, final_states, histories, is_linearizable, medium, prefix
+from oracles.agreement import by_porcupine, check, check_all, is_linearization
+from oracles.random_columns import Shape, final_states, histories, is_linearizable, medium, prefix
 
 from splitbrain.checkers.linearizability.engines import kernel
 from splitbrain.checkers.linearizability.engines.answer import ALL_RULES, Rule, SearchResult, Way

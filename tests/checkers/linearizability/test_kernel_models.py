@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 import pytest
-from step_models import MODELS, histories, is_linearizable, model_of
+from oracles.step_models import MODELS, histories, is_linearizable, model_of
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability.engines import any_model, choose, kernel

@@ -10,7 +10,7 @@ from itertools import chain
 
 import pytest
 from msgspec.structs import replace
-from random_columns import histories, is_linearizable, rare
+from oracles.random_columns import histories, is_linearizable, rare
 
 from splitbrain.checkers.linearizability.engines.answer import ALL_RULES, Rule, Way
 from splitbrain.checkers.linearizability.engines.columns import CAS, DIFFERS, NEVER, READ, WRITE, RegisterColumns, Times

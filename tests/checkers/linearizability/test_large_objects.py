@@ -5,10 +5,10 @@ from collections.abc import Callable
 
 import pytest
 from msgspec.structs import replace
-from register_histories import Shape, made
-from small import makers
-from small_objects import Maker
-from small_objects import Shape as ObjectShape
+from oracles.small import makers
+from oracles.small_objects import Maker
+from oracles.small_objects import Shape as ObjectShape
+from samples.register_histories import Shape, made
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import linearizable

@@ -4,7 +4,7 @@ import random
 
 import pytest
 from msgspec.structs import replace
-from register_histories import Shape, made
+from samples.register_histories import Shape, made
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import linearizable

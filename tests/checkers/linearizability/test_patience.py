@@ -2,8 +2,8 @@
 
 from itertools import count
 
-import evidence as benchmark
 import pytest
+from samples import busy_clients
 
 from splitbrain.checkers.checker import Budget, stages
 from splitbrain.checkers.linearizability import checker, linearizable, remaining_budget
@@ -13,10 +13,10 @@ from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.history import History
 
 
-@pytest.mark.parametrize("kind", benchmark.KINDS, ids=lambda kind: kind.name)
-def test_evidence_takes_few_steps_and_few_operations(kind: benchmark.Kind, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("kind", busy_clients.KINDS, ids=lambda kind: kind.name)
+def test_evidence_takes_few_steps_and_few_operations(kind: busy_clients.Kind, monkeypatch: pytest.MonkeyPatch) -> None:
     """Steps are how often a model is asked what may happen: they do not depend on how busy the machine is."""
-    operations = benchmark.broken(kind, benchmark.made(kind, 1_000))
+    operations = busy_clients.broken(kind, busy_clients.made(kind, 1_000))
     judged = stages(linearizable(kind.model), History(tuple(operations)), Budget(seconds=None))
     assert next(judged).validity is Validity.INVALID
     asked = 0
@@ -35,8 +35,8 @@ def test_evidence_takes_few_steps_and_few_operations(kind: benchmark.Kind, monke
 
 
 def test_no_step_of_the_search_for_evidence_goes_on_when_the_time_is_up(monkeypatch: pytest.MonkeyPatch) -> None:
-    kind = next(kind for kind in benchmark.KINDS if kind.name == "bank")
-    history = History(tuple(benchmark.broken(kind, benchmark.made(kind, 1_000))))
+    kind = next(kind for kind in busy_clients.KINDS if kind.name == "bank")
+    history = History(tuple(busy_clients.broken(kind, busy_clients.made(kind, 1_000))))
     judged = stages(linearizable(kind.model), history, Budget(seconds=60))
     assert next(judged).validity is Validity.INVALID
     monkeypatch.setattr(remaining_budget, "thread_time", count(0, 10).__next__)

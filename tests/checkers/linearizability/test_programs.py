@@ -3,11 +3,11 @@
 from collections.abc import Callable
 from dataclasses import replace
 
-import evidence
 import msgspec
 import pytest
-from programmed import KINDS, disagreement, histories
-from small_objects import is_linearizable
+from oracles.programmed import KINDS, disagreement, histories
+from oracles.small_objects import is_linearizable
+from samples import busy_clients
 
 from splitbrain.checkers.linearizability.engines import kernel
 from splitbrain.checkers.linearizability.engines.answer import Way
@@ -106,10 +106,10 @@ def test_programs_that_make_no_sense_are_refused(spoil: Callable[[CellColumns], 
 @pytest.mark.parametrize("name", ["kv", "bank", "transactions"])
 def test_to_see_that_there_is_no_order_takes_little_more_than_to_find_one(name: str) -> None:
     """Of a thousand operations with one wrong answer near the end."""
-    kind = next(each for each in evidence.KINDS if each.name == name)
-    good = evidence.made(kind, 1_000)
+    kind = next(each for each in busy_clients.KINDS if each.name == name)
+    good = busy_clients.made(kind, 1_000)
     looked_at = {}
-    for operations in (good, evidence.broken(kind, good)):
+    for operations in (good, busy_clients.broken(kind, good)):
         answer = kernel.search(kernel.columns_of(kind.model, relevant(kind.model, operations)))
         looked_at[answer.valid] = answer.configurations
     assert looked_at[False] < 2 * looked_at[True]

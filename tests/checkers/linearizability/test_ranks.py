@@ -4,7 +4,7 @@ import random
 from collections import Counter
 
 import pytest
-from small_objects import Shape, histories, is_linearizable
+from oracles.small_objects import Shape, histories, is_linearizable
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability.engines.choose import decide

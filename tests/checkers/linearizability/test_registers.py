@@ -4,7 +4,7 @@ import random
 
 import pytest
 from msgspec.structs import replace
-from small import Maker
+from oracles.small import Maker
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import in_columns, linearizable

@@ -4,8 +4,8 @@ import random
 from collections.abc import Callable
 
 import pytest
-from agreement import is_linearization
-from random_columns import Shape, histories, is_linearizable, medium, random_columns
+from oracles.agreement import is_linearization
+from oracles.random_columns import Shape, histories, is_linearizable, medium, random_columns
 
 from splitbrain.checkers.linearizability.engines import kernel
 from splitbrain.checkers.linearizability.engines.answer import SearchResult, Way

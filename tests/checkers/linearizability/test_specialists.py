@@ -6,10 +6,10 @@ from collections.abc import Callable
 from dataclasses import replace
 
 import pytest
-from handmade import build
-from parts import parts
-from small import UNLIMITED
-from small_objects import histories, is_linearizable, medium, tiny
+from oracles.small import UNLIMITED
+from oracles.small_objects import histories, is_linearizable, medium, tiny
+from samples.handmade import build
+from samples.parts import parts
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import judge

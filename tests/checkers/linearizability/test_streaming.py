@@ -5,10 +5,10 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 
 import pytest
-from register_histories import Shape as RegisterShape
-from register_histories import made, shapes
-from small import UNLIMITED, makers
-from small_objects import histories
+from oracles.small import UNLIMITED, makers
+from oracles.small_objects import histories
+from samples.register_histories import Shape as RegisterShape
+from samples.register_histories import made, shapes
 
 from splitbrain.checkers.linearizability import judge
 from splitbrain.checkers.linearizability.streaming import Streaming

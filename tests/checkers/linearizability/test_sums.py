@@ -6,7 +6,7 @@ from heapq import heapify, heappop, heappush
 
 import pytest
 from msgspec.structs import replace
-from small_objects import histories, is_linearizable
+from oracles.small_objects import histories, is_linearizable
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability.engines.choose import decide

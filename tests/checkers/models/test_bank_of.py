@@ -3,9 +3,9 @@
 import random
 
 import pytest
-from parts import parts
-from programmed import KINDS, histories
-from small_objects import is_linearizable
+from oracles.programmed import KINDS, histories
+from oracles.small_objects import is_linearizable
+from samples.parts import parts
 
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import linearizable

@@ -3,10 +3,10 @@
 import random
 from collections import Counter
 
-import drained_queues
 import pytest
-from handmade import Step, build
 from msgspec.structs import replace
+from oracles import drained_queues
+from samples.handmade import Step, build
 
 from splitbrain import check
 from splitbrain.checkers.checker import Budget

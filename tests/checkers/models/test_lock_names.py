@@ -1,7 +1,7 @@
 """When the value of an acquire is the name of a lock."""
 
 import pytest
-from handmade import build
+from samples.handmade import build
 
 from splitbrain.checkers.models import by_name
 

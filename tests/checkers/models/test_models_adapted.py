@@ -7,8 +7,8 @@ from typing import cast
 
 import pytest
 from msgspec.structs import replace
-from small import UNLIMITED
-from small_objects import is_linearizable
+from oracles.small import UNLIMITED
+from oracles.small_objects import is_linearizable
 
 from splitbrain.checkers.linearizability import judge
 from splitbrain.checkers.linearizability.evidence.confirm import is_evidence

@@ -5,9 +5,9 @@ from collections import Counter
 from collections.abc import Iterator
 
 import pytest
-from handmade import build
-from small import UNLIMITED
-from small_objects import histories, is_linearizable
+from oracles.small import UNLIMITED
+from oracles.small_objects import histories, is_linearizable
+from samples.handmade import build
 
 from splitbrain.checkers.linearizability import judge
 from splitbrain.checkers.linearizability.engines.porcupine_engine import search

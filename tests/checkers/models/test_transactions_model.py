@@ -4,9 +4,9 @@ import random
 from dataclasses import replace as changed
 
 import pytest
-from handmade import build
 from msgspec.structs import replace
-from small_objects import is_linearizable
+from oracles.small_objects import is_linearizable
+from samples.handmade import build
 
 from splitbrain import check
 from splitbrain.checkers.checker import Budget

@@ -1,7 +1,7 @@
 """The model of a value with versions, judged by the checker."""
 
 import pytest
-from handmade import build
+from samples.handmade import build
 
 from splitbrain import check
 from splitbrain.checkers.models.versioned import versioned

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from every_order import Txn, history_of
+from oracles.every_order import Txn, history_of
 
 from splitbrain.checkers.transactions import judge, level_named, transactions_of
 from splitbrain.histories.history import History

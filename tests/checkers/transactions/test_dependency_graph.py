@@ -4,8 +4,8 @@ from random import Random
 
 import networkx as nx
 import pytest
-from every_order import Txn, history_of, is_serializable, tiny
-from handmade import build
+from oracles.every_order import Txn, history_of, is_serializable, tiny
+from samples.handmade import build
 
 from splitbrain import History, HistoryError, UsageError, dependency_graph
 from splitbrain.checkers.transactions import transactions_of

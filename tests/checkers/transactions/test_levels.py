@@ -1,4 +1,4 @@
-"""Every level of isolation against the oracle that tries all orders (tests/helpers/every_order.py)."""
+"""Every level of isolation against the oracle that tries all orders (tests/helpers/oracles/every_order.py)."""
 
 import pytest
 from compare_levels import KINDS, compare

@@ -4,7 +4,7 @@ from collections.abc import Callable
 from random import Random
 
 import pytest
-from every_order import history_of, tiny
+from oracles.every_order import history_of, tiny
 
 from splitbrain.checkers.transactions import judge, kernel, transactions_of
 from splitbrain.checkers.transactions.analysis import IsolationAnalysis

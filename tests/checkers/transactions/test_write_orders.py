@@ -5,8 +5,8 @@ from random import Random
 from typing import Any
 
 import pytest
-from every_order import Txn, history_of, is_serializable, tiny
 from msgspec.structs import replace
+from oracles.every_order import Txn, history_of, is_serializable, tiny
 
 from splitbrain import Budget, check
 from splitbrain.checkers.linearizability import linearizable

@@ -4,7 +4,7 @@ from pathlib import Path
 from random import Random
 
 import pytest
-from every_order import history_of, tiny
+from oracles.every_order import history_of, tiny
 
 from splitbrain.checkers.transactions import Transactions, judge, transactions_of
 from splitbrain.histories import general_reader, store

@@ -7,7 +7,7 @@ from pathlib import Path
 from random import Random
 
 import pytest
-from every_order import history_of, tiny
+from oracles.every_order import history_of, tiny
 
 from splitbrain.checkers.transactions import judge, transactions_of
 from splitbrain.errors import HistoryError

@@ -2,8 +2,8 @@
 
 import pytest
 from campaign import attempt
-from cluster import MS, SECOND, Cluster
-from handlers import Recorder
+from clusters.cluster import MS, SECOND, Cluster
+from clusters.handlers import Recorder
 
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 import pytest
-from cluster import Cluster
+from clusters.cluster import Cluster
 
 from splitbrain import Model, cas_register, check
 from splitbrain.bench.definition.test import Test

@@ -5,7 +5,7 @@ from collections.abc import Callable, Sequence
 from statistics import median
 
 import pytest
-from cluster import MS, Cluster
+from clusters.cluster import MS, Cluster
 
 from splitbrain.bench.worlds.simulated import NetworkProfile
 from splitbrain.systems.gossip import broadcast, counters, kafka, unique_ids

@@ -1,7 +1,7 @@
 """The lock cases of MIT 6.5840 lab 2 and 6.824 lab 1 of 2012, in virtual time, and what leases add to them."""
 
 import pytest
-from cluster import MS, Cluster
+from clusters.cluster import MS, Cluster
 
 from splitbrain.systems.lock_service import system
 from splitbrain.systems.lock_service.client import LEASE

@@ -4,7 +4,7 @@ import random
 from collections.abc import Sequence
 
 import pytest
-from cluster import Cluster
+from clusters.cluster import Cluster
 
 from splitbrain.systems.mapreduce import system
 from splitbrain.systems.mapreduce.jobs import KINDS, sequential, words

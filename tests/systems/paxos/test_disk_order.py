@@ -4,7 +4,7 @@ from collections.abc import Callable
 from itertools import product
 
 import pytest
-from handlers import Recorder
+from clusters.handlers import Recorder
 
 from splitbrain.systems.key_value import Store
 from splitbrain.systems.node import Context

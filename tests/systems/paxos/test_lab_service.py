@@ -3,7 +3,7 @@
 import random
 
 import pytest
-from paxos_cluster import PaxosCluster
+from clusters.paxos_cluster import PaxosCluster
 
 from splitbrain.systems.key_value import Store
 from splitbrain.systems.paxos.replica import Status

@@ -1,7 +1,7 @@
 """What the bench relies on: the declared data, and nodes that share nothing and repeat exactly."""
 
 import pytest
-from paxos_cluster import PaxosCluster
+from clusters.paxos_cluster import PaxosCluster
 
 from splitbrain.errors import UsageError
 from splitbrain.systems.paxos import system

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 import pytest
-from paxos_cluster import PaxosCluster
+from clusters.paxos_cluster import PaxosCluster
 
 from splitbrain.systems.key_value import Reply, Store
 from splitbrain.systems.paxos.replica import PaxosReplica

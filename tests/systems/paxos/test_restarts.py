@@ -3,7 +3,7 @@
 import random
 
 import pytest
-from paxos_cluster import MS, PaxosCluster
+from clusters.paxos_cluster import MS, PaxosCluster
 
 from splitbrain.systems.paxos.replica import Status
 

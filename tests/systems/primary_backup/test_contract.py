@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 
 import pytest
-from store_cluster import StoreCluster
+from clusters.store_cluster import StoreCluster
 
 from splitbrain.errors import UsageError
 from splitbrain.systems.node import Node

@@ -3,7 +3,7 @@
 import random
 
 import pytest
-from store_cluster import MS, SECOND, StoreCluster
+from clusters.store_cluster import MS, SECOND, StoreCluster
 
 from splitbrain.nemesis.fault import Trigger
 

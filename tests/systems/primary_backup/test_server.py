@@ -1,6 +1,6 @@
 """What servers and clients do with each message, handler by handler."""
 
-from handlers import MS, Recorder
+from clusters.handlers import MS, Recorder
 
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value

@@ -1,6 +1,6 @@
 """The rules of the view service, one by one: part 1 of UW dslabs lab 2, and MIT 6.824 lab 2 of 2012 to 2015."""
 
-from handlers import MS, Recorder
+from clusters.handlers import MS, Recorder
 
 from splitbrain.systems.primary_backup.messages import GetView, Incarnation, Ping, View, ViewReply
 from splitbrain.systems.primary_backup.view_service import ViewService

@@ -1,7 +1,7 @@
 """Scenarios of the courses that demand more of the bundled store on Raft than the lab's handout does."""
 
 import pytest
-from raft_cluster import RaftCluster
+from clusters.raft_cluster import RaftCluster
 
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run

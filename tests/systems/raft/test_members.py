@@ -1,7 +1,7 @@
 """What the labs leave out: changes of the members, handing over the leadership, reads without entries."""
 
 import pytest
-from raft_cluster import RaftCluster
+from clusters.raft_cluster import RaftCluster
 
 from splitbrain.histories.operation import Value
 

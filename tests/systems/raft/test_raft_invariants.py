@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 import pytest
-from raft_cluster import RaftCluster
+from clusters.raft_cluster import RaftCluster
 
 from splitbrain.systems.key_value import Reply
 from splitbrain.systems.raft.messages import Entry

@@ -4,7 +4,7 @@ import random
 from collections import Counter
 
 import pytest
-from sharded_cluster import ShardedCluster
+from clusters.sharded_cluster import ShardedCluster
 
 from splitbrain.systems.paxos.replica import PaxosReplica
 from splitbrain.systems.sharded import on_raft, system

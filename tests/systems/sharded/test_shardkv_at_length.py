@@ -4,8 +4,8 @@ import random
 from importlib import import_module
 
 import pytest
-import sharded_cluster
-from sharded_cluster import GROUPS, KEYS, ShardedCluster
+from clusters import sharded_cluster
+from clusters.sharded_cluster import GROUPS, KEYS, ShardedCluster
 
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run

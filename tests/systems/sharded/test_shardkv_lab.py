@@ -1,7 +1,7 @@
 """Scenarios of the courses that demand more of the bundled sharded store than the lab's handout does."""
 
 import pytest
-from sharded_cluster import GROUPS, KEYS, ShardedCluster
+from clusters.sharded_cluster import GROUPS, KEYS, ShardedCluster
 
 from splitbrain.systems.sharded import on_raft, system
 from splitbrain.systems.sharded.configuration import SHARDS, shard_of

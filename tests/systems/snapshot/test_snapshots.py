@@ -3,8 +3,8 @@
 import dataclasses
 
 import pytest
-from cluster import Cluster
-from handmade import build
+from clusters.cluster import Cluster
+from samples.handmade import build
 
 from splitbrain.bench.workloads.snapshot import ConsistentCut, mistake
 from splitbrain.checkers.checker import Budget

@@ -5,7 +5,7 @@ from itertools import count
 from typing import Any
 
 import pytest
-from sharded_cluster import GROUPS, SECOND, ShardedCluster
+from clusters.sharded_cluster import GROUPS, SECOND, ShardedCluster
 
 from splitbrain.histories.operation import Value
 from splitbrain.systems.sharded.configuration import SHARDS, shard_of

@@ -1,7 +1,7 @@
 """Two-phase commit in virtual time: its properties in the cases that matter, crashes in each window among them."""
 
 import pytest
-from cluster import Cluster
+from clusters.cluster import Cluster
 
 from splitbrain.nemesis.fault import Moment, Trigger
 from splitbrain.systems.two_phase_commit import system

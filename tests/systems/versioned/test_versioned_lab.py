@@ -1,7 +1,7 @@
 """MIT 6.5840 lab 2 in virtual time; the network repeats and reorders too, which the lab's does not."""
 
 import pytest
-from cluster import MS, Cluster
+from clusters.cluster import MS, Cluster
 
 from splitbrain.systems.versioned import system
 

@@ -3,8 +3,7 @@
 from collections.abc import Iterable
 from typing import Any
 
-from replicated_cluster import MS, SECOND, ReplicatedCluster
-
+from clusters.replicated_cluster import MS, SECOND, ReplicatedCluster
 from splitbrain.systems.raft import system
 from splitbrain.systems.raft.replica import RaftReplica
 from splitbrain.systems.raft.server import Server

@@ -3,8 +3,7 @@
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from cluster import MS, SECOND, Cluster
-
+from clusters.cluster import MS, SECOND, Cluster
 from splitbrain.histories.operation import Value
 from splitbrain.systems.system import System
 

@@ -2,9 +2,9 @@
 
 from functools import cache
 
-from handmade import build
 from msgspec.structs import replace
 
+from samples.handmade import build
 from splitbrain import History, Test, run
 from splitbrain.bench.definition.catalogue import SYSTEMS, served, system
 

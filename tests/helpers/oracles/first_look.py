@@ -5,11 +5,9 @@ from collections.abc import Iterator
 from typing import Final
 from unittest.mock import patch
 
-import programmed
-import small
-import small_objects
 from msgspec.structs import replace
 
+from oracles import programmed, small, small_objects
 from splitbrain.checkers.linearizability import in_columns
 from splitbrain.checkers.linearizability.engines import objects
 from splitbrain.checkers.linearizability.engines.engine import InapplicableError, Problem

@@ -5,8 +5,9 @@ from datetime import UTC, datetime
 from random import Random
 from typing import Any, Final, TypeAlias, TypeVar
 
-import notation_words as words
-from object_histories import Call, Options
+from oracles.object_histories import Call, Options
+
+from recorders import notation_words as words
 
 Record: TypeAlias = dict[str, Any]
 T = TypeVar("T")

@@ -4,8 +4,7 @@ from collections.abc import Callable, Iterable
 from itertools import count
 from typing import Any
 
-from cluster import MS, SECOND, Cluster
-
+from clusters.cluster import MS, SECOND, Cluster
 from splitbrain.histories.operation import Value
 from splitbrain.systems.sharded import system
 from splitbrain.systems.sharded.configuration import Configuration, shard_of

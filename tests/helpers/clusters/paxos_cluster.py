@@ -2,8 +2,7 @@
 
 from typing import Any
 
-from replicated_cluster import MS, SECOND, ReplicatedCluster
-
+from clusters.replicated_cluster import MS, SECOND, ReplicatedCluster
 from splitbrain.systems.paxos import system
 from splitbrain.systems.paxos.replica import PaxosReplica, Status
 from splitbrain.systems.paxos.server import Server

@@ -1,10 +1,10 @@
 """What was found in databases is found in the histories that were kept of it."""
 
 import gzip
-import sys
 from pathlib import Path
 
 import pytest
+from cases import CASES
 
 from splitbrain import Budget, load
 from splitbrain.bench.definition.catalogue import workload
@@ -12,9 +12,6 @@ from splitbrain.checkers.verdict import Validity
 
 ROOT = Path(__file__).resolve().parents[2]
 STORED = sorted((ROOT / "tests" / "findings").glob("*.jsonl.gz"))
-sys.path.insert(0, str(ROOT / "benchmarks"))
-
-from cases import CASES  # noqa: E402 - where the command finds it as well
 
 
 @pytest.mark.parametrize("path", STORED, ids=lambda path: path.name)

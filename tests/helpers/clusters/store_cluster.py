@@ -2,8 +2,7 @@
 
 from typing import Any
 
-from cluster import MS, SECOND, Cluster
-
+from clusters.cluster import MS, SECOND, Cluster
 from splitbrain.systems.primary_backup import system
 
 __all__ = ["MS", "SECOND", "StoreCluster"]

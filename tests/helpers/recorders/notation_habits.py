@@ -4,8 +4,9 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any
 
-from notation_records import READS, Notation, Record
-from object_histories import Call
+from oracles.object_histories import Call
+
+from recorders.notation_records import READS, Notation, Record
 
 
 def recorded(notation: Notation, calls: Sequence[Call]) -> list[Record]:

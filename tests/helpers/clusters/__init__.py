@@ -1,0 +1,1 @@
+"""Simulated systems that a test steps through."""

@@ -1,0 +1,1 @@
+"""The generator of notations: the habits, records, texts and words of recorders of histories."""

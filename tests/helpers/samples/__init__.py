@@ -1,0 +1,1 @@
+"""Histories for tests: made by hand, drawn at random, or cut from others."""
