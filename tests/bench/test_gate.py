@@ -14,7 +14,7 @@ from splitbrain.bench.cli import main
 from splitbrain.bench.definition.catalogue import WORKLOADS, workload
 from splitbrain.bench.judging.judge import Asked, judge
 from splitbrain.checkers.gate import gated
-from splitbrain.checkers.models.catalogue import MODELS, NAMES, named
+from splitbrain.checkers.models.catalogue import NAMES, named
 from splitbrain.checkers.sets import set_full
 from splitbrain.checkers.signatures import signatures_of
 from splitbrain.checkers.transactions import EVERY, isolation
@@ -83,8 +83,7 @@ def test_nothing_answered_is_no_pass(name, outcome):
     save(history, "h.jsonl")
     assert check("h.jsonl", "--model", ARGUMENTS.get(name, name)) == 2
     verdict = splitbrain.check(history, ARGUMENTS.get(name, name))
-    as_released = outcome == "info" and name in MODELS
-    assert (verdict.validity, verdict.judged) == ("valid" if as_released else "unknown", 0)
+    assert (verdict.validity, verdict.judged) == ("unknown", 0)
 
 
 def test_every_bundled_checker_declares_its_operations():

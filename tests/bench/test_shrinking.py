@@ -41,7 +41,7 @@ def smallest() -> dict[str, RunResult]:
     """The smallest failures found of these bugs."""
     found = {}
     for name, bug in BUGS.items():
-        result = run(Test(system=name, bug=bug, seed=SEEDS.get(name, 0)))
+        result = run(Test(system=name, bug=bug, seed=SEEDS.get(name, 0), planner=1))
         shrunk = shrink(result, plan_of(result.test), cause)
         assert shrunk.result is not None
         assert cause(shrunk.result) == cause(result)

@@ -128,7 +128,7 @@ def test_without_time_it_says_so(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 def test_each_kind_of_mistake_has_its_words(
     system: str, bug: str, workload: str, seed: int, servers: int, said: str, tmp_path: Path
 ) -> None:
-    test = Test(system=system, bug=bug, workload=workload, seed=seed, servers=servers)
+    test = Test(system=system, bug=bug, workload=workload, seed=seed, servers=servers, planner=1)
     assert said in "\n".join(told(run(test, tmp_path / "run")).lines())
 
 

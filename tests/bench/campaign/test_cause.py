@@ -8,7 +8,7 @@ from splitbrain.reports.cause import alike, cause
 
 
 def of(system: str, seed: int, bug: str | None = None, workload: str | None = None, operations: int = 100) -> str:
-    return cause(run(Test(system=system, seed=seed, bug=bug, workload=workload, operations=operations)))
+    return cause(run(Test(system=system, seed=seed, bug=bug, workload=workload, operations=operations, planner=1)))
 
 
 def test_a_valid_run_has_none() -> None:

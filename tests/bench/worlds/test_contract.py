@@ -37,10 +37,13 @@ OF_MESSAGES = {"partition", "links.hold", *(family for family in FAMILIES if fam
 OF_PROCESSES = {"cpu.slow", "files.limit"}
 OF_NODES = {*EVERYWHERE, *OF_MESSAGES, *STORAGE, *CLOCKS, "admin"}
 OF_DATABASES = {*EVERYWHERE, *OF_PROCESSES, *CLOCKS, *DISKS, "power"}
+NOT_OF_WORLDS = {"admin", "patient-clients"}
+"""The system and the runner carry these out, so a plan may have them in any world."""
 
 AMOUNTS = {
     "partition": {"shape": "isolate-fully"},
     "messages.delay": {"rate": 1.0, "delay": 5 * MILLISECOND},
+    "old-messages": {"rate": 1.0},
     "clock.drift": {"rate": 0.1},
     "clock.jump": {"delay": 100 * MILLISECOND},
     "cpu.slow": {"rate": 0.5},
@@ -65,7 +68,7 @@ class Case:
 
 
 CASES = {
-    "simulated": Case("simulated", "raft_membership", OF_NODES),
+    "simulated": Case("simulated", "raft_membership", OF_NODES | {"old-messages"}),
     "local": Case("local", "raft_membership --world local", OF_NODES | OF_PROCESSES),
     "databases": Case("databases", "contract_store:system", OF_DATABASES),
     **{
@@ -156,7 +159,7 @@ def start(case: Case, tmp_path: Path) -> Iterator[str]:
 
 def fault(family: str, unit: int, lasts: int) -> Fault:
     """A fault that begins after the one before it, and is strong enough to have an effect in a short time."""
-    on_links = family.startswith(("messages.", "packets.", "links.", "clients."))
+    on_links = family.startswith(("messages.", "packets.", "links.", "clients.", "old-"))
     at = Trigger(moment="stop", follows=unit - 1, wait=lasts // 4) if unit else lasts
     if family == "admin":  # It needs a leader, and counts only once it is answered.
         at, lasts = Trigger(moment="complete", n=10), 3 * lasts
@@ -185,7 +188,7 @@ def test_every_world_has_a_case() -> None:
 @pytest.mark.usefixtures("start")
 def test_the_other_families_are_refused_by_name_and_in_a_plan(case: Case, capsys: pytest.CaptureFixture[str]) -> None:
     for family in (family for family in FAMILIES if family not in case.able):
-        plans = [] if family == "admin" else [[fault(family, 0, case.lasts)]]  # admin is the system's, not the world's
+        plans = [] if family in NOT_OF_WORLDS else [[fault(family, 0, case.lasts)]]
         for faults in (family, *plans):
             assert ran(case, faults) == 254, faults
             (line,) = (line for line in capsys.readouterr().err.splitlines() if not line.startswith("running "))
