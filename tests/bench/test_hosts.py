@@ -76,7 +76,9 @@ def test_hosts_and_the_remote_world_need_each_other(given: dict[str, object], re
 
 
 def test_without_paramiko_one_line_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
-    for name in [name for name in sys.modules if name.startswith("splitbrain.bench.worlds.ssh")]:
+    for name in [
+        name for name in sys.modules if name.startswith("splitbrain.") and (".ssh" in name or "on_hosts" in name)
+    ]:
         monkeypatch.delitem(sys.modules, name)
     monkeypatch.setitem(sys.modules, "paramiko", None)
     with pytest.raises(UsageError, match=r"needs paramiko: pip install 'splitbrain\[remote\]'"):

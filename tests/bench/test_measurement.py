@@ -102,7 +102,7 @@ def test_a_run_that_is_too_short_for_a_write_is_vacuous() -> None:
 
 
 def test_a_fault_that_meets_no_operation_is_inert() -> None:
-    record = run(Test(system="raft", seed=1, schedule=[kill("one", 1, 2)])).record
+    record = run(Test(system="raft", seed=1, schedule=[kill("one", 1, 20_000)])).record
     assert record.grade == "inert"
     assert record.sentence.startswith("no operation ran while a fault was active")
 

@@ -66,7 +66,8 @@ def test_the_operations_of_the_test_are_spread_over_the_outage():
     result = run(made("correct", schedule=outage(on="s3", linger=0), operations=40))
     asked = [each.invoked for each in result.history.operations if each.invoked < result.record.healed_at]
     assert len(asked) == 40
-    assert {time // (20 * SECOND) for time in asked} >= {0, 1, 2, 3}
+    for since in (1, 3, 9, 27):  # Gaps grow with the time so far, so each scale of time has its operations.
+        assert any(since <= time / SECOND < 3 * since for time in asked), since
 
 
 def test_clients_wait_longer_under_a_fault_with_a_timeout():
@@ -156,5 +157,5 @@ def test_each_named_family_takes_the_leader_of_a_database_away():
 
 
 def test_a_failover_time_in_seconds_is_refused():
-    with pytest.raises(UsageError, match="give nanoseconds"):
+    with pytest.raises(UsageError, match='give a time such as "30s"'):
         replace(DATABASE, failover=30)

@@ -227,7 +227,8 @@ def random_cases(number: int) -> Iterator[tuple[History, str]]:
 def test_no_evidence_however_wrong_makes_it_say_what_is_not_so() -> None:
     said: Counter[str] = Counter()
     for history, text in random_cases(3_000):
-        matching = [check.__name__ for check in CHECKS if check(history, text)]
+        claim = text.replace("nothing emptied the key", "nothing ever wrote null")
+        matching = [check.__name__ for check in CHECKS if check(history, claim)]
         assert len(matching) == 1, (text, matching)
         said.update(matching)
     assert all(said[check.__name__] >= 5 for check in CHECKS), said
