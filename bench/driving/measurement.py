@@ -110,7 +110,10 @@ def _no_write(before_heal: list[Operation], after_heal: list[Operation] | None) 
     """Why no write was acknowledged before the heal, as far as the history shows it."""
     if after_heal:
         asked = counted(len(before_heal), "operation")
-        return f"no write was acknowledged before the faults ended ({asked} until then): give the run more --time"
+        advice = "give the run more --time"
+        if before_heal and all(each.outcome == "fail" for each in before_heal):
+            advice = f"all were refused; if the system starts slowly, let its adapter wait with `ready`, or {advice}"
+        return f"no write was acknowledged before the faults ended ({asked} until then): {advice}"
     errors = Counter(each.error for each in before_heal if each.error)
     told = "".join(f" (the most frequent error: {shorten(error, LONGEST)})" for error, _ in errors.most_common(1))
     return f"no write was acknowledged{told}: check that the system accepts writes, with --faults none"

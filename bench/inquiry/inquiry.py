@@ -102,13 +102,14 @@ class Inquiry:
         keys = (show(each.input if each.key is None else each.key) for each in evidence)
         named = (word for verdict in self._verdicts for word in re.findall(r'"\w+"', verdict.reason.partition(";")[0]))
         narrator = Narrator(trace, " ".join((*keys, *named, *(what for _, _, what in islice(self._seen(), 1)))))
-        found = self._told(narrator, Fates(trace, summary.units, seen.effects, TimeFormat()))
+        clock = TimeFormat(self._record.started_at)
+        found = self._told(narrator, Fates(trace, summary.units, seen.effects, clock))
         if not found.sentences:
             return None
         found = self._with_repeat(found, trace)
         if minimal:
             causes = self._in_time(seen.effects, evidence)
-            found = replace(found, needs=tuple(each.unit for each in causes), note=_all_needed(causes))
+            found = replace(found, needs=tuple(each.unit for each in causes), note=_all_needed(causes, clock))
         is_steered = prepared.test.trace or prepared.workload.script
         if tried and not is_steered and (self._verdicts or self._record.findings or self._record.crashes):
             found = self._confirmed(found, seen.effects, minimal)
@@ -237,9 +238,9 @@ class Inquiry:
         return replace(story, sentences=tuple(left), note=note, lost=lost, needs=needs)
 
 
-def _all_needed(effects: Sequence[Effect]) -> str:
+def _all_needed(effects: Sequence[Effect], clock: TimeFormat) -> str:
     """The note on the faults of a run from which no fault can be removed."""
-    names = [f"{each.family} {each.detail} ({TimeFormat().between(each.started, each.stopped)})" for each in effects]
+    names = [f"{each.family} {each.detail} ({clock.between(each.started, each.stopped)})" for each in effects]
     if not names:
         return "No fault is needed for this failure."
     if len(names) == 1:

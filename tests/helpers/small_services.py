@@ -39,7 +39,7 @@ async def atomically(*request: Any) -> Any:
 
 class Session:
     async def open(self, site: Site) -> None:
-        self.reader, self.writer = await asyncio.open_connection("s1", PORT)
+        self.reader, self.writer = await asyncio.open_connection("s1", site.port)
 
     async def ask(self, *request: Any) -> Any:
         self.writer.write(json.dumps(request).encode() + b"\n")
@@ -170,6 +170,7 @@ correct = service("correct", atomic, Session, **ONE)
 race = service("race", racy, Session, **ONE)
 threads = service("threads", threaded, Session, **ONE)
 late = service("late", electing, ThreadSession, ready=has_leader, **ONE)
+hasty = service("hasty", electing, Session, **ONE)
 unreachable = service("unreachable", private, Session, ready=has_leader, **ONE)
 spinning = service("spinning", ignores_end_of_file, Session, liveness=10**9, **ONE)
 udp = service("udp", datagrams, DatagramSession, **ONE)

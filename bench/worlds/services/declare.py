@@ -48,7 +48,7 @@ def service(
 
     `main` runs one server: `name` is its own, `port` where it listens, `peers` are the names of all servers, which are
     their hosts as well, and `directory` is the server's own, which outlives its restarts. `session` is the class by
-    which clients ask (session.py). The run begins when `await ready(site)` has been true for each server. `packages`
+    which clients ask. The run begins when `await ready(site)` has been true for each server. `packages`
     names installed packages that keep state in globals, so that each simulated node needs its own copy of them.
     `leads()` is called in each server, and says whether this server believes that it leads.
     See `System` and `FaultModel` for the other arguments.

@@ -212,7 +212,8 @@ class SessionNode(Service, ClientNode):
         """The server that this client asks, and where it finds the others."""
         addresses = {name: self.machine.addresses.of(name) for name in self.servers}
         name = server or self.servers[int(self.machine.name[1:]) % len(self.servers)]
-        return Site(name, addresses, Path("/data"), {}, {}, _dial, 1.0)
+        ports = dict.fromkeys(self.servers, self.cluster.service.port)
+        return Site(name, addresses, Path("/data"), {}, {}, _dial, 1.0, ports=ports)
 
 
 def _dial(address: str, port: int, timeout: float) -> Any:

@@ -45,13 +45,16 @@ class ServiceProcesses(Database):
                 site.connect(service.port).close()
         else:
             _resolve_names(site)
-            if reason := asyncio.run(unready(service.ready.load(), service.session.load(), site)):
+            if reason := asyncio.run(unready(service.ready.load(), service.session.load(), self._with_port(site))):
                 raise Unknown(reason)
         return True
 
     def connect(self, site: Site) -> "Connection":
         _resolve_names(site)
-        return Connection(self.service.session.load(), site)
+        return Connection(self.service.session.load(), self._with_port(site))
+
+    def _with_port(self, site: Site) -> Site:
+        return replace(site, ports=dict.fromkeys(site.addresses, self.service.port))
 
 
 class LedProcesses(ServiceProcesses):

@@ -12,6 +12,7 @@ from click.testing import CliRunner
 
 from splitbrain import ContractError, Fault, RunResult, Test, UsageError, run, service
 from splitbrain.bench.cli import replay
+from splitbrain.bench.run import Recording
 from splitbrain.bench.worlds.services.machine.native_code import unseeded
 
 LOCAL = pytest.param("local", marks=[pytest.mark.slow, pytest.mark.skipif(sys.platform != "linux", reason="Linux")])
@@ -55,6 +56,22 @@ def test_no_operation_comes_before_the_service_is_ready(name: str, world: str) -
     result = ran(name, world=world, operations=20, timeout=20 * 10**9)
     assert result
     assert {each.outcome for each in result.history.operations} == {"ok"}
+
+
+def test_a_service_that_refuses_all_at_first_is_told_of_ready() -> None:
+    record = ran("hasty", operations=10).record
+    assert record.grade == "vacuous"
+    assert "`ready`" in record.sentence
+
+
+def test_a_story_counts_time_from_readiness_and_has_no_variables_of_asyncio(tmp_path: Path) -> None:
+    kill = Fault(unit=0, family="kill", on="s1", at=10**8, lasts=10**8)
+    test = Test(system="small_services:late", seed=1, schedule=(kill,), operations=20, clients=1, keys=1, time="3s")
+    record = run(test, tmp_path, recording=Recording((kill,), "", minimal=True), trials=False).record
+    assert record.story is not None
+    assert record.started_at >= 10**9
+    assert "(0.100–0.200 s)" in record.story.note
+    assert not [each.text for each in record.story.events if "seplen" in each.text or "sets outcome" in each.text]
 
 
 def test_a_server_on_its_loopback_address_is_never_ready() -> None:

@@ -19,7 +19,7 @@ def data_of(modules: Mapping[str, ModuleType], main: Any) -> dict[str, object]:
     """A copy of the data, by the names under which it is found. `main` is the coroutine that runs, if there is one."""
     own, seen = frozenset(modules), set[int]()
     found: dict[str, object] = {}
-    for space in (*map(vars, modules.values()), *_at_hand(main)):
+    for space in (*map(vars, modules.values()), *_at_hand(main, own)):
         for name, value in space.items():
             if not name.startswith("__"):
                 copied = _copy(value, own, seen, DEEPEST)
@@ -28,10 +28,11 @@ def data_of(modules: Mapping[str, ModuleType], main: Any) -> dict[str, object]:
     return found
 
 
-def _at_hand(coroutine: Any) -> Iterator[Mapping[str, Any]]:
-    """The variables of a coroutine that waits, and of those that it waits for."""
+def _at_hand(coroutine: Any, own: frozenset[str]) -> Iterator[Mapping[str, Any]]:
+    """The variables of a coroutine that waits, and of those that it waits for, in the `own` modules."""
     while (frame := getattr(coroutine, "cr_frame", None)) is not None:
-        yield frame.f_locals
+        if frame.f_globals.get("__name__") in own:
+            yield frame.f_locals
         coroutine = coroutine.cr_await
 
 
