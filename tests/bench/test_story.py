@@ -143,5 +143,5 @@ def test_the_point_of_no_return_is_marked(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_a_fault_is_only_blamed_where_runs_fail_with_it(tmp_path: Path) -> None:
-    test = Test(system="lww", workload="eventual", bug="no-repair", seed=61)
+    test = Test(system="lww", workload="eventual", bug="no-repair", seed=61, planner=1)
     assert "this run passes. The message delays matter too" in told(run(test, tmp_path / "run")).note

@@ -94,7 +94,7 @@ def test_a_redirected_request_is_told_at_the_server_that_answered(tmp_path: Path
 def test_the_story_of_the_smallest_run_is_true(
     name: str, bug: str, workload: str, seed: int, told: str, tmp_path: Path
 ) -> None:
-    result = run(Test(system=name, bug=bug, workload=workload, seed=seed), tmp_path / "run", trials=False)
+    result = run(Test(system=name, bug=bug, workload=workload, seed=seed, planner=1), tmp_path / "run", trials=False)
     smallest, _ = keep_smallest(result, tmp_path / "run", 100, lambda _: None)
     assert smallest is not None
     assert smallest.record.story is not None
