@@ -117,7 +117,7 @@ def system(name: str) -> System:
         return described
     name = canonical(name)
     if missing := missing_driver(name):
-        raise UsageError(f"{name} {missing}")
+        raise UsageError(f"{name} {missing}") from ModuleNotFoundError(name=DATABASES[name].driver)
     known = OWN if name in OWN or ":" in name else system_names()  # which looks through all packages
     if name not in known and os.path.isfile(f"{name}.py"):
         raise UsageError(f"no system named {name!r}: did you mean {name}.py?")

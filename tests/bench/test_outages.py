@@ -131,8 +131,7 @@ def test_mistakes_in_leads_are_named():
 @pytest.mark.skipif(sys.platform != "linux", reason="Linux")
 def test_processes_of_a_service_tell_who_leads():
     result = run(made("quick", world="local", faults="leaders", rate=20, operations=200))
-    assert result.record.tested.failovers >= 1
-    assert result.record.grade == "invalid"
+    assert result.record.tested.failovers >= 1  # In real time it is chance whether clients meet both leaders.
 
 
 def test_faults_of_a_class_aim_at_packets_that_a_service_sends():

@@ -7,6 +7,7 @@ metadata service of a cloud. A test must never get to another account or host th
 import os
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
+from functools import cache
 from typing import Any, Final, TypeAlias
 
 from botocore import UNSIGNED
@@ -25,12 +26,6 @@ Link: TypeAlias = Any
 PORT: Final = 8333
 LOCAL: Final = {"user": "splitbrain", "password": "splitbrain", "database": "splitbrain"}
 """The login and the bucket of the servers that the bench starts."""
-_MODELS: Final = Loader([Loader.BUILTIN_DATA_PATH], include_default_search_paths=False)
-_VARIABLES: Final = {
-    name: (None, None, os.devnull if name in ("config_file", "credentials_file") else default, convert)
-    for name, (_, _, default, convert) in Session.SESSION_VARIABLES.items()
-}
-"""All variables of botocore, each without its name in files and in the environment."""
 
 
 def link(site: Site) -> Link:
@@ -49,8 +44,8 @@ def link(site: Site) -> Link:
         request_checksum_calculation="when_required",  # many other stores do not know Amazon's newer checksums
         **strict,
     )
-    session = Session(_VARIABLES)
-    session.register_component("data_loader", _MODELS)
+    session = Session(_variables())
+    session.register_component("data_loader", _models())
     session.register_component("credential_provider", CredentialResolver([]))
     session.register_component("token_provider", TokenProviderChain([]))
     if "user" in settings:
@@ -90,3 +85,17 @@ def reason(error: Exception) -> str:
     if isinstance(error, ClientError):
         return f"{code(error)}: {error.response.get('Error', {}).get('Message', '')}"
     return words(error).partition(': "http')[0]
+
+
+@cache
+def _models() -> Loader:
+    """The descriptions of services that come with botocore, without those in the user's home."""
+    return Loader([Loader.BUILTIN_DATA_PATH], include_default_search_paths=False)
+
+
+def _variables() -> dict[str, tuple[object, ...]]:
+    """All variables of botocore, each without its name in files and in the environment."""
+    return {
+        name: (None, None, os.devnull if name in ("config_file", "credentials_file") else default, convert)
+        for name, (_, _, default, convert) in Session.SESSION_VARIABLES.items()
+    }
