@@ -4,7 +4,7 @@ import sys
 from collections.abc import Callable
 from importlib.machinery import ModuleSpec
 from types import ModuleType
-from typing import NoReturn, TypeVar
+from typing import Final, NoReturn, TypeVar
 
 from ....errors import UsageError
 
@@ -13,19 +13,18 @@ T = TypeVar("T")
 
 def without_drivers(load: Callable[[], T]) -> T:
     """The result of `load`, with a stand-in for each package that it cannot import. Raises its other errors."""
-    finder = _Finder()
-    sys.meta_path.append(finder)
+    sys.meta_path.append(_FINDER)
     try:
         while True:
             try:
                 return load()
             except UsageError as error:
                 missing = error.__cause__.name if isinstance(error.__cause__, ModuleNotFoundError) else None
-                if not missing or "." in missing or missing in finder.packages:
+                if not missing or "." in missing or missing in _FINDER.packages:
                     raise
-                finder.packages.add(missing)
+                _FINDER.packages.add(missing)
     finally:
-        sys.meta_path.remove(finder)
+        sys.meta_path.remove(_FINDER)
 
 
 class _StandIn(type):
@@ -61,3 +60,7 @@ class _Finder:
 
     def exec_module(self, module: ModuleType) -> None:
         vars(module)["__getattr__"] = lambda name: _stand_in(module.__name__, name)
+
+
+_FINDER: Final = _Finder()
+"""One for the process, because a stand-in stays loaded, and a later adapter may import another part of it."""
