@@ -1,6 +1,8 @@
 """A failing run of each bundled system, with its story and its report."""
 
+from math import inf
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 from campaign import made
@@ -22,4 +24,5 @@ def failing_run(name: str, directory: Path) -> RunResult:
     known = table()
     bug = min(system(name).bugs, key=lambda bug: known[f"{name}/{bug}"][2:] != ["linearizable"])
     workload, seed, *_ = known[f"{name}/{bug}"]
-    return run(made(name, str(workload), int(str(seed)), bug), directory, budget=Budget(None), trials=False)
+    with patch("splitbrain.bench.inquiry.inquiry.SECONDS", inf):  # The story must not depend on the machine's speed.
+        return run(made(name, str(workload), int(str(seed)), bug), directory, budget=Budget(None), trials=False)
