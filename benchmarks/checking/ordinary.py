@@ -27,13 +27,15 @@ LONG: Final = 1_000_000
 class Bar:
     """Our time on a history is at most `most` seconds, or `most` times that of the peer.
 
-    If `against` is another history, our times for one operation are compared.
+    If `against` is another history, our times for one operation are compared. With several `files` we check all in
+    one call, and the peer is started for each.
     """
 
     title: str
     load: Load
     most: float
     against: Load | str = "peer"
+    files: int = 1
 
 
 _UNIQUE: Final = Load("unique", LONG, keys=1_000)
@@ -56,7 +58,7 @@ BARS: Final = (
     Bar("set of 20, 100k", _LOADS["set"], 1),
     Bar("kv, 2 values, invalid, 1k", Load("letters", 1_000, wrong=True), 0.5, "seconds"),
     Bar("bank, invalid, 1k", Load("bank", 1_000, wrong=True), 0.3, "seconds"),
-    *(Bar(f"{kind}, 1k", Load(kind, 1_000, clients=5), 0.06, "seconds") for kind in _LOADS),
+    *(Bar(f"{kind}, 50 files of 1k", Load(kind, 1_000, clients=5), 1, files=50) for kind in _LOADS),
     Bar("values from 10,000,000 against from 1", replace(_UNIQUE, first=10_000_000), 1.2, _UNIQUE),
     *(Bar(f"{kind}, 1M against 100k", replace(load, operations=LONG), 1.5, load) for kind, load in _LOADS.items()),
     Bar("unique, 10M against 100k", replace(_UNIQUE, operations=10 * LONG), 1.5, _LOADS["unique"]),
@@ -82,22 +84,29 @@ def compared(bars: Sequence[Bar], peer: Peer | None, folder: Path, limits: Limit
 
 def _times(bar: Bar, seed: int, peer: Peer | None, folder: Path, limits: Limits) -> tuple[float, float]:
     """The best times of ours and of the other process; infinite for one that never gave the right verdict."""
-    path, second = folder / "ordinary.jsonl", folder / "other.jsonl"
-    check, other = [sys.executable, "-m", "splitbrain", "check"], []
-    write(bar.load, seed, path)
+    paths, second = [folder / f"ordinary-{number}.jsonl" for number in range(bar.files)], folder / "other.jsonl"
+    check, others = [sys.executable, "-m", "splitbrain", "check"], []
+    for number, path in enumerate(paths):
+        write(bar.load, seed + len(SEEDS) * number, path)
     if isinstance(bar.against, Load):
         write(bar.against, seed, second)
-        other = [*check, str(second)]
+        others = [[*check, str(second)]]
     elif peer is not None and peer.format == "paired":
-        other = [part.replace("{file}", str(path)) for part in shlex.split(peer.command)]
-    best = [inf, inf]
+        others = [[part.replace("{file}", str(path)) for part in shlex.split(peer.command)] for path in paths]
+    ours = other = inf
     for _ in range(1 if limits.quick else ROUNDS):
-        for place, command in enumerate(filter(None, ([*check, str(path)], other))):
-            cell, code = process(command, limits)
-            if code == bar.load.wrong and cell.seconds is not None:
-                best[place] = min(best[place], cell.seconds)
-            elif place == 0 and code in (0, 1):
-                raise ValueError(f"splitbrain check on {bar.title}, seed {seed}: exit code {code}")
-        if max(best if other else best[:1]) > ENOUGH:
+        seconds, code = _timed([*check, *map(str, paths)], bar, limits)
+        if seconds == inf and code in (0, 1):
+            raise ValueError(f"splitbrain check on {bar.title}, seed {seed}: exit code {code}")
+        ours = min(ours, seconds)
+        if others:
+            other = min(other, sum(_timed(command, bar, limits)[0] for command in others))
+        if max(ours, other if others else 0) > ENOUGH:
             break
-    return best[0], best[1]
+    return ours, other
+
+
+def _timed(command: list[str], bar: Bar, limits: Limits) -> tuple[float, int]:
+    """The time of a process, which is infinite if its verdict is not the right one, and its exit code."""
+    cell, code = process(command, limits)
+    return cell.seconds if code == bar.load.wrong and cell.seconds is not None else inf, code
