@@ -2,6 +2,7 @@
 
 import os
 from array import array
+from collections import Counter
 from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from dataclasses import replace
 from hashlib import blake2b
@@ -434,6 +435,7 @@ def _count(number: int, what: str) -> str:
 def _details(model: Model, judgements: Sequence[KeyVerdict]) -> dict[str, object]:
     orders = [array("i", each.result.order) for each in judgements]
     witness = blake2b(b"".join(orders), digest_size=8).hexdigest()
+    validities = Counter(each.validity for each in judgements)
     engines: dict[str, dict[str, object]] = {}
     for name in dict.fromkeys(each.engine for each in judgements):
         own = [each.result for each in judgements if each.engine == name]
@@ -441,7 +443,7 @@ def _details(model: Model, judgements: Sequence[KeyVerdict]) -> dict[str, object
     return {
         "model": model.name,
         "operations": sum(each.operations for each in judgements),
-        "keys": {each.value: sum(one.validity is each for one in judgements) for each in Validity},
+        "keys": {each.value: validities[each] for each in Validity},
         "engines": engines,
         "witness": {"operations": sum(map(len, orders)), "hash": witness},
         "by_key": [

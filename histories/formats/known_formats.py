@@ -23,7 +23,7 @@ from .field_names import HARMLESS, LONGEST_GROUP, NUMBERED_SPACES, SPACES, names
 from .notations.lines import Record, connect_errors
 from .rows import plain
 from .rows.numbering import recoded, split_warnings
-from .vocabulary import READING, UNITS, WRITING, operation
+from .vocabulary import CHANGING, READING, UNITS, operation
 
 if TYPE_CHECKING:
     from .rows.table import Table
@@ -87,7 +87,7 @@ def is_complete(history: History, format: str, unused: Iterable[str]) -> bool:
 def may_qualify(data: bytes, format: str, history: History, unused: Iterable[str]) -> bool:
     """Whether an unused field may be a condition of writes or the id of a transaction, so that its values count."""
     kinds = {f: operation(f) for f in history.columns.functions}
-    if WRITING.isdisjoint(kinds.values()) or "txn" in kinds.values():
+    if CHANGING.isdisjoint(kinds.values()) or "txn" in kinds.values():
         return False
     reads = b"|".join(re.escape(f.encode(errors="replace")) for f, kind in kinds.items() if kind in READING)
     for field in (each for each in unused if each not in _OF_CLIENTS):
@@ -102,6 +102,16 @@ def may_qualify(data: bytes, format: str, history: History, unused: Iterable[str
         if not is_read or is_repeated or (format == "jepsen" and stem(field) not in HARMLESS):
             return True
     return False
+
+
+def _may_answer(data: bytes, format: str, history: History, unused: Iterable[str]) -> bool:
+    """Whether only reads have an unused field of a file of whole operations, so that it may hold their answers."""
+    reads = [re.escape(f.encode(errors="replace")) for f in history.columns.functions if operation(f) in READING]
+    if format != "paired" or not reads:
+        return False
+    is_read = re.compile(b'"(?:%s)"' % b"|".join(reads)).search
+    entries = (re.finditer(b'"%s"' % re.escape(field.encode(errors="replace")), data) for field in unused)
+    return any(all(is_read(_line_at(data, each.start())) for each in found) for found in entries)
 
 
 def _line_at(data: bytes, place: int) -> bytes:
@@ -123,7 +133,8 @@ def read_natively(data: bytes, format: str) -> History | None:
         if found and (read := (_of_jepsen if format in ("jepsen", "elle") else _of_lines)(found, data, format)):
             history, reading = read
             unused = [each for each in reading.fields["none"] if not _is_inert(data, each, history.columns, reading)]
-            if is_complete(history, format, unused) and not may_qualify(data, format, history, unused):
+            may_count = may_qualify(data, format, history, unused) or _may_answer(data, format, history, unused)
+            if is_complete(history, format, unused) and not may_count:
                 return history.with_reading(reading)
     return None
 

@@ -29,7 +29,11 @@ def infer_spellings(draft: Draft, table: Table) -> None:
             are_used = spellings <= {text for text, is_change, _ in cells if is_change}
             _decide(draft, table, [field], value, spellings, is_sure=are_used)
     fields, writes = draft.having(*_VALUES), CHANGING - COUNTING - {"delete", "acquire", "release", "transfer"}
-    written = _texts(table, draft.having("input", "value", "new"), [kind in writes for kind in kinds]) - {""}
+    asks = [kind in writes for kind in kinds]
+    if draft.invocations:  # the value of a completion is an answer, and was not written
+        types = table.joined(draft.having("type"))
+        asks = [is_write and word(each) in draft.invocations for is_write, each in zip(asks, types, strict=True)]
+    written = _texts(table, draft.having("input", "value", "new"), asks) - {""}
     read = _texts(table, draft.having("output", "value"), [kind in READING for kind in kinds])
     for value, spellings in _alike(written | read):
         own = spellings & written
