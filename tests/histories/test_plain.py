@@ -208,6 +208,7 @@ def recorded_pairs(random: Random) -> str:
         random.choice((0.3, 1)),
         random.choice((1, 0.8)),
     )
+    traced = random.choice((0, 0, 0, 0.5, 1))  # A field of some operations may matter: then Python reads the file.
     for _ in range(random.randint(1, 15)):
         row = _asked(random, ("client", "op", "key", "in", "node"), random.choice((0, 1, 2, -7)))
         call = began + (random.randint(0, 40) if random.random() < tied else random.randint(0, 10**7))
@@ -217,7 +218,7 @@ def recorded_pairs(random: Random) -> str:
             del row["return"]
         if random.random() < with_output:
             row["out"] = _answer(random, str(row["op"]), row["in"])
-        lines.append(row | random.choice(({}, {"trace": "blue"})))
+        lines.append(row | ({"trace": "blue"} if random.random() < traced else {}))
     return "".join(json.dumps(line) + "\n" for line in lines)
 
 
