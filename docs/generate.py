@@ -94,14 +94,14 @@ def faults_by_world() -> str:
     with tempfile.TemporaryDirectory() as folder, patch.object(sys, "path", [str(TEMPLATES / "service"), *sys.path]):
         (cluster := Path(folder, "cluster.toml")).write_text(CLUSTER)
         nodes, hosts = tuple(catalogue.SYSTEMS), {"remote": ["a", "b", "c"]}
-        adapter: Any = import_module("adapter")
+        adapter: Any = import_module("tested")
         promises = splitbrain.Tolerance(kill=1, pause=1, crash=1)
         adapter.system = splitbrain.service(
             "s", adapter.store.main, adapter.Session, tolerance=promises, liveness=10**9
         )
         worlds: dict[str, tuple[Sequence[str], dict[str, Any]]] = {
             "simulated nodes": (nodes, {}),
-            "simulated service": (("adapter:system",), {}),
+            "simulated service": (("tested:system",), {}),
             "local nodes": (nodes, {"world": "local", "network": "namespaces"}),
             "local database": (("etcd",), {"network": "namespaces"}),
             "Maelstrom": (("maelstrom_restarts",), {"binaries": {"": sys.executable}}),

@@ -28,7 +28,7 @@ KINDS: Final = {
     "service": Kind(
         "an asyncio store on three replicas, with the bug that the tutorial finds",
         (
-            "splitbrain run adapter.py --faults partition --operations 20 --until-failure",
+            "splitbrain run tested.py --faults partition --operations 20 --until-failure",
             "splitbrain explain",
             PYTEST,
         ),

@@ -5,4 +5,4 @@ import splitbrain
 
 @splitbrain.seeds(10)
 def test_the_store_is_linearizable(seed: int) -> None:
-    splitbrain.verify("adapter:system", seed=seed)
+    splitbrain.verify("tested:system", seed=seed)
