@@ -158,8 +158,11 @@ def start(case: Case, tmp_path: Path) -> Iterator[str]:
 
 
 def fault(family: str, unit: int, lasts: int) -> Fault:
-    """A fault that begins after the one before it, and is strong enough to have an effect in a short time."""
-    on_links = family.startswith(("messages.", "packets.", "links.", "clients.", "old-"))
+    """A fault that begins after the one before it, and is strong enough to have an effect in a short time.
+
+    Faults of links hit those of all servers, since one server may have left the cluster and get no messages.
+    """
+    on_links = family.startswith(("partition", "messages.", "packets.", "links.", "clients.", "old-"))
     at = Trigger(moment="stop", follows=unit - 1, wait=lasts // 4) if unit else lasts
     if family == "admin":  # It needs a leader, and counts only once it is answered.
         at, lasts = Trigger(moment="complete", n=10), 3 * lasts
