@@ -29,12 +29,25 @@ from splitbrain.reports.anomalies import MEANINGS, OF_TRANSACTIONS
 
 DOCS = Path(__file__).resolve().parent
 PART = re.compile(r"(<!-- generated: (\w+) -->\n).*?(<!-- end -->)", re.DOTALL)
+BOUNDS = re.compile(r"\s*\[(\d+<=)?x[<>]=?\d+\]|; (\d+<=)?x[<>]=?\d+(?=\])")
 
 IN_FULL = {
     "Run and check": ("verify", "check", "Test", "Fault", "Trigger"),
     "Declare a system": ("service", "Tolerance", "Monitor"),
 }
-"""The names that users write most. The other public names get one sentence."""
+"""The names that users write most. The other public names are only listed."""
+
+SUBJECTS = {
+    "bench": "runs and workloads",
+    "systems": "systems and adapters",
+    "nemesis": "faults",
+    "histories": "histories",
+    "checkers": "checkers and models",
+    "reports": "runs and workloads",
+    "support": "times and errors",
+    "errors": "times and errors",
+}
+"""The row in which the public names of each layer are listed."""
 
 CLUSTER = """client = "etcd"
 recipe = "docker compose"
@@ -51,20 +64,26 @@ def current(page: Path) -> str:
 def commands() -> str:
     """A section for each command. An option that several commands share is described at the first."""
     sections, described = [], {}
+    own: dict[str, list[str]] = {}
     for name, command in _commands():
         context = click.Context(command, info_name=name)
         rows, shared = [], {}
         for option in command.params:
             if isinstance(option, click.Option) and (record := option.get_help_record(context)):
-                flags, text = record[0], re.sub(r"\s*\[x>=?\d+\]|; x>=?\d+(?=\])", "", record[1])
+                flag, flags, text = max(option.opts, key=len), record[0], BOUNDS.sub("", record[1])
                 if (first := described.setdefault((flags, text), name)) == name:
+                    described.setdefault((flags, text.partition("[default: ")[0].strip()), name)
+                    own.setdefault(name, []).append(flag)
                     rows.append((f"`{flags}`", _prose(text)))
                 else:
-                    shared.setdefault(first, []).append(f"`{max(option.opts, key=len)}`")
-        usage = " ".join(("splitbrain", name, *command.collect_usage_pieces(context)))
-        sections += [f"### {name}", f"`{usage}`", _prose(command.help or "")]
+                    shared.setdefault(first, []).append(flag)
+        arguments = " ".join(piece for piece in command.collect_usage_pieces(context) if piece != "[OPTIONS]")
+        summary = _prose(command.help or "").partition("\n\n")[0]
+        sections += [f"### {name}", f"`{arguments}`: {summary}" if arguments else summary]
         sections += [_table(("option", "meaning"), rows)] if rows else []
-        sections += [f"As in `{first}`: {', '.join(flags)}." for first, flags in shared.items()]
+        for first, flags_of_both in shared.items():
+            offered = [flag for flag in own[first] if flag not in own.get(name, ())]
+            sections.append(f"As in `{first}`: {_some_of(offered, flags_of_both)}.")
     return "\n\n".join(sections)
 
 
@@ -77,11 +96,11 @@ def api() -> str:
             sections += [f"### {name}", f"`{name}({_parameters(value)})`" if name != "Monitor" else ""]
             sections.append(_prose(value.__doc__))
     shown = {name for names in IN_FULL.values() for name in names}
-    others = [name for name in sorted(splitbrain._HOME, key=str.lower) if name not in shown]
-    rows = [(f"`{name}`", _first_sentence(getattr(splitbrain, name))) for name in others]
-    values = ", ".join(name for name, sentence in rows if not sentence)
-    sections += ["## Other names", _table(("name", "meaning"), [row for row in rows if row[1]])]
-    return "\n\n".join(filter(None, [*sections, f"Constants, type aliases and ready-made objects: {values}."]))
+    rows: dict[str, list[str]] = {subject: [] for subject in SUBJECTS.values()}
+    for name in sorted(splitbrain._HOME.keys() - shown, key=lambda name: (name.lower(), name)):
+        rows[SUBJECTS[splitbrain._HOME[name].partition(".")[0]]].append(f"`{name}`")
+    others = _table(("subject", "names"), [(subject, ", ".join(names)) for subject, names in rows.items()])
+    return "\n\n".join(filter(None, [*sections, "## Other names", others]))
 
 
 def faults() -> str:
@@ -128,7 +147,7 @@ def workloads() -> str:
 
 
 def systems() -> str:
-    return _table(("system", "design"), [(f"`{name}`", catalogue.system(name).summary) for name in catalogue.SYSTEMS])
+    return ", ".join(f"`{name}`" for name in catalogue.SYSTEMS)
 
 
 def levels() -> str:
@@ -181,11 +200,11 @@ def _parameters(value: Callable[..., object]) -> str:
     return ", ".join(stars.get(each.kind, "") + each.name for each in parameters if not each.name.startswith("_"))
 
 
-def _first_sentence(value: object) -> str:
-    """Empty for values without a docstring of their own."""
-    if not getattr(value, "__module__", "").startswith("splitbrain") or not hasattr(value, "__qualname__"):
-        return ""
-    return re.split(r"(?<=\.) (?=[A-Z`])", " ".join((value.__doc__ or "").split()))[0]
+def _some_of(flags: Sequence[str], chosen: Sequence[str]) -> str:
+    """The chosen flags, or the exceptions if that is shorter."""
+    others = [flag for flag in flags if flag not in chosen]
+    start, listed = ("all other options but ", others) if 0 < len(others) < len(chosen) else ("", chosen)
+    return start + ", ".join(f"`{flag}`" for flag in listed)
 
 
 def _prose(text: str) -> str:

@@ -48,28 +48,17 @@ def one_or_minority(servers: int) -> int:
 
 @dataclass(frozen=True)
 class Tolerance:
-    """What may happen to the nodes of one group without the system breaking a promise.
+    """The faults that the servers of one group survive. A number may be a function of its size: `crash=minority`.
 
-    The first four below are numbers of servers. Most systems survive more where there are more of them: then the
-    number is a function of how many are in the group, as in `crash=minority`.
+    `kill`, `pause` and `power` (databases only; it may exceed `kill`) limit the servers that are hit at once. `cut`
+    allows partitions, and lost, late, duplicated and reordered messages.
 
-    `kill`: how many of the group may be down at once (memory and unsynced writes lost). `pause`: how many may be
-    stopped at once. `cut`: whether their links may be cut, and their messages lost, delayed, duplicated, reordered.
+    These count towards `kill` too: `crash` servers may stop for good, `members` may be removed from the cluster at
+    once, and `lose` disks may be lost in a run, or at once if `FaultModel.spare_disk` allows it. A lost disk also
+    counts as a crash. With `reorder` a kill keeps any unsynced writes, not only a prefix; `torn` may cut the last one.
 
-    `crash`: how many may stop for good, so that even after heal they are missing; a server whose disk was lost in the
-    run counts as one of them. `lose`: how many disks may be lost in a run, or as many at once as
-    `FaultModel.spare_disk` says. `reorder`: whether a kill may keep any part of the
-    unsynced writes instead of a prefix; `torn`: whether the last write it keeps may be cut short. All these count as
-    killed too: no more than `kill` are down at once.
-
-    `drift`: how much faster or slower than time a clock may run (0.01: one percent). `jump`: how far a clock may step
-    and be wrong for a while, in nanoseconds.
-
-    `power`: how many servers of a database may be without power at once. This may be more than `kill`.
-    `members`: how many may be removed from its cluster at once; they count as killed.
-
-    `away`: how many may stay away while the others go on serving, once the system had `FaultModel.repair` after the
-    heal. A system that declares `crash` makes this promise already.
+    Clocks may `drift` by this share (0.01 is one percent), and `jump` by so many nanoseconds. `away` servers may stay
+    away while the others serve, from `FaultModel.repair` after the heal; `crash` implies this promise.
     """
 
     kill: Share = 0
@@ -273,12 +262,11 @@ class Broken:
 
 
 class Monitor(Protocol):
-    """An invariant, as a fold over the run: called after the handlers of server nodes.
+    """An invariant over the states of servers.
 
-    `observe` takes the state so far and returns the next one, or what is broken. Every run begins with a copy of
-    `initial`, so that the state may be changed in place. `event` is the message that was handled, or the name of the
-    timer, or "start". `node` must not be changed. `events` are the classes of events it is called for, `str` for timers
-    and starts. A monitor may be more exact than this protocol about the types of what it is given.
+    `observe` is called after each handler for one of the classes in `events` (`str` for timers and starts). It gets the
+    state so far, the event (a message, a timer's name or "start") and the node, which it must not change. It returns
+    the next state, or `Broken`. Each run begins with a copy of `initial`, so the state may be changed in place.
     """
 
     @property

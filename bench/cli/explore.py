@@ -72,7 +72,7 @@ def search_options(command: F) -> F:
         number("--servers", help="Number of servers. [default: at most 3; in some walks the system's number]"),
         number("--clients", help="Number of clients. [default: 3, but no more than operations]"),
         number("--keys", default=1, help="Number of keys."),
-        length("--for", default="60s", help="Maximum processor time of the search."),
+        length("--for", default="60s", help="Maximum CPU time of the search."),
         size("--memory", default="4G", help="Maximum memory for the states."),
         number("--seed", low=0, default=0, help="Seed of the walks and of the operations' arguments."),
         click.option(

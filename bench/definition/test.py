@@ -81,33 +81,17 @@ class _OfSystem(msgspec.Struct, frozen=True):
 
 
 class Test(_OfSystem, frozen=True, kw_only=True):
-    """One test. Two runs of equal tests in the simulated world are equal to the byte.
+    """One test. In the simulator, equal tests give runs that are equal to the byte.
 
-    Only `system` must be given. The seed is 0, and the rest is what `splitbrain run` would take for that system.
+    Most fields are options of `splitbrain run`, with the same defaults, but the seed is 0. Only `system` is required.
+    Objects may replace names (`system=my_system`), and lists and mappings may replace strings
+    (`faults=["kill", "pause"]`, `options={"reads": "serializable"}`). Times are stored as nanoseconds. Raises
+    UsageError for a bad value, such as a time of 20: write `"20s"` or a timedelta.
 
-    `system` and `workload` are names (or `module:attribute`), `faults` is `swarm`, `none`, fault families joined by
-    commas, or the name of the file that `schedule` was read from, `network` what connects the nodes of the local
-    world. `operations` is how many the clients invoke in the fault phase at most, `time` the longest that phase may
-    take, `timeout` the deadline of one operation (both nanoseconds). `beyond_tolerance` lifts the fault model: then
-    only safety is judged. `stop_on_violation` ends the run at the first violation that a checker or a monitor sees.
-    `remote` says which hosts the remote world has. `rate` is how many operations are invoked each second on average in
-    the fault phase; None: as many as suit the workload. `options` are the settings of the system by name, `binaries`
-    the paths of the programs that it is made of, where they were chosen.
-
-    `requests` are all that clients ask, where they are chosen instead of drawn by the workload: each at its time, while
-    there are faults, which end at `time`. Those without a time come after that: they must succeed, as the workload's
-    own probes must, within the time that the system may take to recover.
-
-    `system` may also be the URL or the file of a cluster that already runs. `probe` is then a command that takes the
-    place of the faults.
-
-    `trace` fixes the order of the first events of a simulated run, as `splitbrain explore` found it. `planner` is the
-    version of the code that draws faults from the seed. A test without a `time` is `open_ended`: its fault phase gets
-    longer by the time that faults wait for a failover.
-
-    Objects may stand for their names (`system=my_system`), lists and mappings for texts (`faults=["kill", "pause"]`,
-    `options={"reads": "serializable"}`). Raises UsageError for what cannot be meant, such as a time of 20: write
-    `"20s"` or a timedelta.
+    `schedule` is a plan of faults, and `requests` replace those of the workload. Requests without a time come after the
+    faults, and must succeed within the system's time for recovery. `remote` has the hosts, and `probe` the command that
+    replaces the faults of a running cluster. `trace` fixes the first events, as `splitbrain explore` found them. A test
+    without `time` is `open_ended`: it gets longer while faults wait for a failover.
     """
 
     __test__ = False  # not a test case, whatever its name says to a collector

@@ -25,18 +25,14 @@ def check(
     *,
     level: str | None = None,
 ) -> Verdict:
-    """Judge the history, as `splitbrain check` does, by the model, or one found from its operations if none is given.
+    """Judge a history, as `splitbrain check` does. Only a valid verdict is true.
 
-    `history` may be the path of a file, or a list of records as `History.from_records` takes it, `model` a name as
-    `splitbrain check --model` takes it (`"register:0"`), and `budget` a time such as `"10s"`. `level` is the isolation
-    level that transactions must have, such as `"serializable"`.
+    `history` may also be a list of records, a file, or a run directory, whose workload and other findings then count.
+    `model` may be a name such as `"register:0"`. By default it is inferred, and the verdict is unknown if that fails
+    or no operation took effect. `budget` may be a time such as `"10s"`. `level` is the isolation level of transactions.
 
-    A run directory is judged by the checkers of its workload, and what else was found in that run counts. Where the
-    operations do not tell what they are, or none can have taken effect, the verdict is unknown. Only one that is valid
-    counts as true.
-
-    Raises UsageError for anything else, HistoryError for an operation that the model does not know, and ContractError
-    for a model whose steps are none; what a model raises comes through.
+    Raises UsageError for bad arguments, HistoryError for an operation that the model does not know, and ContractError
+    for a malformed step of the model. The model's own exceptions pass through.
     """
     given = _given(history)
     chosen: Model | Checker | None = None

@@ -35,17 +35,12 @@ SECONDS: Final = 10.0
 def verify(
     system: str | System, *, runs_dir: str | os.PathLike[str] = "runs", **options: Unpack[Arguments]
 ) -> RunResult:
-    """Run the test that a `Test` of these arguments is, and return its result if it passes. By default the seed is 0.
+    """Run the `Test` with these fields, and return its result if it passes.
 
-    Raises AssertionError if what happened was not allowed, or could not be judged, or if no operation succeeded. Its
-    message shows the smallest case that was found within some seconds, and the command that runs the whole test again.
-    The run that it shows is kept in `runs_dir`.
-
-    A run that proves nothing, since no fault had an effect or hardly anything succeeded, raises SkipTest, which pytest
-    and unittest count as skipped. Where `requests` are given it passes: few of them prove nothing but a violation, if
-    there is one.
-
-    Raises UsageError for what cannot be meant, and ContractError if the system does not start.
+    Raises AssertionError if the run fails, cannot be judged, or has no successful operation. The message shows the
+    smallest case and the command that repeats the test, and the run is kept in `runs_dir`. Any other vacuous or inert
+    run raises SkipTest, or passes if `requests` are given. Raises UsageError for bad arguments, and ContractError if
+    the system does not start.
     """
     __tracebackhide__ = True
     runs = Path(runs_dir)

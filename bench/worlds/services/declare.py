@@ -44,17 +44,14 @@ def service(
     leads: Callable[[], object] | None = None,
     defaults: Mapping[str, int] = MappingProxyType({}),
 ) -> System:
-    """A system of an asyncio service that knows nothing of Splitbrain.
+    """Declare an asyncio service as a system.
 
-    `main` runs one server: `name` is its own, `port` where it listens, `peers` are the names of all servers, which are
-    their hosts as well, and `directory` is the server's own, which outlives its restarts. `session` is the class by
-    which clients ask. The run begins when `await ready(site)` has been true for each server. `packages`
-    names installed packages that keep state in globals, so that each simulated node needs its own copy of them.
-    `leads()` is called in each server, and says whether this server believes that it leads.
-    See `System` and `FaultModel` for the other arguments.
+    `main(name, port, peers, directory)` runs one server, and `session` is the class of its clients. `peers` are the
+    host names of all servers, and `directory` outlives restarts. The run begins when `await ready(site)` has been true
+    for each server. `leads()` is called in each server, and says whether it leads. Each simulated node gets its own
+    copy of your modules and of the installed `packages`. See `System` and `FaultModel` for the other arguments.
 
-    Raises UsageError if nodes could not find `main` and `session` again: every one of them has its own copy of the
-    program's modules. Also raises it on other systems than Linux.
+    Raises UsageError if `main` or `session` cannot be imported by name, or if this is not Linux.
     """
     if not sys.platform.startswith("linux"):
         raise UsageError(f"the simulated kernel of services needs Linux, and this is {sys.platform}: {ELSEWHERE}")
