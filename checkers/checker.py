@@ -16,12 +16,12 @@ from .verdict import Verdict, Violation
 SECONDS: Final = 60.0
 CONFIGURATIONS: Final = 20_000_000
 BYTES: Final = 2 * 1024**3
-"""What a check may use if nothing else is said."""
+"""The default limits of a check."""
 
 
 @dataclass(frozen=True)
 class Budget:
-    """What a check may use before it answers `unknown`; None for no limit.
+    """The limits at which a check answers `unknown`; None for no limit.
 
     `seconds` is wall-clock time for the whole history, `configurations` the number of search states that may be held
     at once for one key, `bytes` the memory that native searches may hold at once.

@@ -101,7 +101,7 @@ def _by_log(history: History) -> dict[Value, list[Operation]]:
 
 @dataclass
 class _Consumer:
-    """What a history shows of the state of one client."""
+    """The state of one client, as far as the history shows it."""
 
     first: dict[Value, int]
     """The smallest known offset of each log."""

@@ -118,7 +118,7 @@ def failures_that_were_seen(columns: Columns) -> Iterator[str]:
         yield (
             f"{_counted(len(visible), 'operation')} failed, yet what {'they' if len(visible) > 1 else 'it'} would "
             f"have written was found (first: operation {min(visible)}): either the system applies operations that it "
-            "refuses, or an unknown outcome was recorded as fail"
+            "refuses, or an unknown outcome was recorded as fail; check how the client records errors"
         )
 
 
@@ -132,7 +132,7 @@ def _written(f: Value, given: Value) -> "Value | Anything":
 def nothing_acknowledged(columns: Columns) -> Iterator[str]:
     """A history in which nothing was ok proves nothing."""
     if len(columns) and OK not in columns.outcomes:
-        yield f"none of the {len(columns)} operations was ok, so there is nothing to check"
+        yield "no operation was ok, so there is nothing to check; look at the errors of the clients"
 
 
 def values_reused(columns: Columns) -> Iterator[str]:
@@ -177,7 +177,7 @@ def overlapping_processes(columns: Columns) -> Iterator[str]:
     why = "is unknown" if columns.return_[last] == NEVER else "came later"
     yield (
         f"process {process} invoked operation {row} although the outcome of its operation {last} {why}; a process "
-        "does one operation at a time, and none after one of unknown outcome"
+        "does one operation at a time, and none after one of unknown outcome, so give this one a new process number"
     )
 
 
@@ -193,7 +193,7 @@ def clock_backwards(columns: Columns) -> Iterator[str]:
     row = next(row for row, (call, end) in enumerate(both) if ranks[place] in (call, end))
     yield (
         f"the clock went back by {(times[place - 1] - times[place]) / 1e6:.3g} ms at operation {row}; the order of "
-        "events counts, not their times"
+        "events counts, not their times, so make sure that the events are in their real order"
     )
 
 

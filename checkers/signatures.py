@@ -37,7 +37,7 @@ LIST_OR_NIL: Final = Shape("a list", tuple, None)
 
 
 class Signature(Struct, frozen=True):
-    """What a checker can read of the operations with one name."""
+    """The shape that a checker expects of the operations with one name."""
 
     input: Shape = ANYTHING
     output: Shape = ANYTHING

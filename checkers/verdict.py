@@ -121,6 +121,11 @@ class Verdict:
             raise UsageError(f"a verdict is valid, invalid or unknown, not {self.validity!r}")
         vars(self)["validity"] = Validity(self.validity)
 
+    @property
+    def grade(self) -> str:
+        """The validity as a word, under the name that the result of a run has too."""
+        return self.validity.value
+
     def __bool__(self) -> bool:
         """Whether it is valid, so that `assert check(history)` says what it seems to say."""
         return self.validity is Validity.VALID

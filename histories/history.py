@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, repr=False)
 class History:
-    """What happened in one run.
+    """The operations and faults of one run.
 
     `operations` are in the order of their invocations, `nemesis` in the order of the journal. `warnings` are sentences
     about what a loader had to leave out or to rearrange. Where `coarse`, events are in the order of their times, and

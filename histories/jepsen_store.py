@@ -39,7 +39,7 @@ _BEGINNING: Final = 1 << 20
 
 
 class Store(Struct, frozen=True):
-    """What the folder of a test says beside its history."""
+    """The facts that the folder of a test holds beside its history."""
 
     workload: str | None = None
     """One of WORKLOADS, if Maelstrom ran the test."""
@@ -59,7 +59,7 @@ def file_of(path: str) -> str:
 
 
 def store_of(file: str, reading: Reading | None) -> Store:
-    """What is known of the test whose history was read from the file. A file of another name is in no store."""
+    """The facts of the test whose history was read from the file. A file of another name is in no store."""
     folder, name = os.path.split(file)
     final = _marked_final(file) if reading and "final?" in reading.fields.get("none", ()) else 0
     if not name.startswith(HISTORIES):  # it may be compressed

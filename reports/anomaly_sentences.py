@@ -159,6 +159,28 @@ def _appended_twice(case: Case) -> Iterator[str]:
                 )
 
 
+def _another_total(case: Case) -> Iterator[str]:
+    """Two reads of the same accounts found different sums."""
+    if case.culprit is None or (found := _total(case.culprit)) is None:
+        return
+    for other in chain(case.operations, case.scope):
+        there = _total(other) if other.input == case.culprit.input else None
+        if there is not None and there != found and (found > there) == (case.anomaly == "money appeared"):
+            yield (
+                f"{_did(case, case.culprit)}, a total of {found}, although process {other.process} read a total of "
+                f"{there}{_at(case, other)}"
+            )
+
+
+def _total(operation: Operation) -> int | None:
+    """The sum of the balances that a read found."""
+    balances = operation.output
+    if operation.f != "read" or operation.outcome != "ok" or not isinstance(balances, tuple):
+        return None
+    amounts = [each for each in balances if type(each) is int]
+    return sum(amounts) if len(amounts) == len(balances) else None
+
+
 def _generic(case: Case) -> str:
     many = f"these {case.constraints} operations" if case.constraints > 1 else "this operation"
     if case.culprit is not None and case.answers:
@@ -191,6 +213,8 @@ SENTENCES: Final[dict[str, tuple[Finder, ...]]] = {
     "lost write": (_overwritten, _seen_replaced, _lost_append),
     "two successful compare-and-sets of one value": (_swapped_twice,),
     "duplicate append": (_appended_twice,),
+    "money appeared": (_another_total,),
+    "money vanished": (_another_total,),
 }
 
 

@@ -98,7 +98,7 @@ def picture(
         for fault in faults
         if fault.start <= last and _end(fault, last) >= first
     ]
-    legend = {"succeeded": "ok", "refused": "fail", "no answer": "info"}.items()
+    legend = {"succeeded (ok)": "ok", "refused (fail)": "fail", "no answer (info)": "info"}.items()
     keys = [(word, OUTCOMES[kind]) for word, kind in legend if any(each.outcome == kind for each in operations)]
     keys += [("fault", "#c0392b33")] if drawn else []
     drawn += (

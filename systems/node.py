@@ -46,7 +46,7 @@ class Storage(Protocol):
 
 
 class Context(Protocol):
-    """What a handler may do. Valid only during the handler it was passed to."""
+    """A handler's access to messages, timers and storage. Valid only during the handler it was passed to."""
 
     @property
     def id(self) -> str:
@@ -70,7 +70,7 @@ class Context(Protocol):
 
     @property
     def storage(self) -> Storage:
-        """What survives a kill."""
+        """The data that survives a kill."""
         ...
 
     def send(self, dst: str, msg: Message) -> None:
@@ -125,7 +125,7 @@ class Node:
 
 
 class ClientNode(Node):
-    """A node that carries out operations for the bench, one at a time."""
+    """A node that carries out the operations of the workload, one at a time."""
 
     def on_invoke(self, ctx: Context, op: Invocation) -> None:
         """Begin the operation; call `ctx.complete(op, …)` from this or a later handler."""

@@ -186,7 +186,8 @@ TESTS: dict[str, tuple[dict[str, object], str]] = {
         "a system is a name such as 'raft', 'module:attribute' or a splitbrain.System",
     ),
     "no faults, or all": ({"faults": None}, "faults are 'swarm', 'none', a list of families"),
-    "faults as names": ({"faults": [KILL]}, r"give splitbrain.Fault objects as schedule=\["),
+    "faults among names": ({"faults": [KILL, "pause"]}, "a list of splitbrain.Fault, not a str"),
+    "two plans": ({"faults": [KILL], "schedule": [KILL]}, "both plans: give only faults"),
     "names as faults": ({"schedule": ["kill"]}, "a schedule is a list of splitbrain.Fault, not a str"),
     "a plan as a schedule": ({"schedule": "plan.json"}, "for the faults in a file write faults='plan.json'"),
     "a family that is none": ({"schedule": replace(KILL, family="kil")}, "schedule: fault 0: no family 'kil'; use one"),
@@ -231,3 +232,8 @@ def test_objects_lists_and_mappings_stand_for_their_names(tmp_path: Path) -> Non
     names: dict[str, Any] = {}
     exec(command.replace("run(", "result = run("), names)
     assert names["result"].test.schedule == (KILL,)
+
+
+def test_a_plan_may_be_given_as_faults() -> None:
+    planned = splitbrain.Test("raft", schedule=[KILL])
+    assert splitbrain.Test("raft", faults=[KILL]) == splitbrain.Test("raft", faults=KILL) == planned

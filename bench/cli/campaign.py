@@ -225,7 +225,7 @@ class _Campaign:
         self._next = self._begun + self._often
 
     def beginning(self, name: str, done: int, where: str) -> str:
-        """What is about to be done, in a line."""
+        """The plan of the campaign, in a line."""
         size, tests = self._plan.size, len(self._plan.tests)
         many = (
             f"{size:,} test{'s' * (size != 1)}"
@@ -313,7 +313,7 @@ class _Campaign:
 
 
 def _wanted(what: tuple[str, ...], requested: Requested, seed: int | None) -> Contents:
-    """What the user asks for, by a file or in words."""
+    """The tests that the user requests, by a file or by options."""
     files = [each for each in what if each.lower().endswith(".toml")]
     if not files:
         return Contents(tuple(requested.job(requested.test(system, seed or 0)) for system in what))

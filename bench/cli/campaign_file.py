@@ -22,7 +22,7 @@ OWN: Final = (SYSTEM, TESTS, SEED, SEEDS, TIME, KNOWN)
 
 @dataclass(frozen=True)
 class Contents:
-    """What a file asks for: tests with their first seed, how many seeds or nanoseconds if it says so, known causes."""
+    """The content of a file: tests with their first seed, the number of seeds or nanoseconds, and known causes."""
 
     tests: tuple[Job, ...]
     seeds: int | None = None
@@ -31,7 +31,7 @@ class Contents:
 
 
 def read(path: Path) -> Contents:
-    """What the file asks for. Raises UsageError, which names the file and what is wrong there."""
+    """Read the file. Raises UsageError, which names the file and what is wrong there."""
     try:
         data = tomllib.loads(path.read_text(encoding="utf-8"))
     except OSError as error:

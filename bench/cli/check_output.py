@@ -33,7 +33,7 @@ def headline(checked: CheckResult) -> Line:
 
 
 def details(checked: CheckResult, first: CheckResult) -> Sequence[Line]:
-    """What follows the line that was shown `first`: evidence, what it still is, warnings."""
+    """The lines after the one that was shown `first`: evidence, weaker guarantees, notes and warnings."""
     found, ends = list[str](), list[int]()
     for verdict in checked.verdicts:
         if not verdict.evidence:
@@ -54,8 +54,8 @@ def details(checked: CheckResult, first: CheckResult) -> Sequence[Line]:
     if checked.instead is not None:
         found.append(hint(checked.instead))
     told = [Line(f"  {text}") for text in (*found, *_beyond(checked))]
-    warnings = _as_in_file(checked, checked.warnings)
-    return [*told, *read_as(checked), *(Line(f"  warning: {text}", "unsure") for text in warnings)]
+    remarks = [f"{'warning' if text in checked.lints else 'note'}: {text}" for text in checked.warnings]
+    return [*told, *read_as(checked), *(Line(f"  {text}", "unsure") for text in _as_in_file(checked, remarks))]
 
 
 def choices(checked: CheckResult, command: Sequence[str]) -> Sequence[Line]:
@@ -131,7 +131,7 @@ def hint(model: str) -> str:
 
 
 def to_json(checked: CheckResult) -> str:
-    """All that was found out about a history, as one JSON object in one line."""
+    """The results for a history, as one JSON object in one line."""
     from ...checkers.grading import as_data
     from ...reports.explain import explain
 
@@ -208,7 +208,7 @@ def model_of(verdict: Verdict) -> str:
 
 
 def engines(verdict: Verdict) -> Mapping[str, Mapping[str, object]]:
-    """What decided, by name."""
+    """The names of the model and the engines that decided."""
     return cast("Mapping[str, Mapping[str, object]]", verdict.details.get("engines", {}))
 
 

@@ -85,7 +85,7 @@ def _results(path: Path, test: Test) -> Results:
     try:
         checkers = catalogue.workload(test.workload).checkers if ":" in test.system else resolve(test)[1].checkers
     except SplitbrainError as error:
-        click.echo(printable(f"warning: the evidence is shown only in the report: {error}"), err=True)
+        click.echo(printable(f"note: the evidence is shown only in the report: {error}"), err=True)
         return replace(results_of(results.record, history, []), cause="")
     *_, judged = judging(history, checkers, budget_of(None), requested=True)
     return results_of(results.record, history, judged.verdicts)
@@ -106,7 +106,7 @@ def _shrink(path: Path, test: Test, results: Results, seconds: float) -> list[Li
             if again.found_by and again.record.event_log == results.record.event_log:
                 return shrunk(again, path, seconds, progress)[1]
             problem = f"the present code gives another run, which is {again.record.grade}"
-    click.echo(printable(f"warning: the run is explained as recorded, without shrinking: {problem}"), err=True)
+    click.echo(printable(f"note: the run is explained as recorded, without shrinking: {problem}"), err=True)
     return []
 
 

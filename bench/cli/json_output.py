@@ -59,6 +59,7 @@ def run_document(test: Test, directory: Path | None, results: Results, smallest:
     explained = directory if smallest is None or directory is None else directory / SMALLEST
     return {
         "kind": "run",
+        "grade": record.grade,
         "verdict": record.grade,
         "exit_code": of_grade(record.grade),
         "reason": record.sentence,
@@ -87,6 +88,7 @@ def tally_document(tally: Tally, place_of: Callable[[Row], Path | None]) -> Docu
         {
             "system": group.system,
             "cause": group.cause,
+            "grade": group.examples[0].grade,
             "verdict": group.examples[0].grade,
             "count": group.count,
             "new": group.new,
@@ -99,7 +101,8 @@ def tally_document(tally: Tally, place_of: Callable[[Row], Path | None]) -> Docu
         for group in tally.sorted()
     ]
     tested = {"tested": tally.tested, "tested_by_system": tally.by_system, "coverage": tally.coverage}
-    return {"tests": tally.count, "verdicts": dict(tally.grades), "causes": causes, **tested}
+    grades = dict(tally.grades)
+    return {"tests": tally.count, "grades": grades, "verdicts": grades, "causes": causes, **tested}
 
 
 def path_of(path: Path | None) -> str | None:

@@ -153,7 +153,7 @@ def faults() -> Iterable[Sequence[str]]:
 
 
 def models() -> Iterable[Sequence[str]]:
-    """What `splitbrain check --model` takes, with the operations."""
+    """The models of `splitbrain check --model`, with the operations."""
     for name, kind in MODELS.items():
         model = kind.make()
         yield name, ", ".join(sorted(model.functions | model.others)), model.summary
@@ -167,7 +167,7 @@ def models() -> Iterable[Sequence[str]]:
 
 
 def levels() -> Iterable[Sequence[str]]:
-    """What `splitbrain check --level` takes, the weakest first."""
+    """The levels of `splitbrain check --level`, the weakest first."""
     return MEANINGS.items()
 
 
@@ -191,6 +191,7 @@ def runs(directory: Path) -> list[Document]:
         {
             "run": shown_path(run.directory),
             "ended": round(run.ended, 3),
+            "grade": run.grade,
             "verdict": run.grade,
             "reason": run.sentence,
             "cause": run.cause or None,

@@ -64,5 +64,5 @@ def command(
     probe = Probe(command=tuple(map(masked, words)), undo=masked(undo), before=before, after=after)
     requested = replace(requested, fields={**requested.fields, "probe": probe, "time": time})
     test = requested.test(cluster, draw_seed() if seed is None else seed)
-    drawn = " (drawn)" if seed is None else ""
+    drawn = " (random)" if seed is None else ""
     return run_one(test, runs_dir, drawn, requested.budget, pcap=False, keep_data=False).exit_code

@@ -55,13 +55,13 @@ def command(recorded: str, exact: bool, runs_dir: Path, budget: Budget) -> Outpu
         what = f"{path}: recorded by other code: {'; '.join(changed)}"
         if exact:
             raise UsageError(f"{what}: check out the recorded version, or replay without --exact")
-        click.echo(printable(f"warning: {what}"), err=True)
+        click.echo(printable(f"warning: {what}; if the run differs, check out the recorded version"), err=True)
     unknown = unknown_fields(path, before)
     if unknown:
         what = f"{path / TEST}: there is no {', '.join(unknown)} in this version: left out"
         if exact:
             raise UsageError(what)
-        click.echo(printable(f"warning: {what}"), err=True)
+        click.echo(printable(f"warning: {what}; upgrade Splitbrain to replay all of it"), err=True)
     label = f"replaying {before.test.system}, seed {before.test.seed}"
     cut_short = record is not None and record.grade == "interrupted"  # it has kept only the faults that began
     faults = None if cut_short else read_plan(path)

@@ -100,7 +100,7 @@ def command(
     runs, it is a compose file or a cluster file (.toml).
     """
     test = requested.test(system, draw_seed() if seed is None else seed)
-    drawn = " (drawn)" if seed is None else ""
+    drawn = " (random)" if seed is None else ""
     if (seeds or 1) == 1 and not until_failure and not requested.coverage and junit is None:
         result = run_one(test, runs_dir, drawn, requested.budget, requested.pcap, requested.keep_data, shrink_seconds)
         return result.exit_code, lambda: result_document(result)
@@ -251,11 +251,11 @@ class Series:
 
 
 def _lines(row: Row) -> Iterator[Line]:
-    """What a series of runs shows of one."""
+    """The lines that a series shows for one run."""
     if row.grade == NOT_STARTED:
         yield Line(f"{'FAILED':8} seed {row.seed}  it did not start: {row.sentence}", "bad")
         return
     yield Line(f"{row.grade.upper():8} seed {row.seed}  {row.sentence}", TONES.get(row.grade, "unsure"))
-    yield from (Line(f"  warning: {text}", "unsure") for text in row.warnings)
+    yield from (Line(f"  note: {text}", "unsure") for text in row.warnings)
     if row.exit_code:
         yield Line(f"  {row.command}", "command")

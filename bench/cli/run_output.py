@@ -123,7 +123,7 @@ def shrunk(
     except KeyboardInterrupt:
         small, finished = None, False
     except SplitbrainError as error:
-        return None, [Line(f"warning: the run was not shrunk: {error}", "unsure")]
+        return None, [Line(f"note: the run was not shrunk: {error}", "unsure")]
     advice = Line(f"Shrinking stopped early. To finish it: {_command('shrink', directory)}", "command")
     smallest = None if small is None else JudgedRun(small.record, small.history, small.verdicts)
     return smallest, [] if finished else [advice]
@@ -140,9 +140,9 @@ def _command(name: str, directory: Path) -> str:
 
 
 def _losses(result: RunResult) -> list[Line]:
-    """The warnings that the files of a run are not complete."""
+    """The notes that the files of a run are not complete."""
     cut_short = ("interrupted after the verdict, which holds",) if result.interrupted and result.directory else ()
-    return [Line(f"warning: {text}", "unsure") for text in (*cut_short, *result.unwritten)]
+    return [Line(f"note: {text}", "unsure") for text in (*cut_short, *result.unwritten)]
 
 
 def _files(result: RunResult) -> list[Line]:

@@ -39,8 +39,9 @@ def command(directory: Path, host: str, port: int) -> None:
         raise UsageError(f"cannot listen on {host}, port {port}: {reason}: choose another --port or --host") from None
     with server, suppress(KeyboardInterrupt):
         if not directory.is_dir():
-            click.echo(printable(f"warning: {directory} does not exist yet"), err=True)
+            click.echo(printable(f"note: {directory} does not exist yet"), err=True)
         if not server.is_private:
-            click.echo(printable(f"warning: other machines can read {directory}, without a password"), err=True)
+            warning = f"other machines can read {directory}, without a password; leave out --host to prevent this"
+            click.echo(printable(f"warning: {warning}"), err=True)
         click.echo(printable(f"Serving {directory} at {server.url} (Ctrl-C ends it)"))
         server.serve_forever()

@@ -116,7 +116,8 @@ def _history(path: Path, test: Test, runs: Path, budget: Budget) -> Output:
     what = f"{len(history):,} operations became {len(small):,}. The run was in real time, and was not repeated."
     show([Line(""), Line(what, "strong", verdict=True), Line(f"History: {shown_path(where)}", "dim")])
     files = {"recorded": shown_path(path), "history": shown_path(where)}
-    return INVALID, lambda: {"kind": "history", "verdict": "invalid", "operations": len(small), **files}
+    grade = {"grade": "invalid", "verdict": "invalid"}
+    return INVALID, lambda: {"kind": "history", **grade, "operations": len(small), **files}
 
 
 def _compared(before: RunResult, after: RunResult, runs: int) -> str:

@@ -96,7 +96,7 @@ def _tests(test: Test, binaries: Sequence[str], name: str | None) -> dict[str, T
     database = resolve(test)[0].database
     if database is None or not kind_of_test(test).abilities(test).local or not (programs := programs_of(database)):
         raise UsageError(
-            f"{test.system} is not a database whose programs the bench starts here: use `splitbrain replay`"
+            f"{test.system} is not a database that Splitbrain starts on this machine: use `splitbrain replay`"
         )
     if test.upgrade:
         raise UsageError("the run has two versions already: use `splitbrain run` with another --upgrade OLD:NEW")

@@ -1,1 +1,1 @@
-"""What a test is: its options and their defaults, its workload, and the catalogue of systems and workloads."""
+"""The definition of a test: its options, their defaults, its workload, and the catalogue of systems and workloads."""

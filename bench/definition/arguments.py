@@ -103,7 +103,7 @@ def bug_name(_: str, given: object) -> str | None:
 
 def upgrade(name: str, given: object) -> str:
     if not isinstance(given, str):
-        raise mistaken(f"{name} is a text with two programs, as in '/opt/old/etcd:/opt/new/etcd'", given)
+        raise mistaken(f"{name} is a string with two programs, as in '/opt/old/etcd:/opt/new/etcd'", given)
     return _text(name, given)
 
 
@@ -112,9 +112,12 @@ def fault_names(name: str, given: object) -> str:
         return _text(name, os.fspath(given))
     if isinstance(given, list | tuple | Set) and all(isinstance(each, str) for each in given):
         return ",".join(sorted(given) if isinstance(given, Set) else given) or "none"
-    if isinstance(given, Fault) or (isinstance(given, Iterable) and any(isinstance(each, Fault) for each in given)):
-        raise UsageError("faults are names: give splitbrain.Fault objects as schedule=[…]")
-    raise mistaken("faults are 'swarm', 'none', a list of families such as ['kill', 'partition'], or a file", given)
+    raise mistaken("faults are 'swarm', 'none', a list of families or of splitbrain.Fault, or a file", given)
+
+
+def is_plan(given: object) -> bool:
+    """Whether `faults` was given as Fault objects, in place of names."""
+    return any(isinstance(each, Fault) for each in (given if isinstance(given, list | tuple) else (given,)))
 
 
 def schedule(_: str, given: object) -> tuple[Fault, ...]:
@@ -155,7 +158,7 @@ def requests(_: str, given: object) -> tuple[Request, ...]:
 def trace(_: str, given: object) -> tuple[str, ...]:
     """The moves of a trace, one text for each."""
     if isinstance(given, str) or not isinstance(given, Iterable):
-        raise mistaken("a trace is a list of texts, as `splitbrain explore --emit-test` writes it", given)
+        raise mistaken("a trace is a list of strings, as `splitbrain explore --emit-test` writes it", given)
     return tuple(map(str, parse(given)))
 
 

@@ -44,12 +44,12 @@ LEFT_OUT: Final[Any] = None
 
 
 class Arguments(TypedDict, total=False):
-    """What may be given for the fields of a `Test` after its system, for editors and type checkers."""
+    """The types that the keywords of `Test` accept, for editors and type checkers."""
 
     seed: int
     workload: "str | Workload | None"
     bug: "str | Bug | None"
-    faults: str | PathLike[str] | Collection[str]
+    faults: str | PathLike[str] | Collection[str] | Fault | Sequence[Fault]
     world: str | None
     network: str | None
     servers: int | None
@@ -88,10 +88,10 @@ class Test(_OfSystem, frozen=True, kw_only=True):
     (`faults=["kill", "pause"]`, `options={"reads": "serializable"}`). Times are stored as nanoseconds. Raises
     UsageError for a bad value, such as a time of 20: write `"20s"` or a timedelta.
 
-    `schedule` is a plan of faults, and `requests` replace those of the workload. Requests without a time come after the
-    faults, and must succeed within the system's time for recovery. `remote` has the hosts, and `probe` the command that
-    replaces the faults of a running cluster. `trace` fixes the first events, as `splitbrain explore` found them. A test
-    without `time` is `open_ended`: it gets longer while faults wait for a failover.
+    `faults` may be a plan: a list of `Fault`, which is stored as `schedule`. `requests` replace those of the workload.
+    Requests without a time come after the faults, and must succeed within the system's time for recovery. `remote` has
+    the hosts, and `probe` the command that replaces the faults of a running cluster. `trace` fixes the first events, as
+    `splitbrain explore` found them. A test without `time` is `open_ended`: it grows while faults wait for a failover.
     """
 
     __test__ = False  # not a test case, whatever its name says to a collector
@@ -238,6 +238,11 @@ class Test(_OfSystem, frozen=True, kw_only=True):
         def __init__(self, system: "str | System", **given: Unpack[Arguments]) -> None: ...
 
     def __post_init__(self) -> None:
+        if arguments.is_plan(self.faults):
+            if self.schedule:
+                raise UsageError("faults and schedule are both plans: give only faults")
+            force_setattr(self, "schedule", self.faults)
+            force_setattr(self, "faults", SWARM)
         left_out = [name for name in _OPTIONAL if getattr(self, name) is None]
         self._convert(name for name in self.__struct_fields__ if name not in left_out)
         if self.remote is not None and "world" in left_out:

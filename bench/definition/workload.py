@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class Calls:
-    """What the clients of one run ask.
+    """The requests of the clients of one run.
 
     `faults` are the requests of the fault phase, without limit or pace: the runner sees to both. `probes` make one
     request of each f; after heal every client must get each of them answered. `final` are the last requests of the
@@ -32,7 +32,7 @@ class Calls:
 
 @dataclass(frozen=True, repr=False)
 class Workload:
-    """What clients ask of a system, and who judges the answers.
+    """The requests that clients send to a system, and the checkers that judge the answers.
 
     `calls(test, random)` is called once for each run. `interval` is the mean time between two invocations of the
     fault phase (nanoseconds). `weaker` has the checkers for systems that promise less, by the name of their level.

@@ -168,11 +168,10 @@ def link_latest(runs: Path, directory: Path | None) -> None:
     with suppress(OSError, ValueError):
         target = os.path.relpath(directory, runs)
         fresh.unlink(missing_ok=True)
-        try:
-            if sys.platform == "win32":  # Few users may make links there, and none can be replaced in one step.
-                raise NotImplementedError
-            fresh.symlink_to(target, target_is_directory=True)
-        except (OSError, NotImplementedError):
+        if sys.platform != "win32":  # Few users may make links there, and none can be replaced in one step.
+            with suppress(OSError):  # Some file systems have no links.
+                fresh.symlink_to(target, target_is_directory=True)
+        if not fresh.is_symlink():
             fresh.write_bytes(_POINTER + os.fsencode(target) + b"\n")
         fresh.replace(link)
 

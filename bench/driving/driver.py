@@ -35,7 +35,7 @@ class Progress(Struct, frozen=True):
 
 @dataclass(frozen=True)
 class Played:
-    """What happened. `interrupted` says why it is not all, "" if it is."""
+    """The record of a driven run. `interrupted` says why it is incomplete, and is "" if it is complete."""
 
     history: History
     summary: Summary
@@ -57,7 +57,7 @@ class Ending(Struct, frozen=True):
     interrupted: str = ""
     """Why it did not go on to its end; "" if it did."""
     findings: Sequence[Finding] = ()
-    """What the world found wrong after the last operation."""
+    """The violations that the world found after the last operation."""
 
 
 class Record:

@@ -24,7 +24,7 @@ from .writes import acknowledged_writes
 
 @dataclass(frozen=True)
 class Measured:
-    """What a run has tested. With an `objection` it proves nothing; the `caveat` belongs into its headline."""
+    """The counts of a run. With an `objection` the run proves nothing; the `caveat` belongs in its headline."""
 
     tested: Tested
     objection: tuple[Grade, str] | None = None
@@ -120,7 +120,7 @@ def _no_write(before_heal: list[Operation], after_heal: list[Operation] | None) 
 
 
 def _caveat(prepared: Prepared, tested: Tested, longest: int, leader: str) -> str:
-    """What to say of a run without a failover. The `longest` fault that took a leader away lasted so long."""
+    """The caveat of a run without a failover. `longest` is the longest time that a fault took a leader away."""
     test, model = prepared.test, prepared.system.fault_model
     if test.probe is not None and tested.failovers == 0:
         advice = (

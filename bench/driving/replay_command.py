@@ -89,7 +89,7 @@ def _reached(remote: Remote) -> list[str]:
 
 
 def again(test: Test, unseeded: Sequence[str] = (), equal: bool | None = None) -> str:
-    """What running the command again guarantees, to follow "this". `equal`: whether a repeat was equal, if one ran.
+    """The promise of the command, as words that follow "this". `equal`: whether a repeat was equal, if one ran.
 
     The command line fixes Python's hashes. A run from Python may have had others, and with them another order of sets,
     on which no bundled system depends. `unseeded` names libraries whose random numbers the seed does not control.

@@ -114,9 +114,9 @@ def grade_run(
 
 def warnings_of(test: Test, system: System, played: Played, watch: Watch | None, watched: bool) -> tuple[str, ...]:
     """What happened in a run that nobody asked for; `watched` says whether its invariants were looked at."""
-    unwatched = f"the invariants of {test.system} are watched in the simulated world only"
+    unwatched = f"the invariants of {test.system} are checked only in the simulator; run it there too"
     return (
-        *played.summary.lost,
+        *(f"{lost}; check its host, and run again" for lost in played.summary.lost),
         *played.summary.warnings,
         *_excused(played.summary.crashes),
         *played.world.warnings,
@@ -133,7 +133,7 @@ def unpromised(system: System, deployment: Deployment) -> tuple[str, ...]:
     named, others = (", ".join(map(repr, sorted(groups))) for groups in (promised - there, there - promised))
     return (
         f"the fault model names the group {named}, but the servers are in {others}, so the faults allowed for that "
-        "group are not injected",
+        "group are not injected; use the same name in both",
     )
 
 
@@ -149,4 +149,4 @@ def _excused(crashes: Sequence[Crash]) -> Iterator[str]:
     for node, count in times.items():
         first = next(crash for crash in crashes if crash.node == node and crash.excuse)
         again = f" (the first of {count} times)" if count > 1 else ""
-        yield f"after {first.excuse}, of which its fault model promises nothing, {first.sentence}{again}"
+        yield f"after {first.excuse}, of which its fault model promises nothing, {first.sentence}{again}; see its log"

@@ -466,9 +466,7 @@ class Runner:
         if (unserved := self._unserved()) is not None:
             return unserved
         if not self._probed:
-            return Liveness(
-                promised=False, met=False, sentence="the workload has no requests that test liveness after heal"
-            )
+            return Liveness(promised=False, met=False, sentence="the workload has no requests that test the recovery")
         if self._phases and self.phase != "final":
             return Liveness(promised=False, met=False, sentence="the run ended before liveness was tried")
         away = [" ".join(unit.nodes) for unit in self._faults.units.values() if unit.fault.until_served and unit.nodes]

@@ -78,7 +78,7 @@ def described(problem: Problem, explored: Explored) -> Iterator[Line]:
         )
     elif verdict == "interrupted" or explored.unreached:
         yield Line(f"  stopped at  {explored.progress}")
-    yield Line(f"  time        {explored.seconds:.1f} s of the processor", "dim")
+    yield Line(f"  time        {explored.seconds:.1f} s of CPU time", "dim")
 
 
 def _found(failed: Execution, explored: Explored) -> Iterator[Line]:

@@ -38,7 +38,7 @@ def grade_broken(
     broken = crashed + [verdict.reason for verdict in verdicts if verdict.validity is Validity.INVALID]
     broken += [f"invariant {each.monitor} broken at {each.node}: {each.sentence}" for each in findings]
     if liveness.promised and not liveness.met:
-        broken.append(f"not live after heal: {liveness.sentence}")
+        broken.append(f"no recovery after the faults: {liveness.sentence}")
     if not broken:
         return None
     more = len(broken) - 1

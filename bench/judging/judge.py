@@ -60,7 +60,7 @@ class Asked(Struct, frozen=True):
     initial: str | None = None
     """The first values, in JSON."""
     store: Store = Store()
-    """What Jepsen or Maelstrom stored beside the file."""
+    """The facts that Jepsen or Maelstrom stored beside the file."""
 
     @property
     def options(self) -> Options:
@@ -142,7 +142,7 @@ class CheckResult(Struct, frozen=True, dict=True):
 
     @cached_property
     def warnings(self) -> tuple[str, ...]:
-        """What the loader had to leave out or to rearrange, what was taken for granted, and signs of misuse."""
+        """The remarks on how the history was read, followed by the signs of a bad recording."""
         judged = {*map(str, self.reading.questions)} if self.reading else ()
         return (*(each for each in self.history.warnings if each not in judged), *self.notes, *self.lints)
 

@@ -29,7 +29,7 @@ class Watch:
         keys = ", ".join(show(key, 40) for stream in self._streams for key in stream.given_up)
         too_many = (
             f"the check during the run gave up on {keys} because there were too many possible states; the check after "
-            "the run is complete"
+            "the run is complete; to stop early, use more --keys or fewer --clients"
         )
         return (*self._failed, *((too_many,) if keys else ()))
 
@@ -41,7 +41,8 @@ class Watch:
             except Exception as error:
                 # A model may be anybody's, and an answer may be none: the check after the run looks at all of it.
                 self._streams.remove(stream)
-                self._failed += (f"the check during the run ended early: {type(error).__name__}: {error}",)
+                reason = f"{type(error).__name__}: {error}"
+                self._failed += (f"the check during the run ended early: {reason}; check the model and the answers",)
                 continue
             if violation is not None and not self.stopped:
                 self.stopped = f"stopped at the first violation, at {event.time / 1e9:.3f} s"

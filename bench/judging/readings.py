@@ -24,7 +24,7 @@ class Alternative(Struct, frozen=True):
     grade: str
     options: str
     advice: str = ""
-    """What to do instead, if no option gives this answer."""
+    """The advice to show if no option gives this answer."""
 
 
 class Comparison(Struct, frozen=True):

@@ -15,7 +15,7 @@ ELSEWHERE: Final = "use Linux in a container, a virtual machine or WSL"
 
 
 class Abilities(Struct, frozen=True, kw_only=True):
-    """What a world can do for one test."""
+    """The abilities of a world for one test."""
 
     name: str
     """How a refusal names the world, as in "the simulated world"."""
@@ -56,7 +56,7 @@ def require_world(able: Abilities, test: Test, *, capture: bool, keep_data: bool
     if test.network not in able.networks:
         raise UsageError(f"--network {test.network} is for --world local: the {test.world} world has its own")
     if test.upgrade and not (able.database and able.local):
-        raise UsageError("--upgrade is for databases that the bench starts on this machine: leave it out")
+        raise UsageError("--upgrade is for databases that Splitbrain starts on this machine: leave it out")
     if capture and not (able.local and test.network in CAPTURING):
         raise UsageError(f"--pcap: {able.name} has no packets: use --world local --network {' or '.join(CAPTURING)}")
 
@@ -83,7 +83,7 @@ def require_families(able: Abilities, test: Test, families: Collection[str]) -> 
             f"faults: {able.name} cannot hold data: use --world local with --network namespaces or proxies"
         )
     if "members" in families and not (able.database and able.local):
-        raise UsageError("faults: members is for databases that the bench starts on this machine: leave it out")
+        raise UsageError("faults: members is for databases that Splitbrain starts on this machine: leave it out")
     if "upgrade" in families and not test.upgrade:
         raise UsageError("faults: upgrade needs two versions: give --upgrade OLD:NEW")
     disks = [family for family in (*DISKS, "power") if family in families]

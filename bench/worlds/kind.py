@@ -15,7 +15,7 @@ from .world import InspectedWorld, World
 
 @dataclass(frozen=True)
 class Setting:
-    """All that any world is opened with."""
+    """The arguments with which every world is opened."""
 
     test: Test
     system: System
@@ -46,7 +46,7 @@ class Planner:
 
 @dataclass(frozen=True, kw_only=True)
 class WorldKind:
-    """What is known of a world before it starts. Each world has one, as `KIND` in a `kind.py` that loads everywhere."""
+    """The facts known before a world starts. Each world has them, as `KIND` in a `kind.py` that loads everywhere."""
 
     fit: Callable[[System, Test], System]
     """The system as it runs here. Raises UsageError for options that make no sense here."""

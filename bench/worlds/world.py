@@ -31,7 +31,7 @@ class Trace(Struct, frozen=True, kw_only=True):
 
 
 class WorldRecord(Struct, frozen=True, kw_only=True):
-    """What a world has seen of a run, as data."""
+    """A world's observations of a run, as data."""
 
     effects: tuple[Effect, ...]
     """What each unit that was injected did, by unit."""
@@ -73,10 +73,10 @@ class World(Protocol):
         """Let time pass up to the first event that is to be reported, and to `until` at most (nanoseconds)."""
 
     def findings(self) -> Sequence[Finding]:
-        """What is wrong now that nothing is asked any more. The servers are still up."""
+        """The violations that remain after the last operation. The servers are still up."""
 
     def record(self) -> WorldRecord:
-        """What the world has seen. Called after leaving."""
+        """The world's observations. Called after leaving."""
 
 
 class InspectedWorld(World, Protocol):

@@ -226,9 +226,9 @@ def test_254_for_a_malformed_history(text: str, message: str, capsys: pytest.Cap
     assert message in err
 
 
-def test_a_torn_last_line_is_a_warning(capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_torn_last_line_is_noted(capsys: pytest.CaptureFixture[str]) -> None:
     assert splitbrain("check", history("h.jsonl", VALID + '{"type":"inv')) == 0
-    assert "warning: " in capsys.readouterr().out
+    assert "note: " in capsys.readouterr().out
 
 
 def test_254_for_a_place_that_cannot_be_written(capsys: pytest.CaptureFixture[str]) -> None:
@@ -529,7 +529,7 @@ def test_a_seed_is_drawn_and_printed(capsys: pytest.CaptureFixture[str]) -> None
     splitbrain("run", "ping_pong")
     out, err = capsys.readouterr()
     seed = err.split("seed ")[1].split()[0]
-    assert "(drawn)" in err
+    assert "(random)" in err
     assert f"--seed {seed}\n" in out
 
 

@@ -24,7 +24,9 @@ def field_names(data: object) -> Iterator[str]:
     if isinstance(data, dict):
         yield from data
         data = [
-            value for name, value in data.items() if name not in ("fields", "verdicts", "tested", "tested_by_system")
+            value
+            for name, value in data.items()
+            if name not in ("fields", "grades", "verdicts", "tested", "tested_by_system")
         ]
     for each in data if isinstance(data, list) else ():
         yield from field_names(each)
@@ -52,6 +54,7 @@ def test_a_failing_run_is_shrunk_and_explained(
     monkeypatch.delenv("SPLITBRAIN_SHRINK")
     found = ask(f"run {TWICE}")
     small = found["explanation"]
+    assert found["grade"] == found["verdict"]
     assert (found["verdict"], small["shrunk"], small["run"]) == ("invalid", True, f"{found['run']}/smallest")
     assert found["replay"] == f"splitbrain run {TWICE}"
     assert small["operations"] <= 2 < found["operations"]
@@ -81,6 +84,7 @@ def test_without_time_to_shrink_the_command_is_suggested(ask: Ask, capsys: pytes
 def test_seeds_are_not_shrunk_until_one_is_explained(ask: Ask) -> None:
     series = ask("run ping_pong --bug previous-ping --seed 0 --seeds 2 --operations 5 --shrink")
     assert (series["verdicts"], series["failure"]) == ({"invalid": 2}, None)
+    assert (series["grades"], series["causes"][0]["grade"]) == ({"invalid": 2}, "invalid")
     assert not list(Path("runs").glob("*/*/smallest"))
     assert ask("explain --shrink")["explanation"]["operations"] == 1
     assert [each["verdict"] for each in ask("list runs")["items"]] == ["invalid"] * 2

@@ -1,6 +1,7 @@
 """Who judges: the model that is named, the checkers of the run's workload, or what fits the operations."""
 
 import json
+import re
 import sys
 from pathlib import Path
 
@@ -58,7 +59,7 @@ def test_a_run_is_judged_by_its_workload_and_told_as_in_its_report(capsys: pytes
 def test_runs_that_no_model_would_fit(system: str, workload: str, capsys: pytest.CaptureFixture[str]) -> None:
     run(Test(system=system, workload=workload, seed=1, faults="none", operations=20), Path("one"))
     assert check("one") == 0
-    assert "warning" not in capsys.readouterr().out
+    assert not re.search("note:|warning:", capsys.readouterr().out)
 
 
 def test_no_module_of_a_stranger_is_imported(
@@ -71,11 +72,11 @@ def test_no_module_of_a_stranger_is_imported(
     assert check("one") == 0
     out = capsys.readouterr().out
     assert "stranger" not in sys.modules
-    assert "warning: the workload stranger:WORKLOAD of this run is not loaded by itself; --workload stranger" in out
+    assert "note: the workload stranger:WORKLOAD of this run is not loaded by itself; --workload stranger" in out
     monkeypatch.syspath_prepend(".")
     assert check("one", "--workload", "stranger:WORKLOAD") == 0
     assert "stranger" in sys.modules
-    assert "warning" not in capsys.readouterr().out
+    assert not re.search("note:|warning:", capsys.readouterr().out)
     sys.modules.pop("stranger")
 
 

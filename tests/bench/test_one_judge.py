@@ -50,13 +50,13 @@ def test_what_a_run_found_beside_its_history_is_told_where_a_model_is_named(
     results = tmp_path / "run" / "results.json"
     data = json.loads(results.read_text())
     data["record"]["liveness"] = {"promised": True, "met": False, "sentence": "nobody was served"}
-    data["record"] |= {"grade": "invalid", "sentence": "not live after heal: nobody was served"}
+    data["record"] |= {"grade": "invalid", "sentence": "no recovery after the faults: nobody was served"}
     results.write_text(json.dumps(data))
     assert said(str(tmp_path / "run")) == 1
     assert "INVALID" in capsys.readouterr().out
-    assert splitbrain.check(tmp_path / "run").reason == "not live after heal: nobody was served"
+    assert splitbrain.check(tmp_path / "run").reason == "no recovery after the faults: nobody was served"
     assert said(str(tmp_path / "run"), "--model", "cas-register") == 0
-    assert "warning: the run was invalid: not live after heal" in capsys.readouterr().out
+    assert "note: the run was invalid: no recovery after the faults" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize("name", NAMES)

@@ -58,8 +58,8 @@ def test_a_run_in_which_nothing_succeeded_under_faults_is_vacuous() -> None:
     [
         ([VALID, INVALID], [], LIVE, "it is invalid"),
         ([VALID], [BROKEN], LIVE, "invariant one-primary broken at s1: two of them"),
-        ([VALID], [], DEAD, "not live after heal: client c0: no read was ok within 5 s"),
-        ([UNKNOWN], [], DEAD, "not live after heal: client c0: no read was ok within 5 s"),
+        ([VALID], [], DEAD, "no recovery after the faults: client c0: no read was ok within 5 s"),
+        ([UNKNOWN], [], DEAD, "no recovery after the faults: client c0: no read was ok within 5 s"),
         ([INVALID], [BROKEN], DEAD, "it is invalid (and 2 more findings)"),
     ],
 )

@@ -38,7 +38,7 @@ def test_refusals_are_no_timeouts() -> None:
 
 def test_nothing_acknowledged() -> None:
     assert lints(build([(0, "write", 1, None, "info", 0, 1)])) == (
-        "none of the 1 operations was ok, so there is nothing to check",
+        "no operation was ok, so there is nothing to check; look at the errors of the clients",
     )
 
 
@@ -63,7 +63,10 @@ def test_a_process_that_overlaps_itself() -> None:
 def test_a_clock_that_goes_back() -> None:
     first, second = build([(0, "write", 1, None, "ok", 0, 5), (1, "read", None, 1, "ok", 6, 7)]).operations
     [text] = lints(History((first, replace(second, invoked=2_000_000, completed=8_000_000))))
-    assert text == "the clock went back by 3 ms at operation 1; the order of events counts, not their times"
+    assert text == (
+        "the clock went back by 3 ms at operation 1; the order of events counts, not their times, so make sure that "
+        "the events are in their real order"
+    )
 
 
 def test_failures_that_took_as_long_as_each_other() -> None:

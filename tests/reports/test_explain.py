@@ -3,6 +3,7 @@
 import pytest
 from samples.handmade import MS, Step, build, judge
 
+from splitbrain import check
 from splitbrain.checkers.verdict import Evidence, Validity, Verdict
 from splitbrain.histories.event import Completion, Invocation, NemesisEvent
 from splitbrain.histories.history import History
@@ -154,6 +155,17 @@ def test_a_refused_append_that_is_visible() -> None:
     assert headline(steps, "refused, yet visible") == (
         'process 2 got x = "ab" at 0.200 s, which holds "b", although the only operation that appends "b", '
         'the append of "b" by process 1, was refused at 0.090 s'
+    )
+
+
+@pytest.mark.parametrize("found", [14, 6])
+def test_the_totals_of_a_bank_are_named(found: int) -> None:
+    history = build([(0, "read", (0, 1), (10, 10), "ok", 0, 100), (1, "read", (0, 1), (10, found), "ok", 200, 300)])
+    assert (
+        check(history, "bank")
+        .explain()
+        .splitlines()[0]
+        .endswith(f"a total of {10 + found}, although process 0 read a total of 20 at 0.100 s")
     )
 
 

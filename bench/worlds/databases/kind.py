@@ -26,7 +26,7 @@ NEED_CUTS: Final = ("partition", "moving")
 CANNOT_CUT: Final = "needs a network that can be cut: --network namespaces"
 OF_MESSAGES: Final = (*(family for family in FAMILIES if family.startswith("messages.")), "replies", "late", "kinds")
 LACKS: Final[dict[str, str]] = {
-    **dict.fromkeys(OF_MESSAGES, "the bench cannot see the messages of a database; use packets.* or links.hold"),
+    **dict.fromkeys(OF_MESSAGES, "Splitbrain cannot see the messages of a database; use packets.* or links.hold"),
     **dict.fromkeys(STORAGE, "only the disks of bundled systems and services can be damaged; use power for a database"),
 }
 
@@ -42,12 +42,12 @@ def _fit(system: System, test: Test) -> System:
         return replace(system, fault_model=_on_hosts(system.fault_model, test))
     system = system.processes or system
     if test.world != "local":
-        raise UsageError(f"{system.name} is made of programs: it runs in --world local")
+        raise UsageError(f"{system.name} runs only as real processes: use --world local")
     if test.network not in NETWORKS:
         raise UsageError(f"{system.name} runs in --network {' or '.join(NETWORKS)}, not {test.network}")
     if system.database is not None and system.database.shares_memory and test.network not in ("loopback", "proxies"):
         raise UsageError(
-            f"{system.name} shares memory with the bench, so its clients cannot enter the network {test.network}: "
+            f"{system.name} shares memory with Splitbrain, so its clients cannot enter the network {test.network}: "
             "use --network proxies or loopback"
         )
     return replace(system, fault_model=_here(system.fault_model, test))

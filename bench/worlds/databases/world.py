@@ -224,7 +224,7 @@ class ExternalWorld(BaseWorld[LeverInjector]):
                 sentence = call(adapter_calls.differences, sites)
         except Exception as error:  # whatever it is, the run is done, and worth more than this question
             reason = f"{type(error).__name__}: {error}".removesuffix(": ")
-            self._notes.append(f"whether the servers are equal could not be seen: {reason}")
+            self._notes.append(f"whether the servers are equal could not be seen: {reason}; see their logs")
             return ()
         found = Finding(monitor="convergence", sentence=sentence, node=sites[0].name, time=self.now)
         return (found,) if sentence else ()

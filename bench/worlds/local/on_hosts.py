@@ -90,8 +90,8 @@ class Hosts:
                 agent.find_direct_route()
             except OSError:
                 yield (
-                    f"{agent.host}: is reached only through a jump host, but the nodes of this system connect to the "
-                    "bench directly: run the bench in the hosts' network"
+                    f"{agent.host}: is reached only through a jump host, but the nodes of this system connect to "
+                    "Splitbrain directly: run it in the hosts' network"
                 )
 
     def _shared(self, surplus: int) -> Iterator[str]:
@@ -100,7 +100,7 @@ class Hosts:
         for number, agent in enumerate(self.agents):
             here = agent.address == agent.seen_from
             if agent.address and (here or number < surplus or places.count(agent.address) > 1):
-                why = "the bench is there too" if here else "it has several servers"
+                why = "Splitbrain runs there too" if here else "it has several servers"
                 yield f"{agent.host}: cannot be cut off by nftables: {why}: leave out --network nftables"
 
     def _own_address(self) -> str:

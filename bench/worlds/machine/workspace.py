@@ -66,7 +66,7 @@ class Workspace:
             try:
                 shutil.copytree(self.path, keep, symlinks=True, ignore=_no_data)
             except OSError as error:  # of several files, where there is more than one
-                self.problem = f"not all data could be kept in {keep}: {error}"
+                self.problem = f"not all data could be kept in {keep}: {error}; try another --runs-dir"
         self._directory.close()
 
 

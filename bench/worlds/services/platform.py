@@ -100,7 +100,8 @@ class ServicePlatform:
                 _collect(services)
         return Remarks(
             tuple(
-                f"{name} blocked its event loop and never went on, at {line}" for name, line in dict.fromkeys(blocked)
+                f"{name} blocked its event loop and never went on, at {line}; end that loop or await that call"
+                for name, line in dict.fromkeys(blocked)
             ),
             unseeded(imports),
         )

@@ -324,7 +324,7 @@ def test_a_missing_program_is_an_error_that_says_what_to_install() -> None:
     ("other", "error"),
     [
         ({"faults": "partition"}, "partition needs a network that can be cut: --network namespaces"),
-        ({"world": "simulated"}, "is made of programs: it runs in --world local"),
+        ({"world": "simulated"}, "runs only as real processes: use --world local"),
         ({"options": (("reads", "some"),)}, "has no option 'reads': there are none"),
     ],
 )

@@ -102,7 +102,7 @@ def test_clients_of_an_adapter_that_shares_memory_are_threads():
     assert Test(system="adapters:of_Shared", seed=1).network == "proxies"
     assert run(of("Shared", network="proxies"))
     assert adapters.Shared.seen == {os.getpid()}
-    with pytest.raises(UsageError, match=r"shares memory with the bench.*use --network proxies or loopback"):
+    with pytest.raises(UsageError, match=r"shares memory with Splitbrain.*use --network proxies or loopback"):
         run(of("Shared", network="namespaces"))
 
 

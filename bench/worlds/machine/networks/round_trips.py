@@ -60,7 +60,8 @@ class RoundTrips:
         return (
             f"{count:,} {'read was' if count == 1 else 'reads were'} answered sooner than the faults let the server "
             f"ask a majority, so no quorum confirmed the value: operation {', '.join(self._early[:SHOWN])}"
-            + (f" and {count - SHOWN:,} more" if count > SHOWN else ""),
+            + (f" and {count - SHOWN:,} more" if count > SHOWN else "")
+            + "; try more seeds to see whether such a read can be stale",
         )
 
     def _reached(self, source: str, time: float) -> Mapping[str, float]:

@@ -76,7 +76,7 @@ def install(path: str, kinds: str) -> None:
         listener = libc.syscall(machine.seccomp, _SET_MODE_FILTER, _NEW_LISTENER, described)
         if listener < 0:
             number = ctypes.get_errno()
-            raise OSError(number, f"this kernel does not let the bench intercept {kinds}: {os.strerror(number)}")
+            raise OSError(number, f"this kernel does not let Splitbrain intercept {kinds}: {os.strerror(number)}")
         socket.send_fds(bench, [b"listener"], [listener])
     os.close(listener)
 

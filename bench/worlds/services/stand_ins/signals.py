@@ -68,7 +68,7 @@ def _exit(machine: Machine, code: int) -> NoReturn:
     """End the real process, as `os._exit` promises, but never in silence or with the exit code of a pass."""
     with outside():
         where = line_of(sys._getframe())
-        os.write(2, f"splitbrain: {where} called os._exit({code}), which ends the bench too: use sys.exit\n".encode())
+        os.write(2, f"splitbrain: {where} called os._exit({code}), which ends Splitbrain too: use sys.exit\n".encode())
         os._exit(1)
 
 
