@@ -29,10 +29,10 @@ class Nats(Database):
     def prepare(self, site: Site) -> None:
         routes = ", ".join(f"nats://{address}:{PEERS}" for address in site.addresses.values())
         sync = ", sync_interval: always" if site.options.get("sync") == "always" else ""
+        cluster = f"cluster {{ name: bench, listen: {site.address}:{PEERS}, routes: [{routes}] }}\n"
         (site.directory / "nats.conf").write_text(
             f"server_name: {site.name}\nlisten: {site.address}:{CLIENTS}\nhttp: {site.address}:{MONITOR}\n"
-            f'jetstream {{ store_dir: "{site.directory}/data"{sync} }}\n'
-            f"cluster {{ name: bench, listen: {site.address}:{PEERS}, routes: [{routes}] }}\n"
+            f'jetstream {{ store_dir: "{site.directory}/data"{sync} }}\n{cluster if site.others else ""}'
         )
 
     def commands(self, site: Site) -> Sequence[Sequence[str]]:
@@ -40,6 +40,8 @@ class Nats(Database):
 
     def ready(self, site: Site) -> bool:
         seen = _monitor(site)
+        if not site.others:  # A single server is no cluster, and elects nobody.
+            return True
         streams = _streams(seen)
         meta = seen.get("meta_cluster", {})
         everybody = meta.get("cluster_size") == len(site.addresses)
