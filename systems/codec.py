@@ -2,17 +2,20 @@
 
 import inspect
 import types
-from collections.abc import Iterable
-from typing import Literal, TypeGuard, Union, get_args, get_origin, get_type_hints
+from collections.abc import Callable, Iterable
+from functools import cache
+from typing import Any, ForwardRef, Literal, TypeGuard, Union, get_args, get_origin, get_type_hints
 
 import msgspec
 
 from ..errors import ContractError
+from ..histories.operation import Value
 from .node import ClientNode, Message, Node
 
 _SCALARS = frozenset((int, float, bool, type(None), str, bytes))
 _ALLOWED = "int, float, bool, None, str, bytes, tuples of these, and further messages"
 _LARGEST = 1 << 63
+_VALUE = ("Value", Value)
 
 
 _handlers: dict[type[Node], dict[type[Message], str]] = {}
@@ -45,7 +48,7 @@ def check_message(message: type[Message]) -> None:
     if message in _sound:
         return
     try:
-        hints = get_type_hints(message)
+        hints = _hints(message)
     except (NameError, TypeError) as error:
         raise ContractError(f"{message.__qualname__}: its annotations cannot be read: {error}") from error
     if not message.__struct_config__.frozen:
@@ -79,19 +82,19 @@ class Codec:
     """
 
     def __init__(self, nodes: Iterable[type[Node]]) -> None:
-        self._decoders: dict[str, msgspec.msgpack.Decoder[Message]] = {}
+        self._decoders: dict[str, Callable[[msgspec.Raw], Message]] = {}
         classes: dict[str, type[Message]] = {}
         for node in nodes:
             for message in handlers_of(node):
                 if classes.setdefault(tag(message), message) is not message:
                     raise ContractError(f"two message classes are called {tag(message)}: rename one")
         for name, message in classes.items():
-            self._decoders[name] = msgspec.msgpack.Decoder(message)
+            self._decoders[name] = msgspec.msgpack.Decoder(message).decode if _is_typed(message) else _decode_labelled
 
     def encode(self, message: Message, path: str = "") -> bytes:
         """The message as msgpack, with its tag and the path of the nested node that it is for."""
         try:
-            payload = msgspec.msgpack.encode(message)
+            payload = msgspec.msgpack.encode(message if _is_typed(type(message)) else _labelled(message))
         except (OverflowError, TypeError) as error:
             raise ContractError(f"{message!r} cannot be encoded: {error}") from error
         return msgspec.msgpack.encode(_Envelope(path, tag(type(message)), msgspec.Raw(payload)))
@@ -103,7 +106,7 @@ class Codec:
         except msgspec.MsgspecError as error:
             raise ContractError(f"something was sent that is no message: {error}") from None
         try:
-            return envelope.path, self._decoders[envelope.tag].decode(envelope.payload)
+            return envelope.path, self._decoders[envelope.tag](envelope.payload)
         except KeyError:
             raise ContractError(f"no node handles {envelope.tag}: add the method on_{envelope.tag}") from None
         except msgspec.MsgspecError as error:
@@ -166,10 +169,71 @@ def _is_message(annotation: object) -> TypeGuard[type[Message]]:
     return isinstance(annotation, type) and issubclass(annotation, Message) and annotation is not Message
 
 
+def _hints(message: type[Message]) -> dict[str, object]:
+    try:
+        return get_type_hints(message)
+    except NameError:  # `Value` names itself, also in a module that knows it as `splitbrain.Value`
+        return get_type_hints(message, localns={"Value": Value})
+
+
+def _is_open(annotation: object) -> bool:
+    """Whether the annotation is `Message`, or the place where `Value` holds itself."""
+    return annotation is Message or (isinstance(annotation, ForwardRef) and annotation.__forward_arg__ in _VALUE)
+
+
+@cache
+def _is_typed(message: type[Message]) -> bool:
+    """Whether the annotations alone tell how to decode the message."""
+    found: list[object] = [message]
+    for each in found:
+        inner = _hints(each).values() if _is_message(each) else get_args(each)
+        found += [part for part in inner if part not in found]
+    return not any(map(_is_open, found))
+
+
+def _labelled(value: object) -> object:
+    """A value in which each message is a map from its tag to its fields."""
+    if isinstance(value, Message):
+        return {tag(type(value)): _labelled(msgspec.structs.astuple(value))}
+    if type(value) is tuple:
+        return [_labelled(each) for each in value]
+    check_value(value, "a field")
+    return value
+
+
+def _unlabelled(data: Any) -> Any:
+    """The inverse of `_labelled`. Only classes of messages that are loaded already can be made."""
+    if type(data) is list:
+        return tuple(map(_unlabelled, data))
+    if type(data) is not dict:
+        check_value(data, "a field")
+        return data
+    [(name, fields)] = data.items()
+    return _class_tagged(name)(*_unlabelled(fields))
+
+
+@cache
+def _class_tagged(name: str) -> type[Message]:
+    kinds = [Message]
+    for kind in kinds:
+        kinds += kind.__subclasses__()
+    return {tag(kind): kind for kind in kinds}[name]
+
+
+def _decode_labelled(payload: msgspec.Raw) -> Message:
+    try:
+        message = _unlabelled(msgspec.msgpack.decode(payload))
+    except (KeyError, TypeError, ValueError, RecursionError) as error:
+        raise msgspec.DecodeError(f"{type(error).__name__}: {error}") from None
+    if not isinstance(message, Message):
+        raise msgspec.DecodeError("it is no message")
+    return message
+
+
 def _check_annotation(annotation: object, where: str) -> None:
     origin = get_origin(annotation)
     arguments: tuple[object, ...]
-    if annotation in _SCALARS:
+    if annotation in _SCALARS or _is_open(annotation):
         arguments = ()
     elif _is_message(annotation):
         check_message(annotation)

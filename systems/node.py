@@ -27,8 +27,9 @@ from ..histories.operation import Outcome, Value
 class Message(msgspec.Struct, frozen=True, array_like=True, tag=True, gc=False):
     """Base of everything that is sent or stored.
 
-    Fields are int (64-bit), float, bool, None, str, bytes, tuples of such, or further messages. Anything mutable is
-    refused when the world starts, since two nodes would share it.
+    Fields are int (64-bit), float, bool, None, str, bytes, tuples of such, or further messages. A field of the type
+    `Message` holds any message, and one of the type `Value` any plain value. Anything mutable is refused when the world
+    starts, since two nodes would share it.
     """
 
 

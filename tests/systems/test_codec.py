@@ -5,6 +5,7 @@ from typing import Literal
 
 import pytest
 
+import splitbrain
 from splitbrain.errors import ContractError
 from splitbrain.systems.codec import Codec, check_message, handlers_of, tag
 from splitbrain.systems.node import ClientNode, Context, Message, Node
@@ -81,6 +82,28 @@ def test_a_message_that_nobody_handles_cannot_be_decoded() -> None:
 def test_what_is_no_message_is_an_error_of_one_line(data: bytes) -> None:
     with pytest.raises(ContractError, match=r"^something was sent that is no message: .+$"):
         Codec([Base]).decode(data)
+
+
+class Logged(Message):
+    command: Message | None
+    value: splitbrain.Value = None
+
+
+class Logs(Message):
+    entries: tuple[Logged, ...]
+
+
+def test_a_field_may_hold_any_message_or_value() -> None:
+    class Replica(Node):
+        def on_Logs(self, ctx: Context, src: str, msg: Logs) -> None: ...
+
+    codec = Codec([Replica])
+    message = Logs((Logged(Batch((Entry("a"),)), ("Entry", "a", (1.5, None))), Logged(None)))
+    assert codec.decode(codec.encode(message)) == ("", message)
+    with pytest.raises(ContractError, match="a field is a list"):
+        codec.encode(Logs((Logged(None, [1]),)))  # type: ignore[arg-type]
+    with pytest.raises(ContractError, match="declared types"):
+        codec.decode(codec.encode(message).replace(b".Batch", b".Botch"))
 
 
 def test_messages_may_nest_themselves() -> None:
