@@ -2,28 +2,30 @@
 
 import os
 import shlex
-from collections.abc import Iterator
-from concurrent.futures import BrokenExecutor, ProcessPoolExecutor
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
-from multiprocessing import get_context
 from pathlib import Path
 from typing import Any, Final
 
 import click
 
-from ...errors import UsageError, WorldError
+from ...errors import UsageError
 from ...reports.summary import Line
+from ...reports.words import clipped, counted, encodable
 from ...support import output_file
+from ...support.interrupts import PRESSES
 from ..campaign.pool import cores
 from ..definition.test import Test
 from ..directories.directory import link_latest
 from ..exits import INVALID, VALID
-from ..labs import grading, handouts
-from ..labs.grading import Exam, Mark
-from ..labs.lab import LABS, cases_of
+from ..labs import catalogue, grade_files, grading, handouts, submissions
+from ..labs.exam import Exam, read_secret
+from ..labs.grading import Grade, Mark
+from ..labs.lab import LABS
+from ..labs.solutions import system_name
 from ..labs.sources import read_sources
-from ..worlds.machine.workspace import die_with
+from ..labs.workers import Workers
 from .common_options import runs_dir
 from .explore import explore_and_show, search_options
 from .option_types import number
@@ -33,6 +35,9 @@ FOLDER: Final = click.Path(exists=True, file_okay=False, path_type=Path)
 NEW_FOLDER: Final = click.Path(file_okay=False, path_type=Path)
 FILE: Final = click.Path(exists=True, dir_okay=False, path_type=Path)
 SECRET: Final = "Python file with the seeds and cases that students do not see."
+
+own_lab = click.option("--lab", "own", type=FOLDER, help="Folder of a teacher's own lab.")
+worker_count = number("--workers", help="Number of cases to run at the same time. [default: one for each core]")
 
 
 @click.group(epilog=f"Labs: {', '.join(LABS)}.")
@@ -44,10 +49,15 @@ def command() -> None:
 @click.argument("lab")
 @click.argument("folder", type=NEW_FOLDER)
 def start(lab: str, folder: Path) -> None:
-    """Write the handout and the skeleton of LAB to FOLDER."""
-    names = handouts.start(lab.replace("-", "_"), folder)
+    """Write the handout and the skeleton of LAB to FOLDER.
+
+    LAB is the name of a bundled lab, or the folder of a teacher's own lab.
+    """
+    name = lab.replace("-", "_")
+    found = catalogue.from_folder(Path(lab)) if name not in LABS and os.path.isdir(lab) else catalogue.bundled(name)
+    names = handouts.start(found, folder)
     show([Line(f"Wrote {', '.join(names)} to {folder}. Read the handout, complete solution.py, and run:")])
-    show([Line(f"  splitbrain lab check {shlex.quote(str(folder))}", "command")])
+    show([Line(f"  splitbrain lab check {shlex.join([str(folder), *['--lab', lab] * found.own])}", "command")])
 
 
 @command.command()
@@ -55,89 +65,156 @@ def start(lab: str, folder: Path) -> None:
 @click.option("--case", "chosen", multiple=True, metavar="N|NAME", help="Run only this case; repeatable.")
 @number("--seed", low=0, help="First seed to use in place of the public seeds.")
 @number("--seeds", help="Number of seeds, from --seed or from 1.")
+@click.option("--trusted", is_flag=True, help="Make the same runs faster, without the sandbox. Only for your own code.")
 @click.option("--secret", type=FILE, help=SECRET)
+@own_lab
+@worker_count
 @runs_dir
 def check(
-    folder: Path, chosen: tuple[str, ...], seed: int | None, seeds: int | None, secret: Path | None, runs_dir: Path
+    folder: Path,
+    chosen: tuple[str, ...],
+    seed: int | None,
+    seeds: int | None,
+    trusted: bool,
+    secret: Path | None,
+    own: Path | None,
+    workers: int | None,
+    runs_dir: Path,
 ) -> int:
     """Run the cases on the solution in FOLDER, and show the points."""
-    exam = grading.read_secret(secret) if secret else Exam(lab := handouts.lab_of(folder), cases_of(lab))
-    read_sources(folder, exam.lab)
+    lab = catalogue.from_folder(own) if own else None
+    exam = replace(read_secret(secret, lab) if secret else Exam(handouts.lab_of(folder, lab)), trusted=trusted)
+    read_sources(folder, exam.lab.given)
     if seed is not None or seeds is not None:
         first = 1 if seed is None else seed
         exam = replace(exam, seeds=range(first, first + (seeds or 1)))
     numbers = {name: number for number, each in enumerate(exam.cases, 1) for name in (str(number), each.name)}
     if unknown := [name for name in chosen if name not in numbers]:
-        raise UsageError(f"{exam.lab} has no case {unknown[0]}: give a name or a number from 1 to {len(exam.cases)}")
-    marks = []
-    for each in sorted({numbers[name] for name in chosen or numbers}):
-        marks.append(grading.mark(exam, each, folder, runs_dir))
-        show(list(_lines(marks[-1])))
-        if marks[-1].page:
-            link_latest(runs_dir, Path(marks[-1].page).parent)
-    show([Line(f"{sum(each.points for each in marks)} of {sum(each.possible for each in marks)} points", "strong")])
-    return INVALID if any(each.reason for each in marks) else VALID
+        raise UsageError(
+            f"{exam.lab.name} has no case {unknown[0]}: give a name or a number from 1 to {len(exam.cases)}"
+        )
+    wanted = sorted({numbers[name] for name in chosen or numbers})
+    with Workers(min(workers or cores(), len(wanted) * len(exam.seeds))) as pool:
+        marks = []
+        for mark in _marks(pool, exam, wanted, folder):
+            marks.append(mark)
+            show(list(_lines(mark)))
+        total = grading.grade("", marks)
+        show([Line(f"{total.points} of {total.possible} points", "strong")])
+        failed = [mark for mark in marks if mark.reason]
+        for wait in pool.begin([partial(grading.with_page, exam, mark, folder, runs_dir) for mark in failed]):
+            if (mark := wait()).page:
+                show([Line(f"Report of case {mark.number}: {mark.page}", "dim")])
+                link_latest(runs_dir, Path(mark.page).parent)
+    return INVALID if failed else VALID
 
 
 @command.command()
 @click.argument("folder", type=FOLDER)
+@own_lab
 @search_options
-def search(folder: Path, **options: Any) -> int:
+def search(folder: Path, own: Path | None, **options: Any) -> int:
     """Search for a shortest trace on which the solution in FOLDER fails.
 
     The solution runs outside the sandbox, so use this command only on your own code.
     """
-    return explore_and_show(
-        Test(system=f"unconfined:{handouts.lab_of(folder)}@{folder}", seed=options["seed"]), options
-    )
+    lab = handouts.lab_of(folder, catalogue.from_folder(own) if own else None)
+    parts = [each.part for each in lab.cases if each.part.workload]
+    if not parts:
+        raise UsageError(f"the lab {lab.name} cannot be searched, because none of its parts names a workload")
+    system = system_name(lab, parts[-1], folder, "unconfined")
+    return explore_and_show(Test(system=system, seed=options["seed"]), options)
 
 
 @command.command()
-@click.argument("submissions", type=FOLDER)
+@click.argument("handed_in", metavar="SUBMISSIONS", type=click.Path(exists=True, path_type=Path))
 @click.option("--secret", type=FILE, required=True, help=SECRET)
 @click.option("--out", type=NEW_FOLDER, default=Path("grades"), show_default=True, help="Folder for the results.")
-@number("--workers", help="Number of submissions to grade at the same time. [default: one for each core]")
-def grade(submissions: Path, secret: Path, out: Path, workers: int | None) -> None:
-    """Grade each folder in SUBMISSIONS, and write grades.json and grades.csv."""
+@click.option("--one", is_flag=True, help="Take SUBMISSIONS as one submission, whatever it holds.")
+@own_lab
+@worker_count
+def grade(handed_in: Path, secret: Path, out: Path, one: bool, own: Path | None, workers: int | None) -> None:
+    """Grade each folder, zip file and Python file in SUBMISSIONS, or one submission.
+
+    Write grades.json, grades.csv, and feedback for each student as text, for Gradescope and as JUnit XML.
+    """
     from ..labs.sandbox import confinement  # which Windows cannot import
 
     if not confinement.AVAILABLE:
         raise UsageError("grading needs the sandbox: use Linux on x86-64 or ARM64")
-    exam = grading.read_secret(secret)
-    entries = [each for each in sorted(submissions.iterdir()) if os.path.realpath(each) != os.path.realpath(out)]
-    folders = [each for each in entries if not grading.left_out(each)]
-    if not folders or (submissions / "solution.py").exists():
-        raise UsageError(f"{submissions} must hold one folder for each submission")
-    if any(secret.resolve().parent == each.resolve() for each in folders):
-        raise UsageError(f"{secret} lies in a submission, which could import it: move it")
+    exam = read_secret(secret, catalogue.from_folder(own) if own else None)
+    if one or submissions.is_one(handed_in):
+        entries = [handed_in if handed_in.name not in ("", "..") else handed_in.resolve()]
+    else:
+        entries = _entries(handed_in, {out: "the results", secret: "the secret", exam.lab.folder: "the lab"})
     out.mkdir(parents=True, exist_ok=True)
-    reasons = ((grading.name_of(each), grading.left_out(each)) for each in entries)
-    show([Line(f"warning: {name} is not graded: {reason}", "unsure") for name, reason in reasons if reason])
-    grades = []
-    pool = ProcessPoolExecutor(min(workers or cores(), len(folders)), get_context("spawn"), die_with, (os.getpid(),))
+    grades: list[Grade] = []
     try:
-        for result in pool.map(partial(grading.grade, secret, out), folders):
-            grades.append(result)
-            output_file.write(out / "grades.json", [grading.as_json(exam, grades)])
-            output_file.write(out / "grades.csv", [grading.as_csv(exam, grades)])
-            show([Line(f"{result.points:4} of {result.possible}  {result.submission}")])
-    except BrokenExecutor:
-        raise WorldError(
-            f"a process that grades was killed after {len(grades)} of {len(folders)} submissions: "
-            "grade again, with fewer --workers if memory is short"
-        ) from None
-    finally:
-        pool.shutdown(cancel_futures=True)
-    show([Line(f"Grades: {out / 'grades.json'} and {out / 'grades.csv'}", "dim")])
+        with Workers(workers or cores()) as pool:
+            for entry, wait in [(entry, _begin(pool, exam, entry, out)) for entry in entries]:
+                grades.append(result := wait())
+                _write(out / "feedback" / entry.name, grade_files.feedback(exam, result))
+                _write(out, grade_files.tables(exam, grades, "unfinished"))
+                reason = result.reason and f": {clipped(result.reason, 200)}"
+                show([Line(f"{result.points:4} of {result.possible}  {result.submission}{reason}")])
+    except BaseException:
+        if grades:
+            show([Line(f"{out / 'unfinished.csv'} has {len(grades)} of {counted(len(entries), 'grade')}", "unsure")])
+        raise
+    with PRESSES.held():
+        for suffix in ("json", "csv"):
+            os.replace(out / f"unfinished.{suffix}", out / f"grades.{suffix}")
+    show([Line(f"Grades: {out / 'grades.json'} and {out / 'grades.csv'}. For students: {out / 'feedback'}", "dim")])
+
+
+def _marks(pool: Workers, exam: Exam, numbers: Sequence[int], folder: Path) -> Iterator[Mark]:
+    """The marks in order. If there are more workers than cases, several share the seeds of a case."""
+    size = -(-len(exam.seeds) // max(1, pool.count // len(numbers)))
+    shares = [replace(exam, seeds=exam.seeds[first : first + size]) for first in range(0, len(exam.seeds), size)]
+    for *earlier, last in [pool.begin([partial(grading.mark, each, n, folder) for each in shares]) for n in numbers]:
+        yield next((mark for wait in earlier if (mark := wait()).reason), None) or last()
 
 
 def _lines(mark: Mark) -> Iterator[Line]:
-    head = f"{mark.number:2}  {mark.case:36}{mark.points:3} of {mark.possible}"
     if not mark.reason:
-        yield Line(f"PASS  {head}", "good")
+        yield Line(grade_files.heading(mark), "good")
         return
-    yield Line(f"FAIL  {head}, seed {mark.seed}", "bad")
+    yield Line(f"{grade_files.heading(mark)}, seed {mark.seed}", "bad")
     yield Line(f"          {mark.reason}")
     yield Line(f"          {mark.command}", "command")
-    if mark.page:
-        yield Line(f"          Report: {mark.page}", "dim")
+
+
+def _entries(folder: Path, others: dict[Path, str]) -> list[Path]:
+    """The submissions in a folder. A warning names each entry that is something else."""
+    known = {os.path.realpath(path): what for path, what in others.items()}
+    entries = []
+    for entry in sorted(folder.iterdir()):
+        what = "left by a program" if entry.name in submissions.LITTER else known.get(os.path.realpath(entry))
+        if what:
+            show([Line(f"warning: {submissions.name_of(entry)} is not graded: it is {what}", "unsure")])
+        else:
+            entries.append(entry)
+    if not entries:
+        raise UsageError(f"{folder} holds no submission: put a folder or a zip file for each student there")
+    return entries
+
+
+def _begin(pool: Workers, exam: Exam, entry: Path, out: Path) -> Callable[[], Grade]:
+    """Begin to grade a submission. Returns a function that waits for the grade."""
+    name = submissions.name_of(entry)
+    try:
+        folder = submissions.solution_in(entry, exam.lab.name, out / "unpacked" / entry.name)
+        read_sources(folder, exam.lab.given)
+    except UsageError as error:
+        return partial(grading.refused, exam, name, encodable(str(error)))
+    if exam.secret and exam.secret.resolve().parent == folder.resolve():
+        raise UsageError(f"{exam.secret} lies in a submission, which could import it: move it")
+    numbers = range(1, len(exam.cases) + 1)
+    waits = pool.begin([partial(grading.mark_with_page, exam, number, folder, out) for number in numbers])
+    return lambda: grading.grade(name, (wait() for wait in waits))
+
+
+def _write(folder: Path, files: dict[str, bytes]) -> None:
+    folder.mkdir(parents=True, exist_ok=True)
+    for name, content in files.items():
+        output_file.write(folder / name, [content])

@@ -2,6 +2,7 @@
 
 import importlib
 import os
+import re
 import sys
 from collections.abc import Mapping
 from difflib import get_close_matches
@@ -102,6 +103,8 @@ INCLUDED: Final = {"register": ("readers", "read_write")}
 
 SOLUTIONS: Final = "splitbrain.bench.labs.solutions:system_of"
 """Makes the system for a name such as `raft@my/folder`."""
+SOLUTION: Final = re.compile(r"(?s)(?:(unconfined|trusted):)?(?:lab:([^:@]+):)?([^\W\d]\w*)@(.*)")
+"""The name of a solution: how it runs, the folder of a teacher's own lab, the part of the lab, and its own folder."""
 CLUSTERS: Final = "splitbrain.systems.running.description:system_of"
 """Makes the system for a URL, a cluster file or a compose file."""
 BEST_NETWORK: Final = "splitbrain.bench.worlds.machine.networks.network:best"
@@ -126,7 +129,7 @@ def system(name: str) -> System:
 
 def is_solution(name: str) -> bool:
     """Whether the name is that of a solution of a lab, such as `raft@my/folder`."""
-    return "@" in name and name.partition("@")[0].removeprefix("unconfined:").isidentifier()
+    return SOLUTION.fullmatch(name) is not None
 
 
 def bundled(name: str) -> bool:

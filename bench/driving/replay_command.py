@@ -125,7 +125,9 @@ def facts(test: Test) -> tuple[tuple[str, str], ...]:
     requested = f"{test.workload}, {counted(test.clients, 'client')}, {asked} on {counted(test.keys, 'key')}"
     if test.trace:
         faults = f"those of a trace of {counted(len(test.trace), 'step')}"
-    if workload(test.workload).script:
+    demands: tuple[tuple[str, str], ...] = ()
+    if (case := workload(test.workload)).script:
+        demands = (("demands", case.summary),) if case.summary else ()
         requested = f"the case {test.workload.rpartition(':')[2]}, {counted(test.clients, 'client')}"
         faults = "those of the case"
     beyond = ", beyond the fault model" if test.beyond_tolerance and test.faults != NONE else ""
@@ -133,6 +135,7 @@ def facts(test: Test) -> tuple[tuple[str, str], ...]:
         ("system", test.system),
         *bug,
         ("workload", requested),
+        *demands,
         ("command", shlex.join(test.probe.command)) if test.probe else ("faults", faults + beyond),
         ("world", f"{test.world}{network}, {counted(test.servers, 'server')}"),
         *((("options", ", ".join(f"{name}={value}" for name, value in test.options)),) if test.options else ()),

@@ -10,6 +10,7 @@ from ...errors import UsageError
 from ...histories.value import to_key, to_value
 from ...systems.node import Node
 from ...systems.random_streams import stream
+from ..definition.catalogue import is_solution
 from ..definition.generators import Context, Request
 from ..definition.test import Test
 from ..definition.workload import Calls
@@ -57,9 +58,12 @@ class Problem:
         self.system, workload = resolve(test)
         self.deployment = deploy(self.system, test)
         if kind_of(self.system, test).inspect is None or self.deployment.platform:
+            commands = (
+                "`splitbrain lab search`" if is_solution(test.system) else "`splitbrain run` or `splitbrain campaign`"
+            )
             raise UsageError(
                 f"{test.system} does not run as splitbrain.Node objects here, so its state cannot be copied: "
-                "test it with `splitbrain run` or `splitbrain campaign`"
+                f"test it with {commands}"
             )
         self.servers = tuple(self.deployment.servers)
         self.names = (*self.servers, *(f"c{thread}" for thread in range(test.clients)))

@@ -1,47 +1,63 @@
 """Writes the folder with which a student begins a lab, and finds the lab of such a folder."""
 
+import json
+import os
+import shlex
 import tomllib
 from pathlib import Path
 from typing import Final
 
 from ...errors import UsageError
-from .lab import cases_of
-from .sources import TEMPLATES
+from .catalogue import TEMPLATES, Lab
+from .exam import lab_named
 
 MARKER: Final = "lab.toml"
+SHARED: Final = ("operations", "shards")
+"""The texts that a task may include, as `{operations}`."""
 
 
-def start(lab: str, folder: Path) -> list[str]:
+def start(lab: Lab, folder: Path) -> list[str]:
     """Write the files, and return their names. Raises UsageError if one of them exists."""
-    files = {"HANDOUT.md": handout(lab), MARKER: f'lab = "{lab}"\n'}
-    files |= {name: (TEMPLATES / lab / name).read_text("utf-8") for name in ("given.py", "solution.py")}
+    marker = f"lab = {json.dumps(lab.name, ensure_ascii=False)}\n"
+    files = {"HANDOUT.md": handout(lab, folder).encode(), MARKER: marker.encode()}
+    files |= {file.name: file.read_bytes() for file in (*lab.given, lab.folder / "solution.py")}
     for name in files:
         if (folder / name).exists():
             raise UsageError(f"{folder / name} exists already: choose another folder")
     folder.mkdir(parents=True, exist_ok=True)
-    for name, text in files.items():
-        (folder / name).write_text(text, "utf-8")
+    for name, content in files.items():
+        (folder / name).write_bytes(content)
     return list(files)
 
 
-def handout(lab: str) -> str:
-    """The task, the table of the cases, and the rules that all labs share."""
+def handout(lab: Lab, folder: Path) -> str:
+    """The task, the table of the cases, and the rules that all labs share, for a student who works in the folder."""
     rows = [
         f"| {number} | `{each.name}` | {each.points} | {each.servers} | {each.summary} |"
-        for number, each in enumerate(cases_of(lab), 1)
+        for number, each in enumerate(lab.cases, 1)
     ]
     table = ["## Cases", "| | case | points | servers | what happens, and what is demanded |", "|---" * 5 + "|", *rows]
-    task, rules = ((TEMPLATES / name).read_text("utf-8") for name in (f"{lab}/task.md", "rules.md"))
-    for shared in ("operations", "shards"):
+    task, rules = (file.read_text("utf-8", "replace") for file in (lab.folder / "task.md", TEMPLATES / "rules.md"))
+    for shared in SHARED:
         task = task.replace(f"{{{shared}}}", (TEMPLATES / f"{shared}.md").read_text("utf-8"))
-    return "\n".join((task, *table, "", rules))
+    option = f" --lab {shlex.quote(os.path.relpath(lab.folder, folder))}" if lab.own else ""
+    return "\n".join((task, *table, "", rules.replace("{lab}", option)))
 
 
-def lab_of(folder: Path) -> str:
-    """The lab that was started in the folder. Raises UsageError if there is none."""
+def lab_of(folder: Path, own: Lab | None = None) -> Lab:
+    """The lab that was started in the folder. Raises UsageError if there is none.
+
+    The folder is the student's, so it can only name a lab. It never decides which code runs outside the sandbox.
+    """
+    marker = folder / MARKER
+    if name := lab_in(marker.read_bytes() if marker.is_file() else b"") or (own and own.name):
+        return lab_named(name, own, marker)
+    raise UsageError(f"{marker} does not name a lab: give a folder that `splitbrain lab start` wrote")
+
+
+def lab_in(marker: bytes) -> str:
+    """The name of the lab in the content of a lab.toml, or ""."""
     try:
-        return str(tomllib.loads((folder / MARKER).read_text("utf-8"))["lab"])
-    except (OSError, ValueError, KeyError):
-        raise UsageError(
-            f"{folder / MARKER} does not name a lab: give a folder that `splitbrain lab start` wrote"
-        ) from None
+        return str(tomllib.loads(marker.decode())["lab"])
+    except (ValueError, KeyError, RecursionError):
+        return ""

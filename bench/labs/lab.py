@@ -43,6 +43,10 @@ class Part:
     servers: int = 3
     rules: Callable[[Scenario], Callable[[], None]] | None = None
 
+    def __post_init__(self) -> None:
+        if not self.name.isidentifier():
+            raise UsageError(f"a part cannot be called {self.name!r}: use letters, digits and underscores")
+
 
 @dataclass(frozen=True, repr=False, kw_only=True)
 class Case(Workload):
@@ -88,7 +92,7 @@ def case(part: Part, points: int, *, servers: int | None = None, clients: int = 
 def cases_of(lab: str) -> tuple[Case, ...]:
     """The public cases of a lab. Raises UsageError if there is no such lab."""
     if lab not in LABS:
-        raise UsageError(f"there is no lab {lab!r}: choose from {', '.join(LABS)}")
+        raise UsageError(f"there is no lab {lab!r}: choose from {', '.join(LABS)}, or give a lab's folder")
     return cases_in(import_module(f".cases.{lab}", __package__))
 
 

@@ -116,10 +116,10 @@ class Scenario:
         self.world.perform(Invoke(client, op))
         return op
 
-    def finish(self, *ops: Invocation, within: float = PATIENCE) -> None:
-        """Demand answers to these operations, by default to all open ones."""
+    def finish(self, *ops: Invocation, within: float = PATIENCE, unless: Callable[[], object] = lambda: False) -> None:
+        """Demand answers to these operations, by default to all open ones, unless the condition holds first."""
         ops = ops or tuple(self._open.values())
-        if not self.wait(within, lambda: all(op.operation in self.answers for op in ops)):
+        if not self.wait(within, lambda: all(op.operation in self.answers for op in ops) or unless()):
             self._unanswered(next(op for op in ops if op.operation not in self.answers), within)
 
     def ask(self, f: str, key: Value = "x", input: Value = None, client: int = 0) -> Value:
@@ -185,6 +185,14 @@ class Scenario:
         """Kill these servers, by default all, and start them again at once."""
         self.heal(self.kill(*servers))
 
+    def tear(self, *servers: str, seen: int = 1 << 60) -> int:
+        """Kill the first of these servers (default: all) whose handler writes more than once, between two writes.
+
+        With `seen`, only a sequence of writes counts that came at most so often since the case first called `tear`.
+        """
+        trigger = Trigger(moment="writes", n=seen, node=",".join(servers or self.servers))
+        return self.inject("kill", "trigger", at=trigger)
+
     def cut(self, *servers: str) -> int:
         """Separate these servers from the other servers. Clients reach all."""
         return self.inject("partition", *servers, shape="isolate")
@@ -217,6 +225,11 @@ class Scenario:
         return [late, self.inject("messages.loss", rate=rate, shape=shape), self.duplicate(rate, 100, shape)]
 
     # Observations
+
+    def down(self) -> list[str]:
+        """The servers that are killed."""
+        up = self.world.nodes
+        return [name for name in self.servers if name not in up]
 
     def having(self, role: str, among: Iterable[str] = ()) -> list[str]:
         """The servers that are up and report this role."""

@@ -1,4 +1,8 @@
-"""A student's folder as a system: `PART@FOLDER` runs in the sandbox, and `unconfined:PART@FOLDER` in this process."""
+"""A student's folder as a system.
+
+`PART@FOLDER` runs in the sandbox. `trusted:PART@FOLDER` makes the same runs in this process, and
+`unconfined:PART@FOLDER` has bare nodes for a search. `lab:PATH:` before the part names a teacher's own lab.
+"""
 
 import os
 import re
@@ -7,28 +11,44 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote, unquote
 
 from ...errors import UsageError
+from ...reports.words import encodable
 from ...support.units import SECOND
 from ...systems.system import Deployment, FaultModel, System, Tolerance, everyone
-from .lab import LABS, Constructor, Part, cases_of
+from ..definition.catalogue import SOLUTION
+from . import catalogue
+from .catalogue import Lab
+from .lab import LABS, Constructor, Part
 from .sources import Importer, node_class, read_sources
+from .trusted import Trusted, print_to_log
+
+
+def system_name(lab: Lab, part: Part, folder: Path, mode: str = "") -> str:
+    """The name of a solution as a system. `mode` is "trusted", "unconfined", or "" for the sandbox."""
+    own = f"lab:{quote(os.fsencode(lab.folder))}:" if lab.own else ""
+    return encodable(f"{mode and f'{mode}:'}{own}{part.name}@{folder}")
 
 
 def system_of(name: str) -> System:
-    """The system with a name of one of the two forms. Raises UsageError if there is no such part or solution."""
-    head, _, folder = name.partition("@")
-    wanted = head.removeprefix("unconfined:")
-    found = next(((lab, each.part) for lab in LABS for each in cases_of(lab) if each.part.name == wanted), None)
+    """The system with such a name. Raises UsageError if there is no such part or solution."""
+    named = SOLUTION.fullmatch(name)
+    assert named is not None
+    mode, own, wanted, folder = named.groups("")
+    labs = (
+        [catalogue.from_folder(Path(unquote(own, errors="surrogateescape")))] if own else map(catalogue.bundled, LABS)
+    )
+    found = next(((lab, each.part) for lab in labs for each in lab.cases if each.part.name == wanted), None)
     if found is None:
         raise UsageError(f"{name}: there is no lab {wanted!r}: choose from {', '.join(LABS)}")
     lab, part = found
     folder = re.sub(r"\\u(dc[89a-f][0-9a-f])", lambda found: chr(int(found[1], 16)), folder)  # bytes that are no UTF-8
-    sources = read_sources(Path(folder), lab)
+    sources = read_sources(Path(folder), lab.given)
     return System(
         name=name,
-        summary=f"a solution of the lab {lab}",
-        deploy=lambda servers, bug: _deploy(part, servers, sources, confined=head == wanted),
+        summary=f"a solution of the lab {lab.name}",
+        deploy=lambda servers, bug: _deploy(part, servers, sources, mode),
         fault_model=FaultModel(
             {"server": Tolerance(kill=everyone, pause=everyone)}, None, "see the handout", failover=SECOND
         ),
@@ -37,15 +57,16 @@ def system_of(name: str) -> System:
     )
 
 
-def _deploy(part: Part, count: int, sources: Mapping[str, bytes], *, confined: bool) -> Deployment:
+def _deploy(part: Part, count: int, sources: Mapping[str, bytes], mode: str) -> Deployment:
     sandbox = None
-    if not confined:
+    if mode:
         for name in sources:
             if isinstance(getattr(sys.modules.get(name), "__loader__", None), Importer):
                 del sys.modules[name]
-        sys.meta_path[:] = [Importer(sources), *(each for each in sys.meta_path if not isinstance(each, Importer))]
+        importer = Importer(sources, print_to_log)
+        sys.meta_path[:] = [importer, *(each for each in sys.meta_path if not isinstance(each, Importer))]
     elif os.name != "posix":
-        raise UsageError("the labs need Linux or macOS: on Windows use WSL")
+        raise UsageError("the sandbox needs Linux or macOS: on Windows use `lab check --trusted`, or WSL")
     else:
         from .sandbox.proxies import Proxy, Sandbox  # which Windows cannot import
 
@@ -54,7 +75,7 @@ def _deploy(part: Part, count: int, sources: Mapping[str, bytes], *, confined: b
     def maker(constructor: Constructor, *, client: bool) -> Callable[[], Any]:
         kind, arguments = constructor
         if sandbox is None:
-            return partial(node_class(kind, client=client), *arguments)
+            return (Trusted if mode == "trusted" else partial)(node_class(kind, client=client), *arguments)
         return partial(Proxy, sandbox, kind, arguments, client=client)
 
     servers, client = part.layout(count)

@@ -1,7 +1,7 @@
 """Reads the Python files of a solution, and imports them from memory."""
 
 import builtins
-from collections.abc import Mapping
+from collections.abc import Callable, Iterable, Mapping
 from importlib import import_module
 from importlib.abc import Loader, MetaPathFinder
 from importlib.machinery import ModuleSpec
@@ -14,29 +14,31 @@ from ...histories.event import Invocation
 from ...histories.operation import Value
 from ...systems.node import ClientNode, Context, Message, Node, Storage
 
-TEMPLATES: Final = Path(__file__).parents[1] / "templates" / "labs"
 LARGEST: Final = 1 << 20
 """The maximum size of all files of a solution, in bytes."""
+TOO_LARGE: Final = f"the Python files have more than {LARGEST >> 20} MB: remove some"
+VALUE: Final = bool | int | float | str | tuple["Value", ...] | None
+"""`Value` as a type that can be part of a union, as in `Message | Value`."""
 
 CONTRACT: Final = ModuleType("splitbrain")
 """The package as a solution sees it. It is the same outside the sandbox, so that `import *` gives the same names."""
 vars(CONTRACT).update(
-    {each.__name__: each for each in (ClientNode, Context, Invocation, Message, Node, Storage)}, Value=Value
+    {each.__name__: each for each in (ClientNode, Context, Invocation, Message, Node, Storage)}, Value=VALUE
 )
 
 
-def read_sources(folder: Path, lab: str) -> dict[str, bytes]:
-    """The modules of a solution by name, with the lab's own `given`. Raises UsageError if they cannot be used."""
+def read_sources(folder: Path, given: Iterable[Path]) -> dict[str, bytes]:
+    """The modules of a solution by name, with the lab's `given` files. Raises UsageError if they cannot be used."""
     files = sorted(each for each in folder.glob("*.py") if each.stem.isidentifier())
     for file in files:
         if file.is_symlink() or not file.is_file():  # A link could lead to the secret, or to the reference.
             raise UsageError(f"{file} is not an ordinary file: replace it by one")
     if folder / "solution.py" not in files:
-        raise UsageError(f"{folder} has no solution.py: begin with `splitbrain lab start {lab} FOLDER`")
+        raise UsageError(f"{folder} has no solution.py: begin with `splitbrain lab start LAB FOLDER`")
     if sum(file.stat().st_size for file in files) > LARGEST:
-        raise UsageError(f"the Python files in {folder} have more than {LARGEST >> 20} MB: remove some")
+        raise UsageError(f"{folder}: {TOO_LARGE}")
     try:
-        return {file.stem: file.read_bytes() for file in (*files, TEMPLATES / lab / "given.py")}
+        return {file.stem: file.read_bytes() for file in (*files, *given)}
     except OSError as error:
         raise UsageError(f"{error.filename} cannot be read: {error.strerror}") from None
 
@@ -44,22 +46,23 @@ def read_sources(folder: Path, lab: str) -> dict[str, bytes]:
 class Importer(MetaPathFinder, Loader):
     """Imports modules from their sources. A file with a syntax error fails only when it is imported."""
 
-    def __init__(self, sources: Mapping[str, bytes]) -> None:
-        self._compiled: dict[str, CodeType | Exception] = {}
+    def __init__(self, sources: Mapping[str, bytes], print: Callable[..., None] = print) -> None:
+        self._builtins = {**vars(builtins), "__import__": _import, "print": print}
+        self.compiled: dict[str, CodeType | Exception] = {}
         for name, source in sources.items():
             try:
-                self._compiled[name] = compile(source, f"{name}.py", "exec", dont_inherit=True)
+                self.compiled[name] = compile(source, f"{name}.py", "exec", dont_inherit=True)
             except Exception as error:
-                self._compiled[name] = error
+                self.compiled[name] = error
 
     def find_spec(self, fullname: str, path: object = None, target: object = None) -> ModuleSpec | None:
-        return ModuleSpec(fullname, self) if fullname in self._compiled else None
+        return ModuleSpec(fullname, self) if fullname in self.compiled else None
 
     def exec_module(self, module: ModuleType) -> None:
-        code = self._compiled[module.__name__]
+        code = self.compiled[module.__name__]
         if isinstance(code, Exception):
             raise code
-        vars(module)["__builtins__"] = {**vars(builtins), "__import__": _import}
+        vars(module)["__builtins__"] = self._builtins
         exec(code, vars(module))
 
 

@@ -13,8 +13,8 @@ from typing import Any
 from splitbrain import Deployment, System
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.labs import handouts
+from splitbrain.bench.labs.catalogue import TEMPLATES, bundled
 from splitbrain.bench.labs.lab import LABS, numbered
-from splitbrain.bench.labs.sources import TEMPLATES
 from splitbrain.systems.paxos.agreement import Agreement
 from splitbrain.systems.primary_backup import messages
 
@@ -101,6 +101,6 @@ def write_solution(lab: str, folder: Path, more: str = "") -> Path:
         text = re.sub(r"from (\.\S+) import", lambda m: f"from {flat(resolve_name(m[1], package))} import", text)
         (folder / f"{name}.py").write_text(text)
 
-    handouts.start(lab, folder)
+    handouts.start(bundled(lab), folder)
     copy("solution", f"{_SOLUTIONS[lab]}\n{more}\n", "splitbrain.systems")
     return folder

@@ -7,10 +7,10 @@ from . import stores
 
 STORE = Part("exactly_once", lambda _: ({"s1": ("Server", ())}, ("Client", ())), "kv", servers=1)
 
-basic = case(STORE, 4)(stores.basic)
-concurrent = case(STORE, 4, clients=10)(stores.concurrent)
-unreliable = case(STORE, 6, clients=10)(stores.unreliable)
-late_duplicates = case(STORE, 6, clients=4)(stores.late_duplicates)
+basic = case(STORE, 3)(stores.basic)
+concurrent = case(STORE, 3, clients=10)(stores.concurrent)
+unreliable = case(STORE, 5, clients=10)(stores.unreliable)
+late_duplicates = case(STORE, 5, clients=4)(stores.late_duplicates)
 
 
 @case(STORE, 4, clients=1)
@@ -61,7 +61,7 @@ def restarts_after_replies(run: Scenario) -> None:
 restarts_before_replies = case(STORE, 5)(stores.restarts_before_replies)
 
 
-@case(STORE, 6)
+@case(STORE, 4)
 def kills_during_syncs(run: Scenario) -> None:
     """The server is killed during a sync, 30 times, so that only some of its last writes survive.
 
@@ -74,3 +74,20 @@ def kills_during_syncs(run: Scenario) -> None:
         if "s1" in run.world.nodes:
             run.kill()
         stores.recover(run, "x")
+
+
+@case(STORE, 6)
+def killed_between_writes(run: Scenario) -> None:
+    """During 350 appends the server is killed between two writes: at first in any handler, then in those that run
+    seldom. It restarts, and after the answer it restarts again."""
+    aim = None
+    for done in range(350):
+        if aim is None:
+            aim = run.tear() if done < 20 else run.tear(seen=done // 4)
+        run.finish(run.append(), unless=run.down)
+        if run.down():
+            stores.recover(run, "x")
+            run.restart()
+            stores.reads(run, "x")
+            aim = None
+    stores.recover(run, "x")

@@ -6,7 +6,7 @@ from typing import Any, Final
 
 from ..lab import Part, case, numbered
 from ..scenario import PATIENCE, Scenario
-from . import replicated, stores
+from . import replicated, stores, torn
 
 PEER: Final = {"decided": dict, "min": int, "max": int}
 SERVER: Final = {"promised": tuple, "executed": int, "cleared": int}
@@ -75,7 +75,7 @@ class Peers:
                     )
 
 
-@case(LOG, 3, clients=3)
+@case(LOG, 2, clients=3)
 def one_proposer(run: Scenario) -> None:
     """One peer at a time proposes, in instances 9 down to 0. All peers learn all, with at most 180 messages."""
     peers = Peers(run)
@@ -87,7 +87,7 @@ def one_proposer(run: Scenario) -> None:
     run.require(sent <= 180, f"the peers sent {sent:,} messages for ten agreements, but may send 180")
 
 
-@case(LOG, 4, servers=5, clients=5)
+@case(LOG, 3, servers=5, clients=5)
 def competing_proposers(run: Scenario) -> None:
     """All peers propose in 30 instances, in the second half while 20 % of the messages are lost and duplicated."""
     peers = Peers(run)
@@ -137,7 +137,7 @@ def forgetting(run: Scenario) -> None:
     run.require_small(run.servers, 15, "after all were done with the large values")
 
 
-@case(LOG, 5, servers=5, clients=5)
+@case(LOG, 4, servers=5, clients=5)
 def peers_are_cut_off_and_restart(run: Scenario) -> None:
     """All peers propose in 30 instances while partitions move and peers restart. After the faults all propose again."""
     peers = Peers(run)
@@ -196,21 +196,21 @@ class Rules:
 
 STORE = Part("paxos", replicated.layout, "kv", rules=Rules)
 
-basic = case(STORE, 3)(stores.basic)
+basic = case(STORE, 2)(stores.basic)
 one_server = case(STORE, 2, servers=1)(stores.basic)
-concurrent = case(STORE, 3, clients=8)(stores.concurrent)
-speed = case(STORE, 4, servers=5)(replicated.speed)
-unreliable = case(STORE, 4, servers=5, clients=5)(stores.unreliable)
-late_duplicates = case(STORE, 4, clients=3)(stores.late_duplicates)
+concurrent = case(STORE, 2, clients=8)(stores.concurrent)
+speed = case(STORE, 3, servers=5)(replicated.speed)
+unreliable = case(STORE, 3, servers=5, clients=5)(stores.unreliable)
+late_duplicates = case(STORE, 3, clients=3)(stores.late_duplicates)
 progressive_failure = case(STORE, 2)(replicated.progressive_failure)
 minority_waits = case(STORE, 4, servers=5, clients=3)(replicated.minority_waits)
 one_server_switches_sides = case(STORE, 4, servers=5)(replicated.one_server_switches_sides)
 paused_leader = case(STORE, 2, clients=7)(replicated.paused_leader)
 old_leader_rejoins = case(STORE, 4, clients=4)(replicated.old_leader_rejoins)
-moving_partitions = case(STORE, 4, servers=5, clients=3)(replicated.moving_partitions)
+moving_partitions = case(STORE, 3, servers=5, clients=3)(replicated.moving_partitions)
 
 
-@case(STORE, 4)
+@case(STORE, 3)
 def promises_survive(run: Scenario) -> None:
     """After 1 s of rest all servers restart. None may begin with a lower promise than it had."""
     stores.appends(run)
@@ -226,10 +226,32 @@ def promises_survive(run: Scenario) -> None:
 majorities_take_turns = case(STORE, 2, servers=5)(replicated.majorities_take_turns)
 answers_survive_the_leader = case(STORE, 4)(replicated.answers_survive_the_leader)
 restarts_before_replies = case(STORE, 4)(stores.restarts_before_replies)
-leaders_are_cut_off = case(STORE, 6, clients=4)(replicated.leaders_are_cut_off)
+leaders_are_cut_off = case(STORE, 5, clients=4)(replicated.leaders_are_cut_off)
 all_crash_under_load = case(STORE, 2, servers=5, clients=5)(replicated.all_crash_under_load)
 leaders_crash = case(STORE, 4, servers=5, clients=4)(replicated.leaders_crash)
 old_votes_arrive = case(STORE, 3)(replicated.old_votes_arrive)
 slow_network = case(STORE, 3, servers=5, clients=3)(replicated.slow_network)
 log_stays_short = case(STORE, 4)(replicated.log_stays_short)
 far_behind = case(STORE, 4)(replicated.far_behind)
+killed_while_compacting = case(STORE, 4)(torn.killed_while_compacting)
+killed_while_catching_up = case(STORE, 4, clients=4)(torn.killed_while_catching_up)
+
+
+@case(LOG, 3, clients=3)
+def peers_are_killed_between_writes(run: Scenario) -> None:
+    """All peers propose in 40 instances on an unreliable network, and are killed between two writes. Halfway, all are
+    done with the first ten instances. After the faults all propose again in the others."""
+    peers = Peers(run)
+    run.unreliable(0.2, "servers")
+    for instance in range(40):
+        for proposer in run.others():
+            fault = run.tear(*run.others(proposer))  # The proposer stays up, because its order is sent only once.
+            peers.begin(instance, [proposer])
+            run.wait(run.random.choice((0, 5, 50)), run.down)
+            run.heal(fault)
+        if instance == 20:
+            peers.done(9)
+    run.heal()
+    for instance in range(10, 40):
+        peers.begin(instance)
+    peers.decide(range(10, 40))

@@ -4,7 +4,7 @@ from typing import Any, Final
 
 from ..lab import Part, case
 from ..scenario import Scenario
-from . import replicated, stores
+from . import replicated, stores, torn
 
 PROBE: Final[dict[str, Any]] = {"term": int, "vote": (str, type(None)), "last": int, "commit": int, "commit_term": int}
 
@@ -58,7 +58,7 @@ class Rules:
 STORE = Part("raft", replicated.layout, "kv", rules=Rules)
 
 
-@case(STORE, 4)
+@case(STORE, 3)
 def first_election(run: Scenario) -> None:
     """A leader is elected. After 1 s more, all terms stay the same for 2 s, with at most 400 messages."""
     run.only("leader")
@@ -75,7 +75,7 @@ def first_election(run: Scenario) -> None:
     run.require(sent <= 400, f"the idle servers sent {sent:,} messages in 2 s, but may send 400")
 
 
-@case(STORE, 4)
+@case(STORE, 3)
 def reelection(run: Scenario) -> None:
     """The leader is cut off, briefly or for long, and the others elect a new one. A server alone must not be
     elected."""
@@ -96,7 +96,7 @@ def reelection(run: Scenario) -> None:
     )
 
 
-@case(STORE, 4, servers=7)
+@case(STORE, 3, servers=7)
 def many_elections(run: Scenario) -> None:
     """Three of seven servers are cut off, ten times. The other four must have one leader."""
     for _ in range(10):
@@ -107,12 +107,12 @@ def many_elections(run: Scenario) -> None:
         run.heal()
 
 
-basic = case(STORE, 4)(stores.basic)
+basic = case(STORE, 3)(stores.basic)
 one_server = case(STORE, 2, servers=1)(stores.basic)
-concurrent = case(STORE, 4, clients=8)(stores.concurrent)
-speed = case(STORE, 4)(replicated.speed)
-unreliable = case(STORE, 4, servers=5, clients=5)(stores.unreliable)
-late_duplicates = case(STORE, 4, clients=3)(stores.late_duplicates)
+concurrent = case(STORE, 3, clients=8)(stores.concurrent)
+speed = case(STORE, 3)(replicated.speed)
+unreliable = case(STORE, 3, servers=5, clients=5)(stores.unreliable)
+late_duplicates = case(STORE, 3, clients=3)(stores.late_duplicates)
 progressive_failure = case(STORE, 2)(replicated.progressive_failure)
 minority_waits = case(STORE, 4, servers=5, clients=3)(replicated.minority_waits)
 one_server_switches_sides = case(STORE, 4, servers=5)(replicated.one_server_switches_sides)
@@ -145,3 +145,5 @@ old_votes_arrive = case(STORE, 3)(replicated.old_votes_arrive)
 slow_network = case(STORE, 3, servers=5, clients=3)(replicated.slow_network)
 log_stays_short = case(STORE, 5)(replicated.log_stays_short)
 far_behind = case(STORE, 5)(replicated.far_behind)
+killed_while_compacting = case(STORE, 4)(torn.killed_while_compacting)
+killed_while_catching_up = case(STORE, 4, clients=4)(torn.killed_while_catching_up)

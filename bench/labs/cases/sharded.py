@@ -4,7 +4,7 @@ from ....systems.sharded.configuration import SHARDS, least_moves
 from ...workloads.sharded import CONFIGURATION
 from ..lab import Part, case
 from ..scenario import Scenario
-from . import replicated, shards, stores
+from . import replicated, shards, stores, torn
 from .shards import GROUPS, KEYS, configuration, members, order, owned
 
 STORE = Part("sharded", shards.layout, "sharded")
@@ -17,7 +17,7 @@ def _append_all(run: Scenario) -> None:
         stores.appends(run, key=key)
 
 
-@case(STORE, 5)
+@case(STORE, 4)
 def orders(run: Scenario) -> None:
     """Impossible orders are refused, a move changes one shard, and old configurations stay as they were."""
     old = [configuration(run, number) for number in range(3)]
@@ -43,7 +43,7 @@ def orders(run: Scenario) -> None:
         run.require(configuration(run, number) == before, f"configuration {number} has changed after later orders")
 
 
-@case(STORE, 6)
+@case(STORE, 5)
 def balance(run: Scenario) -> None:
     """Each join and leave balances the shards, and moves as few as possible."""
     for f, group in CHANGES:
@@ -82,10 +82,10 @@ def concurrent_orders(run: Scenario) -> None:
         run.heal(cut)
 
 
-basic = case(STORE, 5)(stores.basic)
+basic = case(STORE, 4)(stores.basic)
 
 
-@case(STORE, 8)
+@case(STORE, 7)
 def joins_and_leaves(run: Scenario) -> None:
     """The values survive six joins and leaves, while one server of each group and of the master is down."""
     _append_all(run)
@@ -96,7 +96,7 @@ def joins_and_leaves(run: Scenario) -> None:
     stores.recover(run, KEYS)
 
 
-@case(STORE, 8, clients=3)
+@case(STORE, 7, clients=3)
 def shards_really_move(run: Scenario) -> None:
     """2 s after g3 has joined, all of g3 is killed, and later all of g1. Exactly the shards of the others are
     served."""
@@ -112,7 +112,7 @@ def shards_really_move(run: Scenario) -> None:
         stores.recover(run, KEYS)
 
 
-@case(STORE, 8, clients=3)
+@case(STORE, 7, clients=3)
 def old_owner_is_down(run: Scenario) -> None:
     """g3 joins while g1 is down. The shards that g2 had are served, and those that g1 had wait for g1."""
     _append_all(run)
@@ -129,7 +129,7 @@ def old_owner_is_down(run: Scenario) -> None:
     stores.recover(run, KEYS)
 
 
-@case(STORE, 8)
+@case(STORE, 7)
 def missed_configurations(run: Scenario) -> None:
     """A whole group is down during six joins and leaves. Then the other groups restart, and it comes back."""
     for group in ("g3", "g1"):
@@ -145,7 +145,7 @@ def missed_configurations(run: Scenario) -> None:
         stores.reads(run, KEYS)
 
 
-@case(STORE, 8)
+@case(STORE, 7)
 def shard_moves_before_the_reply(run: Scenario) -> None:
     """The replies to a client are lost until the shard of its append has moved."""
     _append_all(run)
@@ -182,7 +182,7 @@ def _while_moving(run: Scenario, pause: float) -> None:
     shards.keep_moving(run, 150)
 
 
-@case(STORE, 9, clients=7)
+@case(STORE, 8, clients=7)
 def constant_movement(run: Scenario) -> None:
     """Six clients are busy for 3 s while groups join and leave and shards move."""
     _while_moving(run, 10)
@@ -190,7 +190,7 @@ def constant_movement(run: Scenario) -> None:
     stores.recover(run, KEYS)
 
 
-@case(STORE, 8, clients=5)
+@case(STORE, 7, clients=5)
 def unreliable_movement(run: Scenario) -> None:
     """Shards move for 4 s on an unreliable network, with duplicates up to 1 s late. Answers are due afterwards."""
     run.unreliable()
@@ -205,4 +205,23 @@ def leaders_fail_during_movement(run: Scenario) -> None:
     """Shards move while leaders are killed, cut off or paused 20 times. Answers are due afterwards."""
     _while_moving(run, 50)
     replicated.turmoil(run, 20, ("kill", "cut", "isolate", "pause", "restart"), most=3)
+    stores.recover(run, KEYS)
+
+
+@case(STORE, 5)
+def killed_while_compacting(run: Scenario) -> None:
+    """During 350 appends, servers of g1 are killed between two writes, mostly in handlers that run seldom. Each
+    restarts, is needed for a majority, and restarts again. Then the leader dies."""
+    key = owned(run, "g1")[0]
+    group = torn.Group(run, members(run, "g1"), lambda: stores.appends(run, key=key), lambda: run.ask("get", key))
+    group.tear_rare_writes(350)
+
+
+@case(STORE, 5, clients=5)
+def killed_between_writes_during_movement(run: Scenario) -> None:
+    """Shards move for 4 s while servers are killed between two writes. Then all servers restart."""
+    _while_moving(run, 30)
+    with torn.tearing(run, 100):
+        run.wait(4000)
+    run.restart()
     stores.recover(run, KEYS)

@@ -7,7 +7,7 @@ from ....support.units import MILLISECOND
 from ...definition.generators import Request
 from ..lab import Part, case
 from ..scenario import Scenario
-from . import replicated, shards
+from . import replicated, shards, torn
 from .shards import KEYS, members, order, owned
 
 STORE = Part("transactions", shards.layout, "transactions")
@@ -61,19 +61,19 @@ def _interrupted_swaps(run: Scenario, fault: Callable[[str], object]) -> None:
         _recover(run, keys)
 
 
-@case(STORE, 6)
+@case(STORE, 5)
 def one_group(run: Scenario) -> None:
     """Transactions on two keys of one group, without faults."""
     _basic(run, *owned(run, "g1", 2)[:2])
 
 
-@case(STORE, 8)
+@case(STORE, 7)
 def two_groups(run: Scenario) -> None:
     """Transactions on keys of two groups, without faults."""
     _basic(run, owned(run, "g1")[0], owned(run, "g2")[0])
 
 
-@case(STORE, 8, clients=3)
+@case(STORE, 7, clients=3)
 def groups_cannot_talk(run: Scenario) -> None:
     """g1 cannot reach g2. A transaction between them waits, and those on other keys of one group are answered."""
     keys = _pair(run)
@@ -87,7 +87,7 @@ def groups_cannot_talk(run: Scenario) -> None:
     _recover(run)
 
 
-@case(STORE, 12, clients=7)
+@case(STORE, 10, clients=7)
 def isolation(run: Scenario) -> None:
     """Six clients run transactions on four keys of two groups for 3 s, without faults."""
     _busy(run, 10)
@@ -95,7 +95,7 @@ def isolation(run: Scenario) -> None:
     _recover(run)
 
 
-@case(STORE, 10, clients=5)
+@case(STORE, 9, clients=5)
 def unreliable(run: Scenario) -> None:
     """Four clients run transactions for 4 s on an unreliable network, with duplicates up to 500 ms late."""
     run.unreliable()
@@ -105,7 +105,7 @@ def unreliable(run: Scenario) -> None:
     _recover(run)
 
 
-@case(STORE, 10, clients=5)
+@case(STORE, 9, clients=5)
 def slow_groups(run: Scenario) -> None:
     """For 10 s, half of the messages between servers are up to 200 ms late. Answers are due afterwards."""
     _busy(run, 50)
@@ -114,7 +114,7 @@ def slow_groups(run: Scenario) -> None:
     _recover(run)
 
 
-@case(STORE, 12)
+@case(STORE, 10)
 def leader_is_cut_off_in_a_swap(run: Scenario) -> None:
     """At different stages of a swap, the leader of a group is cut off from its followers for 600 ms."""
 
@@ -126,7 +126,7 @@ def leader_is_cut_off_in_a_swap(run: Scenario) -> None:
     _interrupted_swaps(run, cut_off)
 
 
-@case(STORE, 12)
+@case(STORE, 10)
 def group_restarts_in_a_swap(run: Scenario) -> None:
     """At different stages of a swap, the two groups are separated for 400 ms, and then one of them restarts."""
 
@@ -138,7 +138,7 @@ def group_restarts_in_a_swap(run: Scenario) -> None:
     _interrupted_swaps(run, restart)
 
 
-@case(STORE, 10, clients=6)
+@case(STORE, 9, clients=6)
 def constant_movement(run: Scenario) -> None:
     """Five clients run transactions for 4 s while groups join and leave and shards move."""
     order(run, "join", "g3")
@@ -148,10 +148,33 @@ def constant_movement(run: Scenario) -> None:
     _recover(run)
 
 
-@case(STORE, 12, clients=5)
+@case(STORE, 10, clients=5)
 def leaders_fail_during_movement(run: Scenario) -> None:
     """Shards move while leaders are killed, cut off or paused 20 times. Answers are due afterwards."""
     _busy(run, 40)
     shards.keep_moving(run, 500)
     replicated.turmoil(run, 20, ("kill", "cut", "hold", "pause", "restart"), most=3)
     _recover(run)
+
+
+@case(STORE, 8, clients=5)
+def killed_between_writes(run: Scenario) -> None:
+    """Four clients run transactions for 5 s while servers are killed between two writes. Then all servers restart."""
+    _busy(run, 20)
+    with torn.tearing(run, 100):
+        run.wait(5000)
+    run.restart()
+    _recover(run)
+
+
+@case(STORE, 6)
+def killed_while_compacting(run: Scenario) -> None:
+    """During 150 transactions between g1 and g2, servers of g1 are killed between two writes, mostly in handlers that
+    run seldom. Each restarts, is needed for a majority, and restarts again. Then the leader dies."""
+    keys = _pair(run)
+
+    def write() -> None:
+        run.finish(_put(run, keys))
+        run.ask("multi_get", None, keys, client=1)
+
+    torn.Group(run, members(run, "g1"), write, lambda: run.ask("swap", None, keys)).tear_rare_writes(75)

@@ -11,7 +11,8 @@ import platform
 import signal
 import struct
 import sys
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from typing import Final
 
 MEMORY: Final = 256 << 20
@@ -43,23 +44,31 @@ AVAILABLE: Final = sys.platform == "linux" and platform.machine() in _MACHINES a
 """Whether processes can be confined on this machine."""
 
 
-def limit() -> None:
-    """Limit the memory and the processor time of this process and of each child."""
+def limit(*, for_good: bool = True) -> None:
+    """Limit the memory and the processor time of this process."""
     import resource  # Windows lacks it.
 
     limits = {resource.RLIMIT_CPU: SECONDS, resource.RLIMIT_CORE: 0, resource.RLIMIT_AS: MEMORY}
     for kind, most in limits.items():
         with suppress(ValueError):  # The limit is lower already, or macOS does not have it.
-            resource.setrlimit(kind, (most, most))
+            resource.setrlimit(kind, (most, most if for_good else resource.getrlimit(kind)[1]))
 
 
-def confine() -> None:
-    """Give up the rights for good. Raises OSError if the kernel refuses."""
-    if os.geteuid() == 0:
-        with suppress(OSError):  # A container may have no other user. The filter binds root too.
-            os.setgroups([])
-            os.setgid(_NOBODY)
-            os.setuid(_NOBODY)
+@contextmanager
+def limited() -> Iterator[None]:
+    """Apply the limits, and lift that of the processor time afterwards."""
+    import resource
+
+    before = resource.getrlimit(resource.RLIMIT_CPU)
+    limit(for_good=False)
+    yield
+    resource.setrlimit(resource.RLIMIT_CPU, before)
+
+
+def prepared() -> Callable[[], None]:
+    """A function that gives up the rights of its process for good. It raises OSError if the kernel refuses."""
+    if not AVAILABLE:
+        return lambda: None
     column = list(_MACHINES).index(platform.machine())
     program = [(_LOAD, 0, 0, 4), (_IF_EQUAL, 1, 0, _MACHINES[platform.machine()]), (_RETURN, 0, 0, _REFUSE)]
     program.append((_LOAD, 0, 0, 0))
@@ -67,12 +76,22 @@ def confine() -> None:
         program += [(_IF_EQUAL, 0, 1, numbers[column]), (_RETURN, 0, 0, _ALLOW)]
     program.append((_RETURN, 0, 0, _REFUSE))
     code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *each) for each in program))
-    header = ctypes.create_string_buffer(struct.pack("HP", len(program), ctypes.addressof(code)))
-    _prctl(_SET_PDEATHSIG, signal.SIGKILL)
-    _prctl(_SET_NO_NEW_PRIVS, 1)
-    _prctl(_SET_SECCOMP, _FILTER, ctypes.addressof(header))
+    header = ctypes.create_string_buffer(struct.calcsize("HP"))
+    prctl = ctypes.CDLL(None, use_errno=True).prctl
 
+    def confine() -> None:
+        if os.geteuid() == 0:
+            with suppress(OSError):  # A container may have no other user. The filter binds root too.
+                os.setgroups([])
+                os.setgid(_NOBODY)
+                os.setuid(_NOBODY)
+        header.raw = struct.pack("HP", len(program), ctypes.addressof(code))
+        for option, *values in (
+            (_SET_PDEATHSIG, signal.SIGKILL, 0),
+            (_SET_NO_NEW_PRIVS, 1, 0),
+            (_SET_SECCOMP, _FILTER, ctypes.addressof(header)),
+        ):
+            if prctl(option, *map(ctypes.c_ulong, (*values, 0, 0))):
+                raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
 
-def _prctl(option: int, second: int, third: int = 0) -> None:
-    if ctypes.CDLL(None, use_errno=True).prctl(option, *map(ctypes.c_ulong, (second, third, 0, 0))):
-        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return confine

@@ -5,16 +5,14 @@ import signal
 import socket
 import sys
 import traceback
-from collections.abc import Callable, Collection
-from functools import partial
+from collections.abc import Collection
+from functools import cache, partial
 from typing import Any, Final
 
 import msgspec
 
 from ....errors import ContractError
 from ....histories.event import Invocation
-from ....systems.codec import check_value
-from ....systems.node import Message
 from ....systems.storage import Disk
 from ...worlds.nodes.guard import Guard
 from ...worlds.nodes.host import SEND, SET, Host
@@ -22,9 +20,12 @@ from ...worlds.nodes.links import Link
 from ...worlds.simulated.changes import frozen
 from ..sources import node_class
 from . import confinement, wire
+from .packing import Packer, class_of, signature_of
 
 PATIENCE: Final = 1
 """A handler is interrupted after it has computed for this many seconds, at the latest after twice as many."""
+SMALL: Final = 200
+"""The size in bytes up to which the result of `probe` goes with each reply, which spares the simulator a question."""
 
 
 class Guest:
@@ -33,9 +34,11 @@ class Guest:
     def __init__(self, name: str) -> None:
         self.now = 0
         self._name = name
-        self._actions: list[tuple[str, list[Any]]] = []
-        self._classes: dict[str, type[Message]] = {}
-        self._signatures: dict[type[Message], str] = {}
+        self._actions: list[wire.Action] = []
+        self._packer = Packer(signature_of, cache(class_of))
+        self._probed: object = None
+        self._encoded = b""
+        self._offers_probe = False
         self._busy = False
         sys.stdout = sys.stderr = self._printed = io.StringIO()
         signal.signal(signal.SIGPROF, self._interrupt)
@@ -49,24 +52,23 @@ class Guest:
                 self._busy = False
                 self._actions.clear()
                 try:
-                    value = getattr(self, method)(*arguments)
-                    wire.send(channel, self._effects(value))
+                    wire.send(channel, self._effects(getattr(self, method)(*arguments)))
                 except BaseException as error:
                     wire.send(channel, wire.Effects(self._lines(), error=_sentence(error)))
 
     def start(
         self, kind: str, arguments: Any, names: list[str], client: bool, epoch: int, seed: int, disk: Any
     ) -> None:
-        make = partial(node_class(kind, client=client), *self._unpacked(arguments))
+        make = partial(node_class(kind, client=client), *self._packer.unpacked(arguments))
         host = self._host = Host(self._name, make, seed, self, client)
         host.links = {name: Link(self._name, name) for name in names}
-        host.epoch, host.disk = epoch - 1, _ReportingDisk(self._act)
-        host.disk.visible = self._unpacked(disk)
+        host.epoch, host.disk = epoch - 1, _ReportingDisk(self._actions, self._packer)
+        host.disk.visible = self._packer.unpacked(disk)
         for part in host.boot():
             part.instance.start(part.context)
 
     def deliver(self, src: str, path: str, data: Any) -> None:
-        message, part = self._unpacked(data), self._host.parts.get(path)
+        message, part = self._packer.unpacked(data), self._host.parts.get(path)
         if part is None or type(message) not in part.handlers:
             name, node = type(message).__name__, type(part.instance if part else self._host.node).__name__
             raise ContractError(f"{src} sent a {name}, but {node} has no method on_{name} for it")
@@ -78,55 +80,48 @@ class Guest:
 
     def invoke(self, fields: Any) -> None:
         client: Any = self._host.node
-        client.on_invoke(self._host.parts[""].context, Invocation(**self._unpacked(fields)))
+        client.on_invoke(self._host.parts[""].context, Invocation(**self._packer.unpacked(fields)))
 
-    def probe(self) -> object:
+    def probe(self) -> bytes:
         node: Any = self._host.node
-        return frozen(node.probe(), set())
+        self._offers_probe = False
+        found = node.probe()
+        if not self._encoded or found != self._probed:
+            probed = frozen(found, set())
+            self._probed, self._encoded = probed, msgspec.msgpack.encode(self._packer.described(probed))
+        self._offers_probe = len(self._encoded) <= SMALL
+        return self._encoded
 
-    def memory(self) -> object:
-        return frozen(self._host.node, set(), 20)
+    def memory(self) -> bytes:
+        return msgspec.msgpack.encode(self._packer.described(frozen(self._host.node, set(), 20)))
 
-    def _effects(self, value: object) -> wire.Effects:
-        host = self._host
-        for kind, *output in host.outputs:
-            if kind == SEND:
-                self._act("send", output[0].dst, output[2], output[1])
-            elif kind == SET:
-                self._act("timer", output[0], output[2])
+    def _effects(self, value: bytes | None) -> wire.Effects:
+        host, actions = self._host, self._actions
+        for output in host.outputs:
+            if output[0] == SEND:
+                actions.append(wire.Send(output[1].dst, output[3], self._packer.packed(output[2])))
+            elif output[0] == SET:
+                actions.append(wire.Timer(output[1], output[3]))
             else:
-                self._act("complete", output[0].operation, *output[1:])
+                _, op, outcome, result, error = output
+                actions.append(wire.Complete(op.operation, outcome, self._packer.packed(result), error))
         host.outputs.clear()
-        actions = self._actions + self._lines()
-        return wire.Effects(actions, list(host.timers), str(host.node.role()), wire.packed(value, self._signature))
+        if value is None and self._offers_probe:
+            try:
+                value = self.probe()
+            except Exception:  # The error counts only if the simulator asks.
+                value = None
+        if host.lines or self._printed.tell():
+            actions += self._lines()
+        return wire.Effects(actions, list(host.timers), str(host.node.role()), value or b"")
 
-    def _lines(self) -> list[tuple[str, list[Any]]]:
+    def _lines(self) -> list[wire.Action]:
         """The text that the handler has logged or printed."""
         logged = self._host.lines if hasattr(self, "_host") else []
         lines = [line.partition(" ")[2] for line in logged] + self._printed.getvalue().splitlines()
         logged.clear()
         self._printed.truncate(self._printed.seek(0))
-        return [("log", [line[:1000]]) for line in lines[:100]]
-
-    def _act(self, name: str, *arguments: object) -> None:
-        _require_plain(arguments, "a value")
-        self._actions.append((name, wire.packed(arguments, self._signature)))
-
-    def _signature(self, kind: type[Message]) -> str:
-        if kind not in self._signatures:
-            self._signatures[kind] = " ".join((kind.__module__, kind.__qualname__, *kind.__struct_fields__))
-        return self._signatures[kind]
-
-    def _class_of(self, signature: str) -> type[Message]:
-        if signature not in self._classes:
-            kinds = [Message]
-            for kind in kinds:
-                kinds += kind.__subclasses__()
-                self._classes[self._signature(kind)] = kind
-        return self._classes[signature]
-
-    def _unpacked(self, data: Any) -> Any:
-        return wire.unpacked(data, self._class_of)
+        return [wire.Log(line[:1000]) for line in lines[:100]]
 
     def _interrupt(self, *_: object) -> None:
         if self._busy:
@@ -137,32 +132,22 @@ class Guest:
 class _ReportingDisk(Disk):
     """A copy of the visible values. The simulator has the disk itself, and decides which writes survive a kill."""
 
-    def __init__(self, act: Callable[..., None]) -> None:
+    def __init__(self, actions: list[wire.Action], packer: Packer) -> None:
         super().__init__()
-        self._act = act
+        self._actions = actions
+        self._packer = packer
 
     def put(self, key: str, value: object) -> None:
-        self._act("put", key, value)
+        self._actions.append(wire.Put(key, self._packer.packed(value)))
         self.visible[key] = value
 
     def delete(self, key: str) -> None:
-        self._act("delete", key)
+        self._actions.append(wire.Delete(key))
         self.visible.pop(key, None)
 
     def mark(self, keys: Collection[str] | None = None) -> int:
-        self._act("sync")
+        self._actions.append(wire.Sync())
         return 0
-
-
-def _require_plain(value: object, what: str) -> None:
-    if isinstance(value, Message):
-        value, what = msgspec.structs.astuple(value), f"a field of {type(value).__name__}"
-    if type(value) is not tuple:
-        check_value(value, what)
-        return
-    for each in value:
-        if type(each) is not str:
-            _require_plain(each, what)
 
 
 def _sentence(error: BaseException) -> str:

@@ -5,11 +5,14 @@ import os
 import signal
 import socket
 import sys
+from collections.abc import Callable
 from importlib import import_module
+from types import CodeType
 from typing import Final, NoReturn
 
 import msgspec
 
+from ...worlds.nodes.guard import dotted_names
 from ..sources import CONTRACT, Importer
 from . import confinement, wire
 from .guest import Guest
@@ -23,13 +26,20 @@ LIBRARY: Final = (
 
 
 def main() -> None:
-    """Read the sources from the socket that is standard input. Then fork a node for each socket that arrives."""
+    """Read the sources from the socket that is standard input. Then fork a node for each name and socket that arrive.
+
+    A name without a socket ends all nodes.
+    """
     control = socket.socket(fileno=0)
     for module in LIBRARY.split():
         import_module(module)
-    confinement.limit()
     wire.send(control, None)
-    importer = Importer(msgspec.msgpack.decode(wire.receive(control.recv)))
+    with confinement.limited():
+        importer = Importer(msgspec.msgpack.decode(wire.receive(control.recv)))
+        for code in importer.compiled.values():
+            if isinstance(code, CodeType):
+                dotted_names(code)  # Each node would look for them again, which is a third of its start.
+    confine = confinement.prepared()
     _hide_package()
     sys.meta_path[:] = [importer]
     gc.freeze()
@@ -40,17 +50,19 @@ def main() -> None:
             name, descriptors, _, _ = socket.recv_fds(control, 100, 1)
         except ConnectionResetError:  # the bench was killed
             name, descriptors = b"", []
-        for ended in [name] if name else list(children):
-            if ended in children:
-                os.kill(children[ended], signal.SIGKILL)
-                os.waitpid(children[ended], 0)
+        for ended in [children.pop(each) for each in list(children) if each == name or not descriptors]:
+            os.kill(ended, signal.SIGKILL)
+            os.waitpid(ended, 0)
         if not name:
             os._exit(0)
+        if not descriptors:
+            wire.send(control, None)
+            continue
         with socket.socket(fileno=descriptors[0]) as channel:
             children[name] = os.fork()
             if not children[name]:
                 control.close()
-                _live(name.decode(), channel)
+                _live(name.decode(), channel, confine)
 
 
 def _hide_package() -> None:
@@ -60,12 +72,12 @@ def _hide_package() -> None:
     sys.modules["splitbrain"] = CONTRACT
 
 
-def _live(name: str, channel: socket.socket) -> NoReturn:
+def _live(name: str, channel: socket.socket, confine: Callable[[], None]) -> NoReturn:
     try:
+        confinement.limit()
         guest = Guest(name)
         try:
-            if confinement.AVAILABLE:
-                confinement.confine()
+            confine()
         except OSError as error:
             wire.send(channel, str(error))
         else:

@@ -1,12 +1,8 @@
 """The simulator's side of the sandbox: nodes that pass each event to a confined process, and check its reply."""
 
-import os
 import socket
-import subprocess
-import sys
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
-from pathlib import Path
 from time import monotonic
 from typing import Any, Final
 
@@ -20,9 +16,9 @@ from ....systems.storage import kind_of_write
 from ....systems.system import Remarks
 from ...worlds.nodes.host import HandlerError, NodeContext, functions_of
 from . import confinement, wire
+from .launching import SILENCE, Launcher
+from .packing import Packer
 
-SILENCE: Final = 60
-"""The seconds that the simulator waits for a process. An endless loop ends sooner, by its processor time."""
 WHOLE: Final = 900
 """The seconds that a whole case may take."""
 STORM: Final = 20_000
@@ -44,9 +40,10 @@ class Sandbox:
         self.traffic = 0
         self.deadline = 0.0
         self._sources = sources
-        self._launcher: subprocess.Popen[bytes] | None = None
+        self._launcher: Launcher | None = None
         self._channels: dict[str, socket.socket] = {}
         self._classes: dict[tuple[str, str], type[Message]] = {}
+        self.packer = Packer(_signature_of, partial(self.class_of, ""))
 
     def __enter__(self) -> None:
         pass
@@ -68,7 +65,7 @@ class Sandbox:
 
     def memory(self, node: Node) -> Mapping[str, object]:
         assert isinstance(node, Proxy)
-        found = node.ask("memory")
+        found = node.memory()
         return {str(name): value for name, value in found.items()} if isinstance(found, dict) else {}
 
     def close(self, nodes: Iterable[Node]) -> Remarks:
@@ -76,8 +73,9 @@ class Sandbox:
         while self._channels:
             self._channels.popitem()[1].close()
         if self._launcher is not None:
-            self._launcher.wait()
+            self._launcher.release()
             self._launcher = None
+        self.packer = Packer(_signature_of, partial(self.class_of, ""))
         while self._classes:
             del functions_of(Proxy)[self._classes.popitem()[1]]
         return Remarks()
@@ -86,9 +84,9 @@ class Sandbox:
         """The channel to a new confined process. Raises WorldError if there cannot be one."""
         try:
             if self._launcher is None:
-                self._launch()
-            with self._connect(name) as theirs:
-                socket.send_fds(self._channels[""], [name.encode()], [theirs.fileno()])
+                self.traffic, self.deadline = 0, monotonic() + WHOLE
+                self._launcher = Launcher.of(self._sources)
+            self._channels[name] = self._launcher.fork(name)
             refusal = msgspec.msgpack.decode(wire.receive(self._channels[name].recv))
         except (OSError, EOFError) as error:
             refusal = str(error) or "its process has ended"
@@ -112,34 +110,6 @@ class Sandbox:
             functions_of(Proxy)[made] = Proxy.deliver
         return self._classes[path, signature]
 
-    def _connect(self, name: str) -> socket.socket:
-        self._channels[name], theirs = socket.socketpair()
-        self._channels[name].settimeout(SILENCE)
-        return theirs
-
-    def _launch(self) -> None:
-        packages = (sys.modules[__name__.partition(".")[0]], msgspec)
-        folders = os.pathsep.join(str(Path(str(each.__file__)).absolute().parents[1]) for each in packages)
-        loader = {name: os.environ[name] for name in ("LD_LIBRARY_PATH", "PYTHONHOME") if name in os.environ}
-        self.traffic, self.deadline = 0, monotonic() + WHOLE
-        with self._connect("") as theirs:
-            self._launcher = subprocess.Popen(
-                [sys.executable, "-P", "-S", "-m", f"{__package__}.launcher"],
-                stdin=theirs.fileno(),
-                stdout=subprocess.DEVNULL,
-                stderr=subprocess.DEVNULL,
-                env={"PYTHONHASHSEED": "0", "PYTHONPATH": folders, **loader},
-                cwd="/",
-                start_new_session=True,
-            )
-        control = self._channels[""]
-        wire.receive(control.recv)
-        try:
-            wire.send(control, self._sources)
-            wire.receive(control.recv)
-        except (OSError, EOFError):
-            raise HandlerError("the Python files cannot be compiled within the limits of time and memory") from None
-
 
 class _AnyTimer(type):
     def __getattr__(cls, name: str) -> Any:
@@ -153,18 +123,19 @@ class Proxy(ClientNode, metaclass=_AnyTimer):
 
     def __init__(self, sandbox: Sandbox, kind: str, arguments: Sequence[object], *, client: bool) -> None:
         self._sandbox = sandbox
-        self._made = (kind, _packed(tuple(arguments)))
+        self._made = (kind, sandbox.packer.described(tuple(arguments)))
         self._client = client
         self._role = ""
         self._timers: set[str] = set()
         self._op: Invocation | None = None
+        self._offered = self._read = b""
         self._probed: object = None
         self._second = self._outputs = 0
 
     def start(self, ctx: Context) -> None:
         assert isinstance(ctx, NodeContext)
         self._line = _Line(self._sandbox, ctx.id)
-        disk = _packed({key: ctx.storage.get(key) for key in ctx.storage.keys("")})
+        disk = self._sandbox.packer.described({key: ctx.storage.get(key) for key in ctx.storage.keys("")})
         self._handle(ctx, "start", *self._made, ctx.names, self._client, ctx.epoch, ctx.random.getrandbits(63), disk)
 
     def role(self) -> str:
@@ -172,39 +143,49 @@ class Proxy(ClientNode, metaclass=_AnyTimer):
 
     def probe(self) -> object:
         """The result of the node's `probe`."""
-        if self._probed is None:
-            self._probed = self.ask("probe")
+        self._offered = self._offered or self._answer("probe")
+        if self._offered != self._read:
+            self._read, self._probed = self._offered, self._value(self._offered, "probe")
         return self._probed
 
-    def ask(self, method: str) -> object:
-        """The result of a method of `Guest` that runs no handler."""
-        effects, _ = self._line.call(method, 0, ())
-        if effects.error:
-            raise self._line.failure(effects.error)
-        try:
-            return wire.unpacked(effects.value, partial(self._sandbox.class_of, ""))
-        except Exception:
-            raise self._line.failure(f"its {method} is not plain data") from None
+    def memory(self) -> object:
+        """The attributes of the node."""
+        return self._value(self._answer("memory"), "memory")
 
     def on_invoke(self, ctx: Context, op: Invocation) -> None:
         self._op = op
-        self._handle(ctx, "invoke", _packed(msgspec.structs.asdict(op)))
+        self._handle(ctx, "invoke", self._sandbox.packer.described(msgspec.structs.asdict(op)))
 
     def deliver(self, ctx: Context, src: str, message: Any) -> None:
-        self._handle(ctx, "deliver", src, message.__origin_of__[0], _packed(message))
+        self._handle(ctx, "deliver", src, message.__origin_of__[0], self._sandbox.packer.packed(message))
 
     def fire(self, ctx: Context, name: str) -> None:
         self._handle(ctx, "fire", name)
 
+    def _answer(self, question: str) -> bytes:
+        effects, _ = self._line.call(question, 0, ())
+        if effects.error or not effects.value:
+            raise self._line.failure(effects.error or _GARBLED)
+        return effects.value
+
+    def _value(self, answer: bytes, question: str) -> object:
+        try:
+            return self._sandbox.packer.unpacked(msgspec.msgpack.decode(answer))
+        except Exception:
+            raise self._line.failure(f"its {question} is not plain data") from None
+
     def _handle(self, ctx: Context, method: str, *arguments: object) -> None:
-        effects, size = self._line.call(method, ctx.now, arguments)
-        self._role, self._probed = effects.role[:40], None
-        self._sandbox.traffic += size + 50 * len(effects.actions)
+        now = ctx.now
+        if now // SECOND != self._second:
+            self._second, self._outputs = now // SECOND, 0
+        effects, size = self._line.call(method, now, arguments)
+        self._role, self._offered = effects.role[:40], effects.value
+        self._sandbox.traffic += size - len(effects.value) + 50 * len(effects.actions)
         if self._sandbox.traffic > TRAFFIC:
             raise self._line.failure(f"the nodes have sent, stored and printed more than {TRAFFIC >> 20} MB in all")
         try:
-            for name, given in effects.actions:
-                self._act(ctx, name, given)
+            for action in effects.actions:
+                self._act(ctx, action)
         except Exception as error:
             raise self._line.failure(str(error) if isinstance(error, ContractError) else _GARBLED) from None
         if effects.error:
@@ -213,38 +194,40 @@ class Proxy(ClientNode, metaclass=_AnyTimer):
             ctx.cancel_timer(name)
             self._timers.remove(name)
 
-    def _act(self, ctx: Context, action: str, given: list[Any]) -> None:
-        path = given[1] if action == "send" else ""
-        match action, wire.unpacked(given, partial(self._sandbox.class_of, path)):
-            case "send", (str(dst), str(), Message() as message):
-                self._count(ctx, f"{type(message).__name__} to {dst}")
-                ctx.send(dst, message)
-            case "timer", (str(name), int(delay)):
-                self._count(ctx, f"the timer {name} with a delay of {delay:,} ns")
-                self._timers.add(name)
-                ctx.set_timer(name, delay, name)
-            case "complete", (int(number), outcome, output, error):
-                if self._op is not None and self._op.operation == number:
-                    ctx.complete(self._op, outcome, output, error)
-            case "put", (str(key), value):
-                ctx.storage.put(key, value)
-            case "delete", (str(key),):
-                ctx.storage.delete(key)
-            case "sync", ():
-                ctx.storage.sync()
-            case "log", (str(text),):
-                ctx.log(text)
-            case _:
-                raise ValueError(action)
+    def _act(self, ctx: Context, action: wire.Action) -> None:
+        unpacked = self._sandbox.packer.unpacked
+        if type(action) is wire.Send:
+            message = unpacked(action.message)
+            if action.path:
+                nested = self._sandbox.class_of(action.path, _signature_of(type(message)))
+                message = nested(*msgspec.structs.astuple(message))
+            if self._storms():
+                raise _storm(f"{type(message).__name__} to {action.dst}")
+            ctx.send(action.dst, message)
+        elif type(action) is wire.Timer:
+            if self._storms():
+                raise _storm(f"the timer {action.name} with a delay of {action.delay:,} ns")
+            self._timers.add(action.name)
+            ctx.set_timer(action.name, action.delay, action.name)
+        elif type(action) is wire.Sync:
+            ctx.storage.sync()
+        elif type(action) is wire.Put:
+            ctx.storage.put(action.key, unpacked(action.value))
+        elif type(action) is wire.Delete:
+            ctx.storage.delete(action.key)
+        elif type(action) is wire.Log:
+            ctx.log(action.text)
+        elif type(action) is wire.Complete and self._op is not None and self._op.operation == action.operation:
+            ctx.complete(self._op, action.outcome, unpacked(action.output), action.error)
 
-    def _count(self, ctx: Context, last: str) -> None:
-        if ctx.now // SECOND != self._second:
-            self._second, self._outputs = ctx.now // SECOND, 0
+    def _storms(self) -> bool:
+        """Count a message or a timer, and tell whether there are too many."""
         self._outputs += 1
-        if self._outputs > STORM:
-            raise ContractError(
-                f"a storm of more than {STORM:,} messages and timers in one second, the last was {last}"
-            )
+        return self._outputs > STORM
+
+
+def _storm(last: str) -> ContractError:
+    return ContractError(f"a storm of more than {STORM:,} messages and timers in one second, the last was {last}")
 
 
 _GARBLED: Final = "its process sent a reply that the simulator cannot read"
@@ -264,7 +247,7 @@ class _Line:
             wire.send(self._channel, (method, now, arguments))
             data = wire.receive(self._read, wire.LARGEST)
             return _EFFECTS.decode(data), len(data)
-        except TimeoutError:
+        except BlockingIOError:
             reason = f"its process did not reply for {SILENCE} s"
         except (OSError, EOFError):
             reason = f"its process ended, by itself or after {confinement.SECONDS} s of processor time"
@@ -283,5 +266,6 @@ class _Line:
         return self._channel.recv(size)
 
 
-def _packed(value: object) -> Any:
-    return wire.packed(value, lambda kind: vars(kind)["__origin_of__"][1])
+def _signature_of(kind: Any) -> str:
+    signature: str = kind.__origin_of__[1]
+    return signature

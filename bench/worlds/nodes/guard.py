@@ -18,6 +18,7 @@ import types
 import uuid
 from _thread import get_ident
 from collections.abc import Iterator
+from functools import lru_cache
 from typing import Any, Final
 
 from ....errors import ContractError
@@ -159,7 +160,7 @@ def _functions(node: type[Node]) -> Iterator[tuple[types.FunctionType, list[obje
         if function in seen:
             continue
         seen.add(function)
-        references = list(_references(function, function.__code__))
+        references = list(_references(function))
         yield function, references
         waiting += [
             value
@@ -168,21 +169,29 @@ def _functions(node: type[Node]) -> Iterator[tuple[types.FunctionType, list[obje
         ]
 
 
-def _references(function: types.FunctionType, code: types.CodeType) -> Iterator[object]:
+def _references(function: types.FunctionType) -> Iterator[object]:
     """What the names and dotted names in the code stand for, as far as they lead through modules and classes."""
-    value: object = None
+    for first, *attributes in dotted_names(function.__code__):
+        value = function.__globals__.get(first)
+        for attribute in attributes:
+            yield value
+            value = getattr(value, attribute, None) if isinstance(value, (types.ModuleType, type)) else None
+        yield value
+
+
+@lru_cache(4096)
+def dotted_names(code: types.CodeType) -> tuple[tuple[str, ...], ...]:
+    """The global names in some code and in the code inside it, each with the attributes that follow it."""
+    names: list[tuple[str, ...]] = []
+    within = False
     for instruction in dis.get_instructions(code):
         if instruction.opname in ("LOAD_GLOBAL", "LOAD_NAME"):
-            value = function.__globals__.get(instruction.argval)
-        elif instruction.opname in ("LOAD_ATTR", "LOAD_METHOD") and isinstance(value, (types.ModuleType, type)):
-            value = getattr(value, instruction.argval, None)
-        else:
-            value = None
-        if value is not None:
-            yield value
-    for constant in code.co_consts:
-        if isinstance(constant, types.CodeType):
-            yield from _references(function, constant)
+            names.append((instruction.argval,))
+            within = True
+        elif within := within and instruction.opname in ("LOAD_ATTR", "LOAD_METHOD"):
+            names[-1] += (instruction.argval,)
+    inner = (name for each in code.co_consts if isinstance(each, types.CodeType) for name in dotted_names(each))
+    return tuple(dict.fromkeys((*names, *inner)))
 
 
 def _title(module: types.ModuleType, name: str) -> str:

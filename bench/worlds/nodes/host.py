@@ -5,7 +5,7 @@ import random
 import zlib
 from collections import deque
 from collections.abc import Callable, Collection, Iterator, Mapping
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any, Final, NoReturn, get_args
 
 import msgspec
@@ -34,6 +34,13 @@ Outputs = list[tuple[Any, ...]]
 
 class HandlerError(ContractError):
     """A handler has failed in another process. The text already names the node and the line."""
+
+
+class Fitting(partial[Node]):
+    """A maker of nodes that also changes their host."""
+
+    def fit(self, host: "Host") -> None:
+        """Change the host before each life of its node."""
 
 
 class Held(msgspec.Struct):
@@ -153,6 +160,8 @@ class Host:
         """Begin the next epoch with fresh memory; the parts in the order in which they must be started."""
         self.epoch += 1
         self.blocked = False
+        if isinstance(self.make, Fitting):
+            self.make.fit(self)
         instance = made(self.name, self.make)
         self.parts = {path: Part(self, path, node) for path, node in nested("", instance)}
         return list(reversed(self.parts.values()))

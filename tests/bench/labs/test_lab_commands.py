@@ -11,6 +11,7 @@ import subprocess
 import sys
 from pathlib import Path
 from textwrap import indent
+from xml.etree import ElementTree
 
 import pytest
 from compose_project import until
@@ -18,18 +19,38 @@ from lab_references import write_solution
 
 from splitbrain import run
 from splitbrain.bench.cli import main
-from splitbrain.bench.labs import handouts
-from splitbrain.bench.labs.grading import Exam, Mark, failure, mark
+from splitbrain.bench.labs import grading, handouts
+from splitbrain.bench.labs.catalogue import bundled
+from splitbrain.bench.labs.exam import Exam
+from splitbrain.bench.labs.grading import Mark, failure, mark_with_page
 from splitbrain.bench.labs.lab import LABS, cases_of
 from splitbrain.bench.worlds.machine import workspace
 from splitbrain.bench.worlds.machine.workspace import cpu_of, start_of
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the sandbox needs Linux")
 
+TICKETS = """
+from splitbrain import ClientNode, Message, Node
+class Take(Message): pass
+class Ticket(Message): number: int
+class Server(Node):
+    def on_Take(self, ctx, src, msg: Take):
+        ctx.storage.put("last", ctx.storage.get("last", 0) + 1)
+        ctx.storage.sync()
+        ctx.send(src, Ticket(ctx.storage.get("last")))
+class Client(ClientNode):
+    def on_invoke(self, ctx, op):
+        self.op = op
+        ctx.send("s1", Take())
+    def on_Ticket(self, ctx, src, msg: Ticket):
+        ctx.complete(self.op, "ok", msg.number)
+"""
+
 
 @pytest.fixture(autouse=True)
 def _elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(sys, "meta_path", sys.meta_path[:])
 
 
 def pinging(code: str, folder: str = "mine") -> Path:
@@ -40,8 +61,7 @@ def pinging(code: str, folder: str = "mine") -> Path:
 
 
 def marked(folder: Path, number: int = 1) -> Mark:
-    lab = handouts.lab_of(folder)
-    return mark(Exam(lab, cases_of(lab), [1]), number, folder, Path("runs"))
+    return mark_with_page(Exam(handouts.lab_of(folder), [1]), number, folder, Path("runs"))
 
 
 def test_a_node_reaches_no_file_no_listener_and_no_reference(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -112,7 +132,7 @@ def test_a_broken_solution_loses_the_case_with_a_reason(code: str, words: str) -
 def test_a_failure_costs_one_case_and_its_command_shows_it_again(capsys: pytest.CaptureFixture[str]) -> None:
     pinging("print('hello', src)\nassert src != 'c7'")
     assert main.run(["lab", "check", "mine", "--case", "2", "--case", "no_network", "--seed", "8"]) == 1
-    head, reason, command, page, passed, total = capsys.readouterr().out.splitlines()
+    head, reason, command, passed, total, page = capsys.readouterr().out.splitlines()
     assert (head[:4], head[-6:], passed[:4], total) == ("FAIL", "seed 8", "PASS", "4 of 6 points")
     assert "hello c7" in "".join(log.read_text() for log in Path(page.split()[-1]).parent.glob("nodes/*"))
     assert Path(page.split()[-1]).exists()
@@ -156,31 +176,150 @@ def negative(run):
 
 
 @pytest.mark.slow
-def test_each_entry_gets_a_row_or_a_warning(capsys: pytest.CaptureFixture[str]) -> None:
-    latin = os.fsdecode(b"m\xfcller")
-    pinging("pass", f"all/{latin}")
+def test_each_entry_gets_a_row(capsys: pytest.CaptureFixture[str]) -> None:
+    pinging("pass", os.fsdecode(b"all/m\xfcller"))
     for name in ("_late", ".hidden", "\x1b[31mred", os.fsdecode(b"j\xf6rg")):
         Path("all", name).mkdir()
         Path("all", name, "solution.py").write_text("x =")
     for name in ("__MACOSX", os.fsdecode(b"\xe9mpty")):
         Path("all", name).mkdir()
+    shutil.make_archive("all/zip", "zip", pinging("pass", "all/nested/lab1/mine").parent)
     Path("all/zoe.zip").touch()
-    Path("secret.py").write_text('LAB, SEEDS = "ping_pong", [5839201746]')
-    assert main.run(["lab", "grade", "all", "--secret", "secret.py", "--workers", "1"]) == 0
-    points = {row[0]: row[1] for row in csv.reader(Path("grades/grades.csv").read_text().splitlines()[1:])}
-    failing = (r"\x1b[31mred", ".hidden", "_late", r"j\xf6rg", r"\xe9mpty")
-    assert points == {r"m\xfcller": "20", **dict.fromkeys(failing, "0")}
-    assert re.findall(r"warning: (\S+) is not graded", capsys.readouterr().out) == ["__MACOSX", "zoe.zip"]
+    Path("all/secret.py").write_text('LAB, SEEDS = "ping_pong", [5839201746]')
+    assert main.run(["lab", "grade", "all", "--secret", "all/secret.py", "--workers", "2"]) == 0
+    rows = {row["submission"]: row for row in csv.DictReader(Path("grades/grades.csv").read_text().splitlines())}
+    assert [name for name, row in rows.items() if row["points"] == "20"] == [r"m\xfcller", "nested", "zip.zip"]
+    broken = dict.fromkeys((r"\x1b[31mred", ".hidden", "_late", r"j\xf6rg"), "SyntaxError")
+    for name, words in {**broken, r"\xe9mpty": "no solution.py", "zoe.zip": "cannot be read"}.items():
+        assert (rows[name]["points"], words in rows[name]["reason"]) == ("0", True)
+    assert len(rows) == len(list(Path("grades/feedback").iterdir())) == 9
+    assert re.findall(r"warning: (\S+) is not graded", capsys.readouterr().out) == ["__MACOSX", "secret.py"]
     command = json.loads(Path("grades/grades.json").read_text())["submissions"][3]["cases"][0]["command"]
     again = subprocess.run(["bash", "-c", f"{sys.executable} -m {command}"], capture_output=True, text=True)
     assert (again.returncode, "SyntaxError" in again.stdout) == (1, True)
+
+
+def test_one_submission_gets_feedback_without_the_seed() -> None:
+    pinging("assert src != 'c7', '<c7> & \\x1b'")
+    Path("secret.py").write_text('LAB, SEEDS = "ping_pong", [5839201746]')
+    assert main.run(["lab", "grade", "mine", "--secret", "secret.py", "--workers", "1"]) == 0
+    files = {file.name: file.read_text() for file in Path("grades/feedback/mine").iterdir()}
+    assert "5839201746" in Path("grades/grades.json").read_text()
+    assert not any("5839201746" in text or "secret" in text for text in files.values())
+    assert "mine: 18 of 20 points" in files["feedback.txt"]
+    results = json.loads(files["results.json"])
+    assert (results["score"], [each["score"] for each in results["tests"]]) == (18, [2, 0, 4, 4, 4, 4])
+    [failed] = ElementTree.fromstring(files["junit.xml"]).findall("testsuite/testcase[failure]")
+    assert failed.get("name") == "ten_clients"
+    assert "Ten clients ping at the same time" in "".join(failed.itertext())
+
+
+def test_a_grading_that_is_interrupted_leaves_the_earlier_grades() -> None:
+    Path("all/ada").mkdir(parents=True)
+    pinging("pass", "all/bob")
+    Path("grades").mkdir()
+    Path("grades/grades.csv").write_text("earlier")
+    Path("secret.py").write_text("""
+from splitbrain.bench.labs.cases.ping_pong import PING_PONG
+from splitbrain.bench.labs.lab import case
+LAB, SEEDS = "ping_pong", [1]
+@case(PING_PONG, 1)
+def pressed(run):
+    raise KeyboardInterrupt
+""")
+    assert main.run(["lab", "grade", "all", "--secret", "secret.py", "--workers", "1"]) == 2
+    assert Path("grades/grades.csv").read_text() == "earlier"
+    assert [row[0] for row in csv.reader(Path("grades/unfinished.csv").read_text().splitlines())][1:] == ["ada"]
+
+
+def test_the_verdicts_come_before_any_page(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
+    pinging("1 / 0")
+    monkeypatch.setattr(grading, "with_page", lambda _, mark, *__: sys.stdout.write("explaining\n") and mark)
+    assert main.run(["lab", "check", "mine", "--case", "1", "--case", "2", "--workers", "1"]) == 1
+    assert capsys.readouterr().out.splitlines()[-3:] == ["0 of 4 points", "explaining", "explaining"]
+
+
+@pytest.mark.slow
+def test_workers_that_share_the_seeds_report_the_first_that_fails(capsys: pytest.CaptureFixture[str]) -> None:
+    pinging("assert msg.number % 16")
+    outputs = []
+    for options in (["--workers", "1"], ["--workers", "3"]):
+        assert main.run(["lab", "check", "mine", "--case", "1", "--seeds", "30", *options]) == 1
+        outputs.append(capsys.readouterr().out.splitlines()[:3])
+    assert outputs[0] == outputs[1]
+
+
+@pytest.mark.parametrize(
+    ("lab", "name"),
+    [
+        ("raft", "term_and_vote_survive"),
+        pytest.param("raft", "killed_while_catching_up", marks=pytest.mark.slow),
+        pytest.param("paxos", "peers_are_killed_between_writes", marks=pytest.mark.slow),
+        pytest.param("primary_backup", "quick_restarts", marks=pytest.mark.slow),
+        pytest.param("sharded", "restarts_before_replies", marks=pytest.mark.slow),
+    ],
+)
+def test_a_trusted_solution_has_the_same_run_as_in_the_sandbox(lab: str, name: str) -> None:
+    write_solution(lab, Path("mine"))
+    case = next(each for each in cases_of(lab) if each.name == name)
+    confined, trusted = (run(case.test(f"{mode}{case.part.name}@mine", 2)) for mode in ("", "trusted:"))
+    assert (failure(trusted), trusted.record.event_log) == ("", confined.record.event_log)
+
+
+def test_a_trusted_solution_prints_to_its_log_and_may_not_send_a_list(capsys: pytest.CaptureFixture[str]) -> None:
+    pinging("print('hello', src)\nctx.send(src, Ping([1], 2))")
+    assert main.run(["lab", "check", "mine", "--case", "1", "--trusted", "--workers", "1"]) == 1
+    output = capsys.readouterr().out
+    assert ("a field of Ping is a list" in output, "--seed 1 --trusted" in output, "hello" in output) == (1, 1, 0)
+    assert "hello c0" in "".join(log.read_text() for log in Path("runs/latest").glob("nodes/*"))
+
+
+@pytest.mark.parametrize("trusted", [False, True])
+def test_a_field_may_hold_any_message_or_value(trusted: bool) -> None:
+    more = """
+from splitbrain import Message, Value
+from .ping_pong.nodes import Ping
+class Entry(Message):
+    command: Message | None
+    value: Value
+    either: Message | Value
+class Server(Server):
+    def on_Ping(self, ctx, src, msg: Ping):
+        ctx.send("s2", Entry(msg, (src, (1.5,)), msg))
+    def on_Entry(self, ctx, src, msg: Entry):
+        assert msg.value[1] == (1.5,) and msg.either == msg.command
+        super().on_Ping(ctx, msg.value[0], msg.command)"""
+    folder = write_solution("ping_pong", Path("mine"), more)
+    assert grading.mark(Exam(bundled("ping_pong"), [1], trusted=trusted), 1, folder).reason == ""
+
+
+@pytest.mark.slow
+def test_the_lab_of_the_manual_can_be_started_checked_and_graded(capsys: pytest.CaptureFixture[str]) -> None:
+    page = (Path(__file__).parents[3] / "docs/how-to/labs.md").read_text()
+    Path("tickets").mkdir()
+    Path("tickets/cases.py").write_text(re.findall(r"(?s)```python\n(.*?)```", page)[-1])
+    Path("tickets/task.md").write_text("# Tickets")
+    Path("tickets/solution.py").write_text(TICKETS)
+    for name in ("all/ada", "all/bob"):
+        assert main.run(["lab", "start", "tickets", name]) == 0
+    assert "lab check . --lab ../../tickets" in Path("all/ada/HANDOUT.md").read_text()
+    Path("all/bob/solution.py").write_text(TICKETS.replace("ctx.storage.sync()", "pass"))
+    assert main.run(["lab", "check", "all/ada"]) == 254
+    assert "give its folder with --lab" in capsys.readouterr().err
+    assert main.run(["lab", "check", "all/ada", "--lab", "tickets", "--trusted"]) == 0
+    Path("secret.py").write_text('from cases import TICKETS\nLAB, SEEDS = "tickets", [7]')
+    assert main.run(["lab", "grade", "all", "--lab", "tickets", "--secret", "secret.py", "--workers", "2"]) == 0
+    ada, bob = json.loads(Path("grades/grades.json").read_text())["submissions"]
+    assert (ada["points"], bob["points"]) == (10, 0)
+    assert main.run(shlex.split(bob["cases"][0]["command"])[1:]) == 1
+    assert main.run(["replay", "latest"]) == 1
 
 
 @pytest.mark.slow
 def test_no_process_outlives_a_grading_that_is_killed() -> None:
     pinging("while True: pass", "all/ada")
     Path("secret.py").write_text('LAB, SEEDS = "ping_pong", [5839201746]')
-    command = [sys.executable, "-m", "splitbrain", "lab", "grade", "all", "--secret", "secret.py"]
+    command = [sys.executable, "-m", "splitbrain", "lab", "grade", "all", "--secret", "secret.py", "--workers", "2"]
     with subprocess.Popen(command, stderr=subprocess.DEVNULL) as grading:
 
         def family() -> list[int]:
@@ -192,8 +331,7 @@ def test_no_process_outlives_a_grading_that_is_killed() -> None:
     until(lambda: all(start is None or start_of(pid) != start for pid, start in started.items()))
 
 
-def test_search_shows_the_shortest_trace(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sys, "meta_path", sys.meta_path[:])
+def test_search_shows_the_shortest_trace(capsys: pytest.CaptureFixture[str]) -> None:
     write_solution(
         "ping_pong",
         Path("mine"),
@@ -204,10 +342,7 @@ def test_search_shows_the_shortest_trace(capsys: pytest.CaptureFixture[str], mon
     assert 'system="unconfined:ping_pong@mine"' in Path("found.py").read_text()
 
 
-def test_search_refuses_the_reference_as_check_does(
-    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(sys, "meta_path", sys.meta_path[:])
+def test_search_refuses_the_reference_as_check_does(capsys: pytest.CaptureFixture[str]) -> None:
     write_solution("ping_pong", Path("mine"), "import splitbrain.systems.ping_pong")
     assert main.run(["lab", "search", "mine", "--operations", "1"]) == 254
     assert "a solution cannot import splitbrain.systems" in capsys.readouterr().err
@@ -224,13 +359,14 @@ def test_the_page_of_an_unanswered_operation_shows_the_lost_message() -> None:
     page = Path(failed.page).read_text()
     assert re.search(r"P[io]ng from \w+ to \w+ is lost\.</p>", page)
     assert "Failed lab case." in page
+    assert page.index("A client pings 100 times while half of the messages are lost.") < page.index("<h1")
     assert "invariant breaks" not in page
 
 
 def test_the_handouts_state_the_limits_of_the_sandbox() -> None:
     from splitbrain.bench.labs.sandbox import confinement, launcher, proxies
 
-    text = " ".join(handouts.handout("raft").split())
+    text = " ".join(handouts.handout(bundled("raft"), Path()).split())
     modules = ", ".join(name for name in launcher.LIBRARY.split() if name.isalnum())
     for words in (
         modules,

@@ -1,0 +1,62 @@
+"""The cases and the seeds by which solutions are judged."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from ...errors import UsageError
+from . import catalogue
+from .catalogue import Lab
+from .lab import LABS, PUBLIC_SEEDS, Case, cases_in
+
+
+@dataclass(frozen=True)
+class Exam:
+    """A lab, and the seeds on which each case must pass. The file `secret` has added the cases `hidden`.
+
+    `trusted` solutions run without the sandbox.
+    """
+
+    lab: Lab
+    seeds: Sequence[int] = PUBLIC_SEEDS
+    hidden: tuple[Case, ...] = ()
+    secret: Path | None = None
+    trusted: bool = False
+
+    @property
+    def cases(self) -> tuple[Case, ...]:
+        return (*self.lab.cases, *self.hidden)
+
+    def __reduce__(self) -> tuple[object, ...]:
+        """Cases are code, so another process reads their files again."""
+        own = self.lab.folder if self.lab.own else None
+        return _read_again, (self.lab.name, own, self.secret, self.seeds, self.trusted)
+
+
+def lab_named(name: str, own: Lab | None, where: Path) -> Lab:
+    """The lab that the file `where` names. Raises UsageError unless it is `own`, or a bundled one if that is None."""
+    if own is not None and own.name != name:
+        raise UsageError(f"{where} is for the lab {name!r}, but --lab gives {own.name!r}")
+    if own is None and name not in LABS:
+        raise UsageError(f"{where}: {name!r} is none of the labs {', '.join(LABS)}: give its folder with --lab")
+    return own or catalogue.bundled(name)
+
+
+def read_secret(file: Path, own: Lab | None = None) -> Exam:
+    """Run the teacher's Python file, which sets LAB and SEEDS and may define more cases. Raises UsageError."""
+    module = catalogue.execute(file, "secret_cases")
+    name, seeds = getattr(module, "LAB", None), getattr(module, "SEEDS", None)
+    numbers = isinstance(seeds, list | tuple | range) and all(type(seed) is int and 0 <= seed < 2**63 for seed in seeds)
+    if not isinstance(name, str) or not numbers or not seeds:
+        raise UsageError(f'{file} must set LAB and SEEDS, as in LAB = "raft" and SEEDS = [5839201746, 9120384757]')
+    lab, hidden = lab_named(name, own, file), cases_in(module)
+    for each in hidden:
+        if all(each.part is not known.part for known in lab.cases):
+            raise UsageError(f"{file}: the case {each.name} is for {each.part.name}, which is not a part of {name}")
+    return Exam(lab, seeds, hidden, file)
+
+
+def _read_again(name: str, folder: Path | None, secret: Path | None, seeds: Sequence[int], trusted: bool) -> Exam:
+    own = catalogue.from_folder(folder) if folder else None
+    exam = read_secret(secret, own) if secret else Exam(own or catalogue.bundled(name))
+    return replace(exam, seeds=seeds, trusted=trusted)

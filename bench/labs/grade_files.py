@@ -1,0 +1,102 @@
+"""Grades as the content of files: tables for the teacher, and feedback that reveals no seed for each student."""
+
+import csv
+import io
+from collections.abc import Sequence
+from typing import Final
+from xml.etree.ElementTree import Element, SubElement, indent, tostring
+
+import msgspec
+
+from ...reports.words import printable
+from .exam import Exam
+from .grading import Grade, Mark
+
+FORMAT: Final = 1
+"""The version of grades.json."""
+
+
+def tables(exam: Exam, grades: Sequence[Grade], stem: str) -> dict[str, bytes]:
+    """The two tables of all grades, by their names."""
+    whole = {"format": FORMAT, "lab": exam.lab.name, "submissions": grades}
+    return {f"{stem}.json": _json(whole), f"{stem}.csv": _csv(exam, grades)}
+
+
+def feedback(exam: Exam, grade: Grade) -> dict[str, bytes]:
+    """The files for one student, by their names."""
+    return {
+        "feedback.txt": _text(exam, grade),
+        "results.json": _gradescope(exam, grade),
+        "junit.xml": _junit(exam, grade),
+    }
+
+
+def heading(mark: Mark) -> str:
+    """The verdict and the points of a case in a line."""
+    return f"{'FAIL' if mark.reason else 'PASS'}  {mark.number:2}  {mark.case:36}{mark.points:3} of {mark.possible}"
+
+
+def _csv(exam: Exam, grades: Sequence[Grade]) -> bytes:
+    text = io.StringIO()
+    writer = csv.writer(text)
+    writer.writerow(["submission", "points", "possible", *(each.name for each in exam.cases), "reason"])
+    for each in grades:
+        points = (case.points for case in each.cases)
+        writer.writerow([_cell(each.submission), each.points, each.possible, *points, _cell(each.reason)])
+    return text.getvalue().encode()
+
+
+def _cell(text: str) -> str:
+    text = printable(text)
+    return "'" * text.lstrip().startswith(tuple("=+-@")) + text  # A spreadsheet would run a formula.
+
+
+def _text(exam: Exam, grade: Grade) -> bytes:
+    lines = [f"{printable(grade.submission)}: {grade.points} of {grade.possible} points in the lab {exam.lab.name}", ""]
+    for each in grade.cases:
+        lines += [heading(each), *(f"          {line}" for line in _advice(exam, each))]
+    return "\n".join((*lines, "")).encode()
+
+
+def _gradescope(exam: Exam, grade: Grade) -> bytes:
+    """The results.json of an autograder. The output of `grade` itself may reveal paths, so it is hidden."""
+    tests = [
+        {
+            "number": str(each.number),
+            "name": each.case,
+            "score": each.points,
+            "max_score": each.possible,
+            "status": "failed" if each.reason else "passed",
+            "output": "\n".join(_advice(exam, each)),
+            "output_format": "text",
+        }
+        for each in grade.cases
+    ]
+    whole = {"score": grade.points, "output": printable(grade.reason), "output_format": "text"}
+    return _json({**whole, "stdout_visibility": "hidden", "tests": tests})
+
+
+def _junit(exam: Exam, grade: Grade) -> bytes:
+    counts = {"tests": str(len(grade.cases)), "failures": str(sum(bool(each.reason) for each in grade.cases))}
+    root = Element("testsuites")
+    suite = SubElement(root, "testsuite", counts, name=printable(grade.submission), errors="0", skipped="0")
+    for each in grade.cases:
+        case = SubElement(suite, "testcase", classname=printable(exam.lab.name), name=each.case)
+        if each.reason:
+            SubElement(case, "failure", message=printable(each.reason)).text = "\n".join(_advice(exam, each))
+    indent(root)
+    return bytes(tostring(root, "utf-8", xml_declaration=True)) + b"\n"
+
+
+def _advice(exam: Exam, mark: Mark) -> list[str]:
+    """The lines for a student about a failed case."""
+    if mark.seed is None:
+        return [printable(mark.reason)] if mark.reason else []
+    lines = [f"The case: {exam.cases[mark.number - 1].summary}", f"What failed: {mark.reason}"]
+    if mark.number <= len(exam.lab.cases):
+        lines.append(f"To look for a seed that fails, add to `splitbrain lab check`: --case {mark.number} --seeds 100")
+    return [printable(line) for line in lines]
+
+
+def _json(data: object) -> bytes:
+    return msgspec.json.format(msgspec.json.encode(data)) + b"\n"

@@ -1,0 +1,136 @@
+"""Finds the solution in what a student has handed in: a folder, a zip file or a Python file."""
+
+import os
+import shutil
+import zipfile
+from collections.abc import Callable, Collection, Iterator, Mapping
+from pathlib import Path, PurePosixPath
+from typing import Final
+
+from ...errors import UsageError
+from .handouts import MARKER, lab_in
+from .sources import LARGEST, TOO_LARGE
+
+LITTER: Final = frozenset((".git", ".DS_Store", "__MACOSX", "__pycache__"))
+"""The names of entries that programs leave, and that no student has handed in."""
+SOLUTION: Final = "solution.py"
+DEEPEST: Final = 8
+"""The number of folders inside each other in which a solution is looked for."""
+
+
+def name_of(entry: Path) -> str:
+    """The name of a submission. Bytes that are no UTF-8, as old zip files leave them, are written as numbers."""
+    return os.fsencode(entry.name).decode(errors="backslashreplace")
+
+
+def is_one(path: Path) -> bool:
+    """Whether the path is one submission, and not a folder of them."""
+    if not path.is_dir():
+        return True
+    others = (each for each in _files(path) if each.suffix.lower() == ".zip" or each.parts[1:][-1:] == (SOLUTION,))
+    return os.path.lexists(path / SOLUTION) and not any(others)
+
+
+def solution_in(entry: Path, lab: str, unpacked: Path) -> Path:
+    """The folder with the solution. Files that have no such folder are copied to `unpacked`.
+
+    Raises UsageError with a sentence for the student if there is no solution, or more than one.
+    """
+    try:
+        if not os.path.isdir(entry):
+            return _from_file(entry, lab, unpacked)
+        if os.path.lexists(entry / SOLUTION):
+            return entry
+        files = list(_files(entry))
+        folder = _chosen(files, lab, lambda file: _read(entry / file))
+        return entry / folder if folder is not None else _from_file(entry / _only(files), lab, unpacked)
+    except OSError as error:
+        if error.filename and Path(error.filename).is_relative_to(unpacked.parent):
+            raise  # The teacher's disk is at fault, not the student.
+        raise UsageError(f"it cannot be read: {error.strerror}") from None
+
+
+def _from_file(file: Path, lab: str, unpacked: Path) -> Path:
+    if file.suffix.lower() not in (".py", ".zip"):
+        raise UsageError("it is not a folder, a zip file or a Python file")
+    _require_ordinary(file)
+    sources = _unzipped(file, lab) if file.suffix.lower() == ".zip" else {SOLUTION: _read(file)}
+    shutil.rmtree(unpacked, ignore_errors=True)
+    unpacked.mkdir(parents=True)
+    for name, source in sources.items():
+        (unpacked / name).write_bytes(source)
+    return unpacked
+
+
+def _unzipped(file: Path, lab: str) -> Mapping[str, bytes]:
+    """The Python files beside the solution, by their names."""
+    try:
+        with zipfile.ZipFile(file) as archive:
+            named = {PurePosixPath(each.filename.replace("\\", "/")): each for each in archive.infolist()}
+            members = {path: each for path, each in named.items() if not each.is_dir() and not _hidden(path)}
+
+            def read(path: PurePosixPath) -> bytes:
+                with archive.open(members[path]) as member:
+                    return member.read(LARGEST + 1)
+
+            folder = _chosen(members, lab, read)
+            if folder is None:
+                return {SOLUTION: read(_only([path for path in members if path.suffix == ".py"]))}
+            modules = [path for path in members if path.parent == folder and _is_module(path)]
+            if sum(members[path].file_size for path in modules) > LARGEST:
+                raise UsageError(TOO_LARGE)
+            return {path.name: read(path) for path in modules}
+    except UsageError:
+        raise
+    except Exception as error:  # Each method of compression has its own errors.
+        raise UsageError(f"the zip file cannot be read: {type(error).__name__}: {error}") from None
+
+
+def _chosen(files: Collection[PurePosixPath], lab: str, read: Callable[[PurePosixPath], bytes]) -> PurePosixPath | None:
+    """The folder of solution.py. Of several, that which was started for this lab counts, and then the outermost."""
+
+    def rank(folder: PurePosixPath) -> tuple[bool, int]:
+        return folder / MARKER not in files or lab_in(read(folder / MARKER)) != lab, len(folder.parts)
+
+    ranks = {each.parent: rank(each.parent) for each in files if each.name == SOLUTION}
+    best = min(ranks.values(), default=None)
+    first, *others = sorted(folder for folder in ranks if ranks[folder] == best) or [None]
+    if others:
+        raise UsageError(f"it has a {SOLUTION} in {str(first)!r} and in {str(others[0])!r}: hand in only one")
+    return first
+
+
+def _only(files: Collection[PurePosixPath]) -> PurePosixPath:
+    """The file that must be the solution, although it has another name."""
+    found = [each for each in files if each.suffix.lower() in (".py", ".zip") and each.name != "given.py"]
+    if len(found) != 1:
+        raise UsageError(f"it has no {SOLUTION}")
+    return found[0]
+
+
+def _files(folder: Path) -> Iterator[PurePosixPath]:
+    """The files in a folder and below it. Links to folders are not followed."""
+    os.listdir(folder)  # raises the error that `walk` would hide
+    for place, folders, names in os.walk(folder):
+        inner = PurePosixPath(*Path(place).relative_to(folder).parts)
+        folders[:] = [name for name in folders if len(inner.parts) < DEEPEST and not _hidden(inner / name)]
+        yield from (inner / name for name in names if not _hidden(inner / name))
+
+
+def _hidden(path: PurePosixPath) -> bool:
+    return any(part.startswith(".") or part in LITTER for part in path.parts)
+
+
+def _is_module(path: PurePosixPath) -> bool:
+    return path.suffix == ".py" and path.stem.isidentifier() and len(path.stem.encode()) < 200
+
+
+def _read(file: Path) -> bytes:
+    _require_ordinary(file)
+    with file.open("rb") as opened:
+        return opened.read(LARGEST + 1)
+
+
+def _require_ordinary(file: Path) -> None:
+    if file.is_symlink() or not file.is_file():  # A link could lead to the secret, or to the reference.
+        raise UsageError(f"{name_of(file)} is not an ordinary file: replace it by one")

@@ -1,0 +1,53 @@
+"""Runs the nodes of a solution in the simulator's own process, so that a seed gives the same run as in the sandbox."""
+
+import sys
+from traceback import walk_stack
+from typing import Final
+
+from ...systems.node import Message
+from ...systems.random_streams import stream
+from ...systems.storage import NodeStorage
+from ..worlds.nodes.host import Fitting, Host, NodeContext, Part
+from .sandbox.packing import Packer, class_of, signature_of
+
+_PACKER: Final = Packer(signature_of, class_of)
+"""Refuses the values that the sandbox refuses, such as a list in a message."""
+
+
+class Trusted(Fitting):
+    """Makes nodes that draw the same random numbers as in the sandbox, and may send and store only the same values."""
+
+    def fit(self, host: Host) -> None:
+        seeds = vars(host).setdefault("seeds_of_lives", host.random)
+        host.random = stream(seeds.getrandbits(63), "node", host.name)
+        host.context = _Context
+
+
+def print_to_log(*values: object, sep: str | None = None, **_: object) -> None:
+    """`print` for a solution: write to the log of the node whose handler is running."""
+    for frame, _line in walk_stack(sys._getframe()):
+        for value in frame.f_locals.values():
+            if isinstance(value, NodeContext):
+                for line in (" " if sep is None else sep).join(map(str, values)).splitlines():
+                    value.log(line[:1000])
+                return
+
+
+class _Storage(NodeStorage):
+    __slots__ = ()
+
+    def put(self, key: str, value: object) -> None:
+        _PACKER.packed(value)
+        super().put(key, value)
+
+
+class _Context(NodeContext):
+    __slots__ = ()
+
+    def __init__(self, host: Host, part: Part) -> None:
+        super().__init__(host, part)
+        self.storage = _Storage(host.disk, self._prefix, self._sync)
+
+    def send(self, dst: str, msg: Message) -> None:
+        _PACKER.packed(msg)
+        super().send(dst, msg)

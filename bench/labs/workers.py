@@ -1,0 +1,69 @@
+"""Runs the cases of solutions on several cores."""
+
+import os
+import signal
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import BrokenExecutor, Future, ProcessPoolExecutor
+from contextlib import contextmanager
+from multiprocessing import active_children, get_context
+from typing import Any, Final, Self, TypeVar
+
+from ...errors import WorldError
+from ...support.interrupts import blocked
+from ..worlds.machine.workspace import die_with
+
+T = TypeVar("T")
+HASHES: Final = "PYTHONHASHSEED"
+
+
+class Workers:
+    """A pool of `count` processes, for a `with` statement. With a count of 1, this process does the work itself.
+
+    The block raises WorldError if a worker is killed. When it ends early, so do the workers.
+    """
+
+    def __init__(self, count: int) -> None:
+        self.count = count
+        self._others = set(active_children())
+        self._futures: list[Future[Any]] = []
+        spawning = get_context("spawn")
+        self._pool = ProcessPoolExecutor(count, spawning, _prepare, (os.getpid(),)) if count > 1 else None
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, _kind: object, error: BaseException | None, _trace: object) -> None:
+        if self._pool is None:
+            return
+        if not all(each.done() for each in self._futures):
+            for process in set(active_children()) - self._others:
+                process.kill()
+        self._pool.shutdown()
+        if isinstance(error, BrokenExecutor):
+            raise WorldError("a process that runs cases was killed: use fewer --workers if memory is short") from None
+
+    def begin(self, tasks: Sequence[Callable[[], T]]) -> list[Callable[[], T]]:
+        """Begin the tasks in order. Returns a function for each, which waits for its result."""
+        if self._pool is None:
+            return list(tasks)
+        with blocked(), _fixed_hashes():  # for the workers that start now; Ctrl-C is only for this process
+            futures = [self._pool.submit(task) for task in tasks]
+            self._futures += futures
+        return [each.result for each in futures]
+
+
+@contextmanager
+def _fixed_hashes() -> Iterator[None]:
+    """Give new processes the hashes of the sandbox, so that the sets of a trusted solution have the same order."""
+    before = os.environ.get(HASHES)
+    os.environ[HASHES] = "0"
+    try:
+        yield
+    finally:
+        del os.environ[HASHES]
+        os.environ.update({} if before is None else {HASHES: before})
+
+
+def _prepare(parent: int) -> None:
+    signal.signal(signal.SIGINT, signal.SIG_IGN)
+    die_with(parent)
