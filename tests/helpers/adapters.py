@@ -118,7 +118,7 @@ class Crashing(Broken):
 
 
 class Late(Plain):
-    """Its port is open before it takes writes, and `set_up` fails twice."""
+    """Its port is open before it takes writes, and `set_up` fails twice: with a declared error, and with Unknown."""
 
     opens_after = 2.5
 
@@ -127,7 +127,7 @@ class Late(Plain):
         with tries.open("a") as file:
             file.write(".")
         if len(tries.read_text()) < 3:
-            raise NotYetError
+            raise NotYetError if len(tries.read_text()) == 1 else Unknown("no peers yet")
 
 
 class Tiers(Plain):

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from ....support.loading import resolve
-from ....systems.database import Database, Site
+from ....systems.database import Database, Refused, Site, Unknown
 from ..machine.clients.worker import Adapter
 
 
@@ -27,7 +27,7 @@ def set_up(database: Database, site: Site) -> str:
     """Returns why the cluster cannot be set up yet; "" when it is."""
     try:
         database.set_up(site)
-    except (*database.refused, *database.unknown) as error:
+    except (Refused, Unknown, *database.refused, *database.unknown) as error:
         return str(database.translated(error))
     return ""
 

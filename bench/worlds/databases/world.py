@@ -20,7 +20,7 @@ from ....nemesis.levers import Levers
 from ....reports.record import Finding
 from ....support.interrupts import PRESSES
 from ....support.units import SECOND, seconds_of
-from ....systems.database import Group, Refused, Site, Unknown, changes_members, ports_of, programs_of
+from ....systems.database import Group, Site, changes_members, ports_of, programs_of
 from ....systems.random_streams import derive
 from ....systems.system import Deployment, System
 from ...definition.test import Test
@@ -373,7 +373,7 @@ class ExternalWorld(BaseWorld[LeverInjector]):
                         both = "; later ".join(dict.fromkeys((reasons[0], reason)))
                         raise ContractError(f"{site.name} could not be set up within {limit:g} s: {both}")
                     time.sleep(2 * LOOK)
-        except (OSError, Refused, Unknown) as error:
+        except OSError as error:
             raise ContractError(f"{site.name} could not be set up: {error}") from None
 
     def _look(self) -> None:
