@@ -50,7 +50,7 @@ SUBJECTS = {
 """The row in which the public names of each layer are listed."""
 
 CLUSTER = """client = "etcd"
-recipe = "docker compose"
+recipe = "systemctl"
 nodes = {a = "127.0.0.1:1", b = "127.0.0.1:2", c = "127.0.0.1:3"}
 commands = {cut = "cut {node} {from}", mend = "mend {node} {from}"}
 """

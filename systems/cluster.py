@@ -22,13 +22,36 @@ class Address(msgspec.Struct, frozen=True):
         return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
 
 
+class Member(msgspec.Struct, frozen=True):
+    """A container, with the ports at which clients may be served in it. There are none if a file gives its address."""
+
+    id: str
+    name: str
+    ports: tuple[int, ...] = ()
+
+
+class Containers(msgspec.Struct, frozen=True, kw_only=True):
+    """The containers of a cluster. `engine` is the command that leads to their engine, such as `sudo docker`.
+
+    `servers` are those of the nodes. `others` are the running containers beside them, of which those with ports may be
+    proxies. `ended` are the names of those that do not run.
+    """
+
+    engine: tuple[str, ...]
+    project: str = ""
+    servers: dict[str, Member]
+    others: dict[str, Member] = {}
+    ended: tuple[str, ...] = ()
+
+
 class RunningCluster(msgspec.Struct, frozen=True, kw_only=True):
     """A cluster, and how faults are injected into it.
 
     `source` is its URL or the absolute path of its file. `commands` are shell templates by verb, which run in
     `directory`. `settings` include passwords. `fault_time` is the mean length of a fault, and `recovery_time` how
     long the cluster may take to recover, `failover_time` how long to replace a server (nanoseconds). `notes` are
-    warnings about the description.
+    warnings about the description. `refusals` say by verb why a fault cannot be injected, and `remarks` in which way
+    it differs from what its name says. With `containers`, the addresses of nodes are looked up when they are needed.
     """
 
     source: str
@@ -42,9 +65,19 @@ class RunningCluster(msgspec.Struct, frozen=True, kw_only=True):
     recovery_time: int = 60 * SECOND
     failover_time: int | None = None
     notes: tuple[str, ...] = ()
+    refusals: dict[str, str] = {}
+    remarks: dict[str, str] = {}
+    containers: Containers | None = None
 
     def __repr__(self) -> str:
         return f"<RunningCluster: {self.source}>"
+
+    @property
+    def servers(self) -> set[Address | str]:
+        """The servers in a form that outlives their restarts: their addresses, or their containers if these move."""
+        members = self.containers.servers if self.containers else {}
+        moving = {node: member.id for node, member in members.items() if member.ports}
+        return {moving.get(node, address) for node, address in self.nodes.items()}
 
     @property
     def secrets(self) -> dict[str, str]:

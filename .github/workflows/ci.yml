@@ -33,6 +33,16 @@ jobs:
       - name: Let ordinary users make namespaces, as Debian does
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: bash .ci/run servers
+  containers:
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.11"
+      - uses: mamba-org/setup-micromamba@v2
+      - run: bash .ci/run containers
   services:
     runs-on: ubuntu-latest
     timeout-minutes: 15

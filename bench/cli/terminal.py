@@ -93,7 +93,7 @@ class Reporter:
 
     def __call__(self, progress: "Progress") -> None:
         """Take in how far the run is, to be shown when it is time."""
-        if progress.waits.startswith("warning: "):  # it is needed before the run, and must stay on the screen
+        if progress.waits.startswith(("warning: ", "note: ")):  # it is needed before the run, so it stays on the screen
             with self.silent():
                 echo(printable(progress.waits), err=True)
             return

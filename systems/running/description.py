@@ -2,6 +2,7 @@
 
 import os
 import re
+import shlex
 import tomllib
 from collections.abc import Mapping
 from dataclasses import replace
@@ -18,9 +19,10 @@ from ..external.cluster_client import ClusterClient
 from ..node import ClientNode, Node
 from ..system import TRANSACTIONAL, Deployment, FaultModel, System, Tolerance, one_or_minority
 from .clients import ALIASES, CLIENTS, client_named, client_of
+from .containers import Found, of_compose_file, of_recipe, target_of
 from .interpolation import interpolated
 from .names import is_url, public, secrets_of
-from .recipes import commands_of
+from .recipes import CONTAINER, commands_of, engine_of, remarks_of
 from .settings import COMMON, read_text, settings_of
 
 DEFAULTS: Final = {"time": 60 * SECOND, "rate": 100}
@@ -34,7 +36,7 @@ class _File(msgspec.Struct, kw_only=True):
     """The keys of a cluster file. All others are settings."""
 
     client: str
-    nodes: dict[str, str]
+    nodes: dict[str, str] = {}
     recipe: str = ""
     target: str = ""
     commands: dict[str, str] = {}
@@ -77,7 +79,7 @@ def system_of(name: str) -> System:
 
 
 def cluster_of(name: str) -> RunningCluster:
-    """The cluster of this URL or file. Nothing is run, and no server is contacted. Raises UsageError."""
+    """The cluster of this URL or file. No server is contacted, but the engine of containers is. Raises UsageError."""
     if is_url(name):
         name = public(name)
         try:
@@ -89,9 +91,8 @@ def cluster_of(name: str) -> RunningCluster:
     try:
         if path.suffix.lower() == ".toml":
             return _cluster(str(path), path.parent, _toml(text))
-        from .compose import read_compose  # YAML is slow to load
-
-        return _cluster(os.path.abspath(name), path.parent, *read_compose(path, choice))
+        found = of_compose_file(path, choice)
+        return _cluster(os.path.abspath(name), path.parent, found.keys, found)
     except (UsageError, tomllib.TOMLDecodeError, msgspec.ValidationError) as error:
         raise UsageError(f"{file}: {error}") from None
 
@@ -106,7 +107,7 @@ def _toml(text: str) -> dict[str, Any]:
     if "client" not in data or not data.get("nodes"):
         raise UsageError('a cluster file needs client = "NAME" and [nodes] with name = "host:port"')
     shell = ("commands", "recipe", "target")
-    return {key: value if key in shell else interpolated(value, os.environ, strict=True) for key, value in data.items()}
+    return {key: value if key in shell else interpolated(value, os.environ) for key, value in data.items()}
 
 
 def _url(url: str) -> dict[str, Any]:
@@ -133,23 +134,43 @@ def _url(url: str) -> dict[str, Any]:
     return {**given, "client": client, "nodes": {address: address for address in addresses}, "options": options}
 
 
-def _cluster(source: str, directory: Path, data: Mapping[str, Any], notes: tuple[str, ...] = ()) -> RunningCluster:
+def _cluster(source: str, directory: Path, data: Mapping[str, Any], found: Found | None = None) -> RunningCluster:
+    """`found` has the containers of a compose file."""
     file = msgspec.convert(data, _File)
     client = client_named(file.client, str(directory))
     settings = {name: str(value) for name, value in data.items() if name not in _File.__struct_fields__}
     times: dict[str, Any] = {
         name: _time(name, data[name]) for name in ("fault_time", "recovery_time", "failover_time") if name in data
     }
-    return RunningCluster(
+    cluster = RunningCluster(
         source=source,
         directory=str(directory),
         client=file.client,
-        nodes=_nodes(file.nodes, client),
+        nodes=_nodes(file.nodes, client) or dict(found.nodes if found else {}),
         settings=settings_of(client, settings, directory, _File.__struct_fields__),
         options=_options(file.options, options_of(client)),
-        commands=commands_of(file.recipe, file.target, file.commands),
-        notes=notes,
+        commands=commands_of(file.recipe or ("docker" if found else ""), file.target, file.commands),
+        remarks=remarks_of(file.recipe, file.commands),
         **times,
+    )
+    if file.recipe and not engine_of(file.recipe):
+        return msgspec.structs.replace(cluster, containers=found and found.containers)
+    if file.recipe and found is None:
+        found = of_recipe(file.recipe, {node: target_of(file.target, node) for node in file.nodes}, directory)
+    return _in_containers(cluster, found, file.commands) if found else cluster
+
+
+def _in_containers(cluster: RunningCluster, found: Found, own: Mapping[str, str]) -> RunningCluster:
+    """The cluster with commands that act on its containers. The user answers for commands of their own."""
+    replaced = {*own, *["kill"] * ("start" in own)}
+    refusals = {verb: why for verb, why in found.refusals.items() if verb not in replaced}
+    if own.get("cut") == "":
+        refusals["cut"] = 'the file has cut = ""'
+    commands = cluster.commands
+    if found.containers:
+        commands = commands_of(shlex.join(found.containers.engine), f"{{{CONTAINER}}}", own)
+    return msgspec.structs.replace(
+        cluster, commands=commands, notes=found.notes, refusals=refusals, containers=found.containers
     )
 
 

@@ -16,6 +16,11 @@ _CONTAINERS: Final = {
     "continue": "{tool} unpause {target}",
     "logs": "{tool} logs --timestamps --since {since} {target}",
 }
+_COMPOSE: Final = {
+    verb: text.replace("{tool}", "{engine}").replace("{target}", "$({tool} ps --all --quiet {target})")
+    for verb, text in _CONTAINERS.items()
+}
+"""Compose only finds the container, because `docker compose start` also runs the service's dependencies again."""
 RECIPES: Final[Mapping[str, Mapping[str, str]]] = {
     "docker": _CONTAINERS,
     "podman": _CONTAINERS,
@@ -39,6 +44,10 @@ RECIPES: Final[Mapping[str, Mapping[str, str]]] = {
 }
 """`{tool}` is the recipe as the user wrote it, such as `docker compose -p shop`. An empty `start` means that the
 server restarts by itself."""
+CONTAINER: Final = "container"
+"""The placeholder for the container that the engine has named for a node."""
+GRACEFUL: Final = "a graceful stop, not a crash: a deleted pod gets SIGTERM, on which a leader may hand over"
+_TOOL: Final = re.compile(rf"(?<![^\s/])({'|'.join(RECIPES)})(-compose)?(?!\S)")
 _OF_LINKS: Final = ("from", "from_host", "from_port")
 _FURTHER: Final = {"cut": _OF_LINKS, "mend": _OF_LINKS, "logs": ("since", "since_epoch")}
 _PLACEHOLDER: Final = re.compile(r"(?<![${%])\{(\w+)\}")
@@ -57,12 +66,40 @@ def commands_of(recipe: str, target: str, own: Mapping[str, str]) -> dict[str, s
             hint = ', or start = "" if servers restart by themselves' if verb == "kill" else ""
             raise UsageError(f"the command {verb} has no undo: add {undo} to [commands]{hint}")
     for verb, text in commands.items():
-        known = ("node", "host", "port", "password", *_FURTHER.get(verb, ()))
+        known = (
+            "node",
+            "host",
+            "port",
+            "password",
+            *[CONTAINER] * (target == f"{{{CONTAINER}}}"),
+            *_FURTHER.get(verb, ()),
+        )
         if wrong := [name for name in _PLACEHOLDER.findall(text) if name not in known]:
             raise UsageError(f"the command {verb} cannot use {{{wrong[0]}}}: it can use {{{'}, {'.join(known)}}}")
     if "cut" in commands and names_link(commands["mend"]) and not names_link(commands["cut"]):
         raise UsageError("the command mend uses {from}, so cut must use it too")
     return commands
+
+
+def remarks_of(recipe: str, own: Mapping[str, str]) -> dict[str, str]:
+    """For each verb of the recipe whose fault is not what its name says, what the fault is."""
+    return {"kill": GRACEFUL} if recipe and _tool(recipe)[1] == "kubectl" and "kill" not in own else {}
+
+
+def engine_of(recipe: str) -> tuple[str, ...]:
+    """The command for the engine of a recipe for containers, such as `sudo docker`.
+
+    It is empty for other recipes, and for those that go through another program, such as ssh.
+    """
+    if not recipe or _tool(recipe)[1] not in ("docker", "podman"):
+        return ()
+    is_plain = re.fullmatch(r"(sudo( -\w+)* )?[\w./-]*", recipe[: _tool(recipe).start()])
+    return tuple(_engine(recipe).split()) if is_plain and re.fullmatch(r"[\w\s./:@=-]+", _engine(recipe)) else ()
+
+
+def is_compose(recipe: str) -> bool:
+    """Whether the recipe's targets are services, and not containers."""
+    return _engine(recipe) != recipe
 
 
 def names_link(template: str) -> bool:
@@ -78,15 +115,32 @@ def filled(template: str, values: Mapping[str, object]) -> str:
 def _recipe(recipe: str, target: str) -> dict[str, str]:
     if not recipe:
         return {}
-    tool = re.search(rf"(?<![^\s/])({'|'.join(RECIPES)})(-compose)?(?!\S)", recipe)
-    if tool is None:
-        raise UsageError(f"there is no recipe {recipe!r}: there are docker compose, {', '.join(RECIPES)}")
+    tool = _tool(recipe)[1]
     values = {
         "tool": recipe,
-        "journal": recipe.replace("systemctl", "journalctl"),
-        "target": target or ("{node}.pid" if tool[1] == "pid files" else "{node}"),
+        "engine": _engine(recipe),
+        "journal": re.sub(r"\S*systemctl (?:-H ?|--host[ =])(\S+)", r"ssh \1 systemctl", recipe).replace(
+            "systemctl", "journalctl"
+        ),  # journalctl has no option for another host
+        "target": target or ("{node}.pid" if tool == "pid files" else "{node}"),
     }
-    return {verb: _replaced(text, values) for verb, text in RECIPES[tool[1]].items()}
+    return {verb: _replaced(text, values) for verb, text in (_COMPOSE if is_compose(recipe) else RECIPES[tool]).items()}
+
+
+def _tool(recipe: str) -> re.Match[str]:
+    """The last tool in the recipe, as in `docker exec box systemctl`. The value of a tool's option is no tool."""
+    first, *later = [*_TOOL.finditer(recipe)] or [None]
+    if first is None:
+        raise UsageError(f"there is no recipe {recipe!r}: there are docker compose, {', '.join(RECIPES)}")
+    values = (r"(?<!sudo)\s--?\w[\w-]*\s+$", r"\s-f\s+\S*$")
+    return [first, *(each for each in later if each and not re.search("|".join(values), recipe[: each.start()]))][-1]
+
+
+def _engine(recipe: str) -> str:
+    """The recipe without Compose and its options."""
+    tool = _tool(recipe)
+    compose = re.compile(r"[\s-]compose(?!\S)").search(recipe, tool.end(1))
+    return recipe[: compose.start()] if compose and tool[1] in ("docker", "podman") else recipe
 
 
 def _replaced(template: str, values: Mapping[str, str]) -> str:

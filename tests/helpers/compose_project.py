@@ -1,4 +1,4 @@
-"""The example of docs/how-to/your-cluster.md without containers: real etcd on loopback, and stand-ins for the tools."""
+"""The cluster file of docs/how-to/your-cluster.md: real etcd on loopback, and stand-ins for systemd and kubectl."""
 
 import os
 import re
@@ -10,6 +10,7 @@ import socketserver
 import subprocess
 import threading
 import time
+import tomllib
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
@@ -47,10 +48,10 @@ def example(language: str) -> str:
     return str(re.findall(rf"```{language}\n(.*?)```", PAGE, re.DOTALL)[0])
 
 
-def until(done: Callable[[], object]) -> None:
-    """Wait for a condition. The test's timeout ends a wait in vain."""
+def until(done: Callable[[], object], seconds: float = 0.02) -> None:
+    """Wait for a condition, which is tried every so many seconds. The test's timeout ends a wait in vain."""
     while not done():
-        time.sleep(0.02)
+        time.sleep(seconds)
 
 
 def own_address(number: int) -> str:
@@ -64,18 +65,19 @@ def project(directory: Path, etcd: str) -> Iterator[Project]:
     """The example's files in `directory`, with its services running."""
     services = directory / "services"
     services.mkdir()
-    for tool in ("docker", "kubectl", "systemctl", "journalctl", "../cut.sh", "../mend.sh"):
+    for tool in ("kubectl", "systemctl", "journalctl", "../cut.sh", "../mend.sh"):
         (services / tool).write_bytes(STAND_IN.read_bytes())
         (services / tool).chmod(0o755)
-    for name, language in (("compose.yaml", "yaml"), ("cluster.toml", "toml")):
-        (directory / name).write_text(example(language).replace("127.0.0.1", own_address(9)))
+    description = example("toml").replace("127.0.0.1", own_address(9))
+    (directory / "cluster.toml").write_text(description)
+    for_clients = tomllib.loads(description)["nodes"]
     addresses = {name: own_address(number) for number, name in enumerate(NAMES, 1)}
     environment = {**os.environ, "SERVICES": str(services), "PATH": f"{services}:{os.environ['PATH']}"}
     with ExitStack() as stack:
-        for name, service in yaml.safe_load((directory / "compose.yaml").read_text())["services"].items():
+        for name, service in yaml.safe_load(example("yaml"))["services"].items():
             variables = shlex.join(f"{key}={value}" for key, value in service["environment"].items())
             line = f"exec env {variables} {service['command'].replace('etcd', shlex.quote(etcd), 1)}"
-            line = line.replace("0.0.0.0:2379", service["ports"][0].rpartition(":")[0])
+            line = re.sub(r"(0\.0\.0\.0|etcd\d):2379", for_clients[name], line)
             line = line.replace("0.0.0.0:2380", f"{addresses[name]}:12380")
             line = re.sub(r"(?<=//)etcd\d", lambda found: addresses[found[0]], line)
             (services / f"{name}.run").write_text(f'exec 9<"$0"; flock 9; {line}\n')  # locked until it has ended
@@ -83,7 +85,7 @@ def project(directory: Path, etcd: str) -> Iterator[Project]:
             threading.Thread(target=relay.serve_forever, daemon=True).start()
             stack.callback(relay.shutdown)
         stack.callback(_end, services)
-        subprocess.run([services / "docker", "compose", "up", "-d"], env=environment, check=True)
+        subprocess.run([services / "systemctl", "up"], env=environment, check=True)
         yield Project(directory, services, environment)
 
 

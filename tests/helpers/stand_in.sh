@@ -1,5 +1,5 @@
 #!/bin/sh
-# Stands in for docker, kubectl, systemctl, journalctl, cut.sh and mend.sh, by the name that it is called with.
+# Stands in for kubectl, systemctl, journalctl, cut.sh and mend.sh, by the name that it is called with.
 # It acts on the services of compose_project.py. The verb $FAIL fails, and the verb $LIE succeeds without an effect.
 cd "$SERVICES" || exit 1
 tool=${0##*/}
@@ -8,7 +8,7 @@ verb=
 for word; do
     [ -e "./$word.run" ] && name=$word
     case $word in
-        kill | start | restart | pause | unpause | logs | delete | up) verb=$word ;;
+        kill | start | logs | delete | up) verb=$word ;;
         STOP) verb=pause ;;
         CONT) verb=unpause ;;
     esac
@@ -28,7 +28,7 @@ case $verb in
     up) for file in *.run; do name=${file%.run}; start; done ;;
     start) start ;;
     kill) end ;;
-    restart | delete) end && start ;;
+    delete) end && start ;;
     pause) kill -s STOP "$(cat "$name.pid")" ;;
     unpause) grep -q '^State:.T' "/proc/$(cat "$name.pid")/status" && kill -s CONT "$(cat "$name.pid")" ;;
     logs) cat "$name.log" ;;

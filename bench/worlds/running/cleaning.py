@@ -10,6 +10,8 @@ from ....errors import UsageError
 from ....systems.cluster import RunningCluster, is_secret
 from ....systems.running.clients import client_of
 from ....systems.running.description import cluster_of
+from ....systems.running.engine import Engine
+from ....systems.running.images import login_of
 from ....systems.running.settings import settings_of
 from .guardian import Guardian
 from .ledger import Ledger
@@ -40,11 +42,17 @@ def restore(ledger: Ledger, say: Callable[[str], None]) -> bool:
 
 
 def _secrets(cluster: RunningCluster) -> dict[str, str]:
-    """The passwords from the cluster's file, if that still describes it, or else from the environment."""
+    """The passwords from the cluster's file, if that still describes it, or else from its containers or variables."""
+    login = {}
     with suppress(UsageError):
-        if "://" not in cluster.source and (now := cluster_of(cluster.source)).nodes.items() <= cluster.nodes.items():
+        if "://" not in cluster.source and (now := cluster_of(cluster.source)).servers <= cluster.servers:
             return now.secrets
     with suppress(UsageError):
-        settings = settings_of(client_of(cluster), cluster.settings, Path(cluster.directory))
+        if cluster.containers and any(member.ports for member in cluster.containers.servers.values()):
+            engine = Engine(cluster.containers.engine)
+            servers = engine.inspect(member.name for member in cluster.containers.servers.values())
+            login = login_of(engine, servers, cluster.client)
+    with suppress(UsageError):
+        settings = settings_of(client_of(cluster), login | cluster.settings, Path(cluster.directory))
         return {name: value for name, value in settings.items() if is_secret(name)}
     return {}

@@ -20,8 +20,11 @@ from typing import Final, Literal, TypeAlias
 
 import msgspec
 
+from ....errors import UsageError
+from ....systems.cluster import RunningCluster
 from ....systems.database import Site
 from ....systems.running.clients import client_of, sites_of
+from .containers.locator import Locator
 from .ledger import Ledger, Step
 from .observers import reason_of
 from .shell import Result, execute, shown
@@ -99,7 +102,11 @@ class Guardian:
             self.settle(list(self._undone))
             variables = " and ".join(f"SPLITBRAIN_{name.upper()}" for name in self._missing)
             return Result((*failures, f"the run's data cannot be removed without the password: set {variables}"))
-        problems = self._remove_data(disturbed)
+        try:
+            with closing(Locator(self._cluster, self._environment)) as locator:
+                problems = self._remove_data(locator.located(), disturbed)
+        except UsageError as error:
+            problems = (str(error),)
         if self._ledger.steps():
             problems = (*failures, *problems)
         elif not problems:
@@ -149,10 +156,10 @@ class Guardian:
         message = " ".join(output[-400:].split())
         return Result((f"{shown(command)} {failure}{message and f': {message}'}",) if failure else (), output)
 
-    def _remove_data(self, disturbed: bool) -> tuple[str, ...]:
+    def _remove_data(self, cluster: RunningCluster, disturbed: bool) -> tuple[str, ...]:
         """A server that is away may still carry out a write when it returns, so that counts as a problem."""
-        client = client_of(self._cluster)
-        sites = sites_of(self._cluster, self._run.prefix, ANSWER, {}, self._ledger.keys())
+        client = client_of(cluster)
+        sites = sites_of(cluster, self._run.prefix, ANSWER, {}, self._ledger.keys())
 
         def wait_for(site: Site) -> str:
             def look() -> None:

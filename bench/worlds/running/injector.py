@@ -1,7 +1,6 @@
 """Injects faults into a running cluster by commands. A fault counts only from when its symptom is seen."""
 
 import threading
-from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -10,6 +9,7 @@ from typing import Final
 
 import msgspec
 
+from ....errors import UsageError
 from ....nemesis.cluster import PRIMARY_ROLES, Cluster
 from ....nemesis.effects import begin
 from ....nemesis.fault import Effect, Fault, Moment, Trigger, Unit
@@ -25,8 +25,10 @@ from ..actions import FailedOver, FaultsOver, Injected, Lost, Report, Undone
 from .guardian_connection import GuardianLine
 from .ledger import Step
 from .observers import CALM, SILENT, Observers, Symptom
+from .plan import VERBS
 from .shell import shown
-from .steps import fault_steps, probe_step
+from .steps import probe_step
+from .strain import Strain, beyond_doubt
 
 SEEN_WITHIN: Final = 6 * SECOND
 """A command has had no effect if no symptom is seen this long after it has ended."""
@@ -34,6 +36,7 @@ COMMANDS_LONG: Final = 3
 """A fault lasts at least this many times as long as its commands took."""
 LAST: Final = 3 * SECOND
 """No drawn fault begins later than this before the end of the fault phase, because clients would hardly meet it."""
+RESTART: Final = ": for longer kills set Restart=no in the unit"
 
 
 class _ClosedError(Exception):
@@ -42,13 +45,18 @@ class _ClosedError(Exception):
 
 @dataclass(frozen=True)
 class Surroundings:
-    """The parts of the world that faults use. `tell` passes reports and errors to the runner's thread."""
+    """The parts of the world that faults use. `tell` passes reports and errors to the runner's thread.
+
+    `steps` gives the steps of a fault, and may raise UsageError. `locate` looks the addresses of the servers up again.
+    """
 
     cluster: RunningCluster
     guardian: GuardianLine
     observers: Observers
     now: Callable[[], int]
     tell: Callable[[Report | BaseException], None]
+    steps: Callable[[Unit], list[Step]]
+    locate: Callable[[], None]
 
 
 class CommandInjector:
@@ -64,6 +72,7 @@ class CommandInjector:
         self._test = test
         self._cluster, self._guardian = surroundings.cluster, surroundings.guardian
         self._observers, self._now, self._tell = surroundings.observers, surroundings.now, surroundings.tell
+        self._steps, self._locate = surroundings.steps, surroundings.locate
         self._groups = dict.fromkeys(self._cluster.nodes, "server")
         self._model = model.among(self._groups)
         self._armed: list[Fault] = []
@@ -75,7 +84,10 @@ class CommandInjector:
         self._failures: list[str] = []
         self._effective: dict[str, bool] = {}
         """Whether each command has ever had an effect, by the sentence that says that it had none."""
-        self._restarts: Counter[str] = Counter()
+        self._restarts: dict[str, list[int]] = {}
+        """How long each fault lasted whose node came back by itself, by the words for that."""
+        self._missed = False
+        """Whether the first fault has hit something that clients do not see."""
         self._overtime = 0
         """By how much outages have made the fault phase longer."""
         self._healing = False
@@ -101,7 +113,11 @@ class CommandInjector:
     @property
     def restarts(self) -> list[str]:
         """A sentence for each node that came back before its fault was undone."""
-        return [f"{what} by itself ({count} time{'s' * (count > 1)})" for what, count in self._restarts.items()]
+        return [
+            f"{what} by itself ({len(lengths)} time{'s' * (len(lengths) > 1)}), so it was away for at most "
+            f"{max(lengths) / SECOND:.1f} s{RESTART * ('systemctl' in self._cluster.commands.get('kill', ''))}"
+            for what, lengths in self._restarts.items()
+        ]
 
     def inject(self, fault: Fault) -> None:
         """Begin a fault now, or when the fault that it follows has started or stopped."""
@@ -141,7 +157,7 @@ class CommandInjector:
         self._threads.append(thread)
 
     def _run(self, fault: Fault, trigger: Trigger | None) -> None:
-        if self._wait(lambda: self._is_over(fault), trigger.wait if trigger else 0):
+        if self._wait(lambda: self._is_over(fault), trigger.wait if trigger else 0) or self._missed:
             return
         if self._test.probe is not None:
             self._probe(fault, self._test.probe)
@@ -156,11 +172,18 @@ class CommandInjector:
             state = Cluster(groups=self._groups, clients=(), up=up, roles=roles, hit=self._hit)
             random = stream(self._test.seed, "nemesis", str(fault.unit))
             unit = resolve(fault, state, self._model, random, beyond_tolerance=self._test.beyond_tolerance)
+            if remark := self._cluster.remarks.get(VERBS[unit.fault.family]):
+                unit = msgspec.structs.replace(unit, downgraded="; ".join(filter(None, (unit.downgraded, remark))))
             self._active[fault.unit], self._hit[fault.unit] = unit, unit.chosen
             return unit
 
     def _inject(self, unit: Unit) -> None:
-        fault, steps, since = unit.fault, fault_steps(self._cluster, unit), self._now()
+        try:
+            steps = self._steps(unit)
+        except UsageError as error:
+            steps = []
+            self._fail([str(error)])
+        fault, since, is_first = unit.fault, self._now(), not self._effective
         self._fail(self._guardian.ask("begin", steps).result().problems)
         shortest = self._now() + COMMANDS_LONG * (self._now() - since)
         seen = self._see(unit, steps, since) if steps and not self._failures else []
@@ -170,11 +193,20 @@ class CommandInjector:
         if seen and not unit.nodes:
             _describe(effect, self._observers.symptoms(since))
         unseen = [step for step in steps if step.silences and step.node not in effect.targets]
+        # A plan may begin with a cut that rightly changes nothing, but a drawn one begins by isolating the leader.
+        is_blind = unseen or (steps and not seen and fault.family == "partition" and not self._test.schedule)
+        if is_first and is_blind and not self._failures and not self._healing:
+            self._missed = True
+            self.notes.append(
+                "no more faults were injected, because the first has hit something that clients do not see"
+            )
         self._undo(steps, doubtful=unseen)
         self._stop(effect)
         for step in unseen:
             self._spawn(partial(self._undo_if_late, step))
-        if not self._failures and not self._test.schedule and (troubles := self._recover(since)):
+        if self._missed and not self._test.schedule:
+            self._tell(FaultsOver())
+        elif not self._failures and not self._test.schedule and (troubles := self._recover(since)):
             self.notes.append(f"no more faults were injected, because after fault {fault.unit} {troubles}")
             self._tell(FaultsOver())
         else:
@@ -196,8 +228,9 @@ class CommandInjector:
             self._wait(
                 lambda: bool(symptoms()) or self._healing, max(SEEN_WITHIN, unit.fault.linger or unit.fault.lasts)
             )
-            command = self._cluster.masked(self._cluster.commands["cut"])
-            self._judge(f"`{command}` had no effect: no server and no client showed a change", bool(symptoms()))
+            command = self._cluster.commands.get(VERBS[unit.fault.family])
+            what = f"`{self._cluster.masked(command)}`" if command else f"the fault {unit.fault.family}"
+            self._judge(f"{what} had no effect: no server and no client showed a change", bool(symptoms()))
         return symptoms()
 
     def _announce(self, unit: Unit, seen: Sequence[Symptom], since: int) -> Effect:
@@ -242,7 +275,9 @@ class CommandInjector:
         verb = "restarted" if unit.fault.family == "kill" else "answered again"
         if returned := back():
             effect.seen += f", then {verb} by itself"
-            self._restarts.update(f"after a {unit.fault.family}, {node} {verb}" for node in returned)
+            for node in returned:
+                lengths = self._restarts.setdefault(f"after a {unit.fault.family}, {node} {verb}", [])
+                lengths.append(self._now() - (effect.started or seen))
             effect.stopped = self._now() if len(returned) == len(effect.targets) else None
 
     def _undo_if_late(self, step: Step) -> None:
@@ -262,8 +297,10 @@ class CommandInjector:
 
         An undo may fail if its node answers anyway, as `docker unpause` does for a container that is not paused.
         """
-        problems, undone = self._guardian.ask("undo", steps).result().problems, self._now()
-        silenced = [step for step in steps if step.silences]
+        problems = self._guardian.ask("undo", steps).result().problems
+        if silenced := [step for step in steps if step.silences]:
+            self._locate()
+        undone = self._now()
 
         def away() -> list[Step]:
             return [step for step in silenced if not self._observers.answers(step.node, undone)]
@@ -281,14 +318,20 @@ class CommandInjector:
                 self._tell(Lost(node, "its fault could not be undone"))
 
     def _probe(self, fault: Fault, probe: Probe) -> None:
-        step, since = probe_step(probe), self._now()
+        step, since, strain = probe_step(probe), self._now(), Strain(self._now)
         unit = self._active[fault.unit] = Unit(fault=fault, operation="command", input=shown(step.command))
         self.output = None
         command = self._guardian.ask("begin", [step])
 
+        def symptoms() -> list[Symptom]:
+            """On a busy machine, servers are late and hold elections without any command."""
+            found = self._observers.symptoms(since)
+            return found if fault.unit in self.effects or beyond_doubt(found, strain) else []
+
         def watch(until: Callable[[], bool], limit: float) -> None:
             def look() -> bool:
-                if fault.unit not in self.effects and (seen := self._observers.symptoms(since)):
+                strain.look()
+                if fault.unit not in self.effects and (seen := symptoms()):
                     self._announce(unit, seen, since)
                 return until() or self._healing
 
@@ -301,7 +344,9 @@ class CommandInjector:
         watch(lambda: False, probe.after)
         if command.done():
             self._undo([step])
-        seen = self._observers.symptoms(since)
+        seen = symptoms()
+        if not seen and (doubtful := dict.fromkeys(map(str, self._observers.symptoms(since)))):
+            self.notes.append(f"this machine was busy, so brief symptoms do not count: {', '.join([*doubtful][:3])}")
         if seen and (troubles := self._recover(since)):
             self.notes.append(f"the effect of {shown(step.command)} may still be in force: {troubles}")
         effect = self.effects.get(fault.unit) or self._announce(unit, seen, since)

@@ -41,7 +41,7 @@ def _open(setting: Setting) -> AbstractContextManager[World]:
 
 KIND: Final = WorldKind(
     fit=_fit,
-    abilities=lambda test: Abilities(name="the running world"),
+    abilities=lambda test: Abilities(name="the running world", carried=("packets.delay",)),
     provenance=lambda system, test: provenance(system.deploy.__module__, {}),
     open=_open,
     planner=Planner(

@@ -20,7 +20,7 @@ import msgspec
 from ....systems.cluster import RunningCluster
 
 TARGETING: Final = (
-    *("PATH", "PYTHONPATH", "DOCKER_HOST", "DOCKER_CONTEXT"),
+    *("PATH", "PYTHONPATH", "DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_CONFIG", "DOCKER_CERT_PATH", "DOCKER_TLS_VERIFY"),
     *("COMPOSE_FILE", "COMPOSE_PROJECT_NAME", "KUBECONFIG"),
 )
 """The variables that choose a command's program and its cluster. Commands get the values that the bench had."""

@@ -2,7 +2,7 @@
 
 import ssl
 import threading
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Callable, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field, replace
@@ -30,6 +30,8 @@ LASTING: Final = 2 * SECOND
 """Slowness is a symptom when it has lasted this long, because a busy machine stalls for moments without any fault."""
 WRITES: Final = ("write", "add", "transfer")
 SILENT: Final = "did not answer"
+SLOW: Final = "answered slowly"
+UNANSWERED: Final = "left operations unanswered"
 
 
 @dataclass(frozen=True)
@@ -68,6 +70,8 @@ class Observers:
 
     def __init__(self, statuses: dict[str, Status], now: Callable[[], int], role: Callable[[str, str], None]) -> None:
         self._servers = {name: _Server(status) for name, status in statuses.items()}
+        self._proxies: defaultdict[str, _Server] = defaultdict(lambda: _Server(None))
+        self._sites: dict[str, Site] = {}
         self._now = now
         self._role = role
         self._symptoms: list[Symptom] = []
@@ -78,9 +82,13 @@ class Observers:
 
     def start(self, client: ClusterClient, sites: Sequence[Site]) -> None:
         """Ask each server for its status again and again, in a thread of its own."""
+        self.move(sites)
         for site in sites:
-            hurried = replace(site, timeout=SILENCE / SECOND)
-            threading.Thread(target=self._watch, args=(client, hurried), daemon=True).start()
+            threading.Thread(target=self._watch, args=(client, site.name), daemon=True).start()
+
+    def move(self, sites: Sequence[Site]) -> None:
+        """Ask the servers at these addresses from now on."""
+        self._sites = {site.name: replace(site, timeout=SILENCE / SECOND) for site in sites}
 
     def close(self) -> None:
         self._closed.set()
@@ -99,6 +107,10 @@ class Observers:
         old = {str(each) for each in recent if each.seen < since}
         return [each for each in recent if each.seen >= since and str(each) not in old]
 
+    def was_silent(self, since: int) -> bool:
+        """Whether any server has left a question unanswered since that time."""
+        return any(each.text == SILENT for each in self._since(since))
+
     def onset(self, symptoms: Sequence[Symptom]) -> int:
         """When the trouble began. A server that shows a symptom may have received no write for a while before."""
         servers = [
@@ -115,7 +127,7 @@ class Observers:
         return list(dict.fromkeys(found))
 
     def completed(self, name: str, op: Invocation, outcome: Outcome) -> None:
-        """Take in an operation that was sent to this server, and has just ended."""
+        """Take in an operation that was sent to this server or proxy, and has just ended."""
         with self._lock:
             now = self._now()
             if outcome == "ok" and op.f in WRITES:
@@ -123,15 +135,16 @@ class Observers:
                     if each.owed is None and op.time > each.moved:
                         each.owed = now
             if outcome == "info":
-                self._note(name, "left operations unanswered", op.time)
-            elif server := self._servers.get(name):
+                self._note(name, UNANSWERED, op.time)
+            else:
+                server = self._servers.get(name) or self._proxies[name]
                 server.failures = server.failures + 1 if outcome == "fail" else 0
                 if server.failures >= WINDOW:
                     self._note(name, "refused operations", op.time)
                 if outcome == "ok":
                     server.slow_since = (server.slow_since or now) if _is_slow(server, now - op.time) else None
                     if server.slow_since and now - server.slow_since >= LASTING:
-                        self._note(name, "answered slowly", server.slow_since)
+                        self._note(name, SLOW, server.slow_since)
 
     def looked(self, name: str, status: Status | None, asked: int) -> None:
         """Take in a server's answer to a question at the time `asked`; None if it gave none."""
@@ -158,18 +171,20 @@ class Observers:
     def _note(self, name: str, text: str, onset: int) -> None:
         self._symptoms.append(Symptom(name, text, onset, self._now()))
 
-    def _watch(self, client: ClusterClient, site: Site) -> None:
+    def _watch(self, client: ClusterClient, name: str) -> None:
         while not self._closed.is_set():
-            asked = self._now()
+            asked, site = self._now(), self._sites[name]
             try:
                 with closing(client.watch(site)) as statuses:
                     for status in statuses:
-                        self.looked(site.name, status, asked)
+                        if self._sites[name].endpoint != site.endpoint:
+                            break  # another server may have got the old address
+                        self.looked(name, status, asked)
                         if self._closed.wait(LOOK):
                             return
                         asked = self._now()
             except Exception:  # a server that dies in the middle of an answer can cause any error
-                self.looked(site.name, None, asked)
+                self.looked(name, None, asked)
                 self._closed.wait(2 * LOOK)
 
 

@@ -10,15 +10,18 @@ from ....nemesis.fault import Fault, Trigger
 from ....nemesis.outages import bound
 from ....nemesis.partitions import SHAPES
 from ....nemesis.selection import NONE, SWARM
-from ....support.units import SECOND
+from ....support.units import MILLISECOND, SECOND
 from ....systems.cluster import RunningCluster
 from ....systems.random_streams import stream
 from ....systems.running.recipes import UNDO, names_link
 from ....systems.system import FaultModel
 from ...definition.test import Test
 
-VERBS: Final[Mapping[Family, str]] = {"kill": "kill", "pause": "pause", "partition": "cut"}
+VERBS: Final[Mapping[Family, str]] = {"kill": "kill", "pause": "pause", "partition": "cut", "packets.delay": "delay"}
 """The command that begins each family of faults."""
+BUILT_IN: Final = ("cut", "delay")
+"""Between containers these need no command."""
+DELAY: Final = (150 * MILLISECOND, 300 * MILLISECOND)
 AIMS: Final = {"primaries": 5, "one": 3, "minority": 2}
 PARTITIONS: Final = {"isolate": 5, "deaf": 2, "random-halves": 1, "bridge": 1}
 FIRST: Final = 3 * SECOND
@@ -29,8 +32,11 @@ def families_of(test: Test, cluster: RunningCluster) -> list[Family]:
     """The families of the test's faults. Raises UsageError for faults that the cluster has no commands for."""
     if test.probe is not None or (test.faults == NONE and not test.schedule):
         return []
-    able = [family for family, verb in VERBS.items() if verb in cluster.commands]
-    if test.faults == SWARM and not test.schedule:
+    able = [family for family, verb in VERBS.items() if _has(cluster, verb) and verb not in cluster.refusals]
+    if is_unchosen(test):
+        able = [family for family in able if family != "packets.delay"]
+        if not able and cluster.refusals:
+            raise UsageError(f"{test.system}: no fault can be injected: {next(iter(cluster.refusals.values()))}")
         if not able:
             raise UsageError(
                 f"{test.system} has no commands for faults: use a cluster file with a recipe, `splitbrain probe` "
@@ -41,6 +47,10 @@ def families_of(test: Test, cluster: RunningCluster) -> list[Family]:
     if others := sorted(asked - VERBS.keys()):
         raise UsageError(f"faults: a running cluster has no {others[0]!r}: choose among {', '.join(VERBS)}")
     for family, verb in VERBS.items():
+        if family in asked and verb in cluster.refusals:
+            raise UsageError(f"faults: {family} is refused: {cluster.refusals[verb]}")
+        if family in asked and family not in able and verb not in UNDO:
+            raise UsageError(f"faults: {family} needs containers: give a compose file, or the recipe docker")
         if family in asked and family not in able:
             raise UsageError(
                 f"faults: {family} needs the commands {verb} and {UNDO[verb]}: see docs/how-to/your-cluster.md"
@@ -48,6 +58,16 @@ def families_of(test: Test, cluster: RunningCluster) -> list[Family]:
     for fault in test.schedule:
         _require_possible(fault, cluster)
     return [family for family in able if family in asked]
+
+
+def is_unchosen(test: Test) -> bool:
+    """Whether the test leaves the choice of its faults to the cluster's description."""
+    return test.faults == SWARM and not test.schedule and test.probe is None
+
+
+def is_built_in(family: Family, cluster: RunningCluster) -> bool:
+    """Whether the family's faults are made in the networks of containers, without a command of the user."""
+    return VERBS[family] not in cluster.commands
 
 
 def plan(test: Test, cluster: RunningCluster, model: FaultModel) -> tuple[Fault, ...]:
@@ -62,10 +82,11 @@ def plan(test: Test, cluster: RunningCluster, model: FaultModel) -> tuple[Fault,
     for unit in range(len(families) + test.time // SECOND // 2 if families else 0):
         family, first = families[unit % len(families)], unit < len(families)
         later = Trigger(moment="stop", follows=unit - 1, wait=int(random.uniform(0, SECOND)))
-        varied = not first and len(cluster.nodes) > 2 and names_link(cluster.commands.get("cut", ""))
+        varied = not first and len(cluster.nodes) > 2 and _cuts_links(cluster)
         shape = weighted(PARTITIONS, random) if varied else "isolate"
         lasts = int(cluster.fault_time * random.uniform(0.75, 1.25))
-        outage = first and test.planner > 1 and len(cluster.nodes) > 1
+        delay = int(random.uniform(*DELAY)) if family == "packets.delay" else 0
+        outage = first and test.planner > 1 and len(cluster.nodes) > 1 and not delay
         faults.append(
             Fault(
                 unit=unit,
@@ -75,10 +96,21 @@ def plan(test: Test, cluster: RunningCluster, model: FaultModel) -> tuple[Fault,
                 outage=outage,
                 linger=lasts if outage else 0,
                 on="primaries" if first else weighted(AIMS, random),
-                shape=shape if family == "partition" else "",
+                shape=shape if family == "partition" else "servers" if delay else "",
+                delay=delay,
+                jitter=delay // 10,
             )
         )
     return tuple(faults)
+
+
+def _has(cluster: RunningCluster, verb: str) -> bool:
+    return verb in cluster.commands or (verb in BUILT_IN and cluster.containers is not None)
+
+
+def _cuts_links(cluster: RunningCluster) -> bool:
+    """Whether a partition may cut single links, and not only all links of a node."""
+    return names_link(cluster.commands["cut"]) if "cut" in cluster.commands else cluster.containers is not None
 
 
 def _require_possible(fault: Fault, cluster: RunningCluster) -> None:
@@ -87,8 +119,9 @@ def _require_possible(fault: Fault, cluster: RunningCluster) -> None:
             f"fault {fault.unit}: in a running cluster `at` must be a time, or the start or stop of another fault, "
             "and there is no `until`"
         )
+    if fault.family == "packets.delay" and (fault.shape not in ("", "servers") or fault.rate not in (0, 1)):
+        raise UsageError(f"fault {fault.unit}: all packets between servers are delayed: leave out `shape` and `rate`")
     if fault.family == "partition":
-        links = names_link(cluster.commands["cut"])
-        shapes = [name for name, shape in SHAPES.items() if not shape.clients] if links else ["isolate"]
+        shapes = [name for name, shape in SHAPES.items() if not shape.clients] if _cuts_links(cluster) else ["isolate"]
         if fault.shape not in shapes:
             raise UsageError(f"fault {fault.unit}: the command cut cannot make {fault.shape}: use {', '.join(shapes)}")

@@ -6,11 +6,11 @@ from datetime import UTC, datetime
 
 from ....nemesis.fault import Unit
 from ....systems.cluster import RunningCluster
-from ....systems.running.recipes import UNDO, filled, names_link
+from ....systems.running.recipes import CONTAINER, UNDO, filled, names_link
 from ...definition.probe import Probe
 from ...definition.test import Test
 from .ledger import Step
-from .plan import VERBS, families_of
+from .plan import VERBS, families_of, is_built_in
 from .shell import SHELL, missing_program
 
 
@@ -51,7 +51,8 @@ def log_step(cluster: RunningCluster, node: str, since: float) -> Step:
 
 def missing_programs(cluster: RunningCluster, test: Test) -> Iterator[str]:
     """A sentence for each program that the test's commands need, and that is not there."""
-    verbs = [verb for family in families_of(test, cluster) for verb in (VERBS[family], UNDO[VERBS[family]])]
+    families = [family for family in families_of(test, cluster) if not is_built_in(family, cluster)]
+    verbs = [verb for family in families for verb in (VERBS[family], UNDO[VERBS[family]])]
     commands = [(cluster.commands[verb], cluster.directory) for verb in verbs]
     if test.probe is not None:
         commands += [(cluster.unmasked(text), os.getcwd()) for text in (test.probe.command[0], test.probe.undo)]
@@ -63,5 +64,9 @@ def missing_programs(cluster: RunningCluster, test: Test) -> Iterator[str]:
 
 def _command(cluster: RunningCluster, verb: str, node: str, further: Mapping[str, object]) -> tuple[str, ...]:
     address = cluster.nodes[node]
-    text = filled(cluster.commands[verb], {"node": node, "host": address.host, "port": address.port, **further})
+    values = {"node": node, "host": address.host, "port": address.port, **further}
+    if member := cluster.containers and cluster.containers.servers.get(node):
+        # A `start` of the user's may make a new container under the same name.
+        values[CONTAINER] = member.id if CONTAINER in cluster.commands.get("start", CONTAINER) else member.name
+    text = filled(cluster.commands[verb], values)
     return (*SHELL, cluster.masked(text)) if text else ()

@@ -36,9 +36,13 @@ class Survey:
 
 def survey(cluster: RunningCluster, client: ClusterClient, prefix: str, problems: Sequence[str]) -> Survey:
     """Raises UsageError with the given problems and those of the servers, if there are any."""
-    leftovers = _leftovers(cluster)
+    leftovers, cluster = _leftovers(cluster), _without_unused_password(cluster, client, prefix)
     statuses = _statuses(cluster, client, prefix, problems, leftovers)
-    found = _at_once(lambda site: _announced(client, site), sites_of(cluster, prefix, PATIENCE, {}))
+    # Containers announce the addresses that they have in their own network, which here may belong to anybody.
+    sites = (
+        () if _is_found(cluster) and not client.needs_announced(statuses) else sites_of(cluster, prefix, PATIENCE, {})
+    )
+    found = _at_once(lambda site: _announced(client, site), sites)
     others = sorted({address for some in found for address in some} - {*cluster.nodes.values()}, key=str)
     errors = dict(zip(others, _at_once(_unreachable, others), strict=True))
     warnings = [*cluster.notes, *leftovers]
@@ -53,7 +57,8 @@ def survey(cluster: RunningCluster, client: ClusterClient, prefix: str, problems
             raise UsageError(f"{warnings[-1]}: add the servers to the nodes, with addresses that can be reached")
     leaders = [name for name, status in statuses.items() if status.role == LEADER]
     if len(leaders) > 1:
-        raise UsageError(f"{' and '.join(leaders)} each claim to be the primary: list the nodes of one cluster only")
+        where = "`services` of one cluster in x-splitbrain" if _is_found(cluster) else "nodes of one cluster only"
+        raise UsageError(f"{' and '.join(leaders)} each claim to be the primary: list the {where}")
     return Survey(cluster, statuses, tuple(warnings))
 
 
@@ -97,6 +102,24 @@ def _statuses(
     return {name: status for name, status in found.items() if isinstance(status, Status)}
 
 
+def _is_found(cluster: RunningCluster) -> bool:
+    """Whether the engine has named the servers, and not a file."""
+    return cluster.containers is not None and any(each.ports for each in cluster.containers.servers.values())
+
+
+def _without_unused_password(cluster: RunningCluster, client: ClusterClient, prefix: str) -> RunningCluster:
+    """A container may have a variable with a password that its server ignores, as Redis does with REDIS_PASSWORD."""
+    if _is_found(cluster) and "password" in cluster.settings:
+        try:
+            with closing(client.watch(sites_of(cluster, prefix, PATIENCE, {})[0])) as statuses:
+                next(statuses)
+        except Exception as error:  # other errors are reported with those of all servers
+            if "without any password configured" in str(error):
+                settings = {name: value for name, value in cluster.settings.items() if name != "password"}
+                return msgspec.structs.replace(cluster, settings=settings)
+    return cluster
+
+
 def _is_login(error: Exception) -> bool:
     return any(word in str(error).lower() for word in LOGIN_WORDS)
 
@@ -118,7 +141,7 @@ def _unreachable(address: Address) -> str:
 def _leftovers(cluster: RunningCluster) -> tuple[str, ...]:
     for ledger in abandoned():
         with suppress(OSError, msgspec.DecodeError):
-            if {*ledger.run().cluster.nodes.values()} & {*cluster.nodes.values()}:
+            if ledger.run().cluster.servers & cluster.servers:
                 left = "faults" if ledger.steps() else "data"
                 return (f"an earlier run has left {left} in this cluster: run `splitbrain clean`",)
     return ()

@@ -1,8 +1,9 @@
 """A cluster that already runs, as the runner drives it (bench/worlds/actions.py)."""
 
 import secrets
+import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import ExitStack, closing, suppress
 from dataclasses import replace
 from functools import partial
@@ -15,10 +16,12 @@ import msgspec
 from ....errors import UsageError, WorldError
 from ....histories.event import Invocation
 from ....histories.operation import Outcome
+from ....nemesis.fault import Unit
 from ....reports.record import Finding
 from ....reports.words import printable
 from ....support.interrupts import PRESSES
 from ....support.units import SECOND
+from ....systems.cluster import Address
 from ....systems.database import Site
 from ....systems.running.clients import client_of, sites_of
 from ....systems.running.names import secrets_of
@@ -34,13 +37,17 @@ from ..machine.facts import settings_and_limits
 from ..machine.recorder import Recorder
 from ..nodes.clock import MonotonicClock
 from ..world import WorldRecord
+from .containers.links import Links
+from .containers.locator import Locator
+from .containers.proxies import proxies_of
+from .containers.summary import summary
 from .guardian import Guardian
 from .guardian_connection import GONE, GuardianLine
 from .injector import CommandInjector, Surroundings
-from .ledger import Ledger
+from .ledger import Ledger, Step
 from .observers import LOOK, Observers, reason_of
-from .plan import families_of
-from .steps import log_step, missing_programs
+from .plan import VERBS, families_of, is_built_in, is_unchosen
+from .steps import fault_steps, log_step, missing_programs
 from .survey import explained, survey
 
 PATIENCE: Final = 30.0
@@ -48,6 +55,8 @@ PATIENCE: Final = 30.0
 RECONNECT: Final = 2 * SECOND
 """During a fault, half of the clients connect anew this often. New connections find a new primary, and the old ones
 show what the former primary still answers."""
+LOCATE: Final = 1.0
+"""Seconds between two searches for a container that is silent. It may have been started again with another address."""
 
 
 class RunningWorld(BaseWorld[CommandInjector]):
@@ -66,16 +75,12 @@ class RunningWorld(BaseWorld[CommandInjector]):
         self._ledger = Ledger(f"splitbrain_{secrets.token_hex(6)}")
         self._prefix = self._cluster.settings.get("prefix", "") + self._ledger.name
         self._data = self._client.data.format(prefix=self._prefix)
-        self._survey = survey(self._cluster, self._client, self._prefix, [*missing_programs(self._cluster, test)])
-        self._notes = list(self._survey.warnings)
-        for warning in self._notes:
-            say(f"warning: {warning}")
-        options = {name: values[0] for name, values in system.options.items()} | dict(test.options)
-        self._sites = sites_of(self._survey.cluster, self._prefix, test.timeout / SECOND, options)
-        self._contacts = [site for site in self._sites if site.name in self._client.contacts(self._survey.statuses)]
+        self._say = say
+        self._families = families_of(test, self._cluster)
+        self._options = {name: values[0] for name, values in system.options.items()} | dict(test.options)
         self._clock = MonotonicClock(time.monotonic_ns())
         self._recorder = Recorder(self._clock)
-        self._observers = Observers(self._survey.statuses, lambda: self.now, self._recorder.role)
+        self._locating, self._closed = threading.Lock(), threading.Event()
         self._open: dict[int, tuple[int, Invocation]] = {}
         self._keys: set[str] = set()
         self._healing = self._removed = False
@@ -83,19 +88,35 @@ class RunningWorld(BaseWorld[CommandInjector]):
 
     def __enter__(self) -> "RunningWorld":
         with ExitStack() as stack:
+            self._locator = stack.enter_context(closing(Locator(self._cluster)))
+            self._look_around()
             self._inbox: Mailbox[Report | BaseException] = stack.enter_context(closing(Mailbox()))
             self._launcher = stack.enter_context(closing(launcher_of(Adapter(self._client, self._client.database))))
             stack.enter_context(self._ledger.created(self._survey.cluster, self._prefix))
-            self._guardian = GuardianLine(self._ledger, self._cluster.secrets)
+            self._guardian = GuardianLine(self._ledger, self._survey.cluster.secrets)
             stack.callback(self._guardian.close)
             if self._guardian.ask("settle").result() is GONE:
                 self._ledger.remove()
                 raise WorldError("the guardian, the process that undoes faults, could not be started")
-            self._set_up(replace(self._contact(0), timeout=PATIENCE))
+            first = next(site for site in self._sites if site.name in self._client.contacts(self._survey.statuses))
+            self._set_up(replace(first, timeout=PATIENCE))
+            if built_in := [family for family in self._families if is_built_in(family, self._cluster)]:
+                self._links = Links(self._cluster, self._ledger.name, self._guardian)
+                self._links.require(built_in)
             self._clock.origin = time.monotonic_ns()
             self._observers.start(self._client, self._sites)
             self._clients: Sequence[Client] = [*map(self._new_client, range(self._test.clients))]
-            parts = Surroundings(self._cluster, self._guardian, self._observers, lambda: self.now, self._inbox.put)
+            if self._cluster.containers:
+                threading.Thread(target=self._follow, daemon=True).start()
+            parts = Surroundings(
+                self._cluster,
+                self._guardian,
+                self._observers,
+                lambda: self.now,
+                self._inbox.put,
+                self._steps,
+                self._locate,
+            )
             self._injector = CommandInjector(self._test, self._system.fault_model, parts)
             self._stack = stack.pop_all()
         return self
@@ -104,6 +125,7 @@ class RunningWorld(BaseWorld[CommandInjector]):
     def __exit__(self, *error: object) -> None:
         self._ended = self.now
         with self._stack:
+            self._closed.set()
             self._injector.close()
             self._observers.close()
             for client in self._clients:
@@ -152,7 +174,7 @@ class RunningWorld(BaseWorld[CommandInjector]):
             report.args = (self._cluster.masked(str(report)),)
             raise report
         if isinstance(report, Lost):  # its clients would wait for it until the end of each phase
-            self._contacts = [site for site in self._contacts if site.name != report.server] or self._contacts
+            self._contacts = [name for name in self._contacts if name != report.server] or self._contacts
         if isinstance(report, Undone | Lost):
             self._reconnect(first=0)
         if isinstance(report, Completed):
@@ -172,13 +194,14 @@ class RunningWorld(BaseWorld[CommandInjector]):
 
     def _facts(self) -> tuple[tuple[str, str], ...]:
         facts = [("data", f"{self._data}, {'removed' if self._removed else 'may still be there'}")]
+        facts += [("containers", "; ".join(self._summary))] if self._summary else []
         if variables := " and ".join(f"SPLITBRAIN_{name.upper()}" for name in secrets_of(self._test.system)):
             facts.append(("password", f"not stored; set {variables} to run the test again"))
         return (*facts, *settings_and_limits(self._system, self._test))
 
     def _warnings(self) -> tuple[str, ...]:
         injected = {effect.family for effect in self._injector.effects.values()}
-        left = " and no ".join(family for family in families_of(self._test, self._cluster) if family not in injected)
+        left = " and no ".join(family for family in self._families if family not in injected)
         short = left and self._ended > self._test.time - SECOND
         unreached = (f"there was time for no {left}: give a longer --time",) if short else ()
         return (*self._injector.notes, *self._injector.restarts, *unreached, *self._notes)
@@ -195,6 +218,54 @@ class RunningWorld(BaseWorld[CommandInjector]):
         found = Finding(monitor="convergence", sentence=sentence, node=self._sites[0].name, time=self.now)
         return (found,) if sentence else ()
 
+    def _look_around(self) -> None:
+        """Ask all servers and proxies, and say what the run will touch. Nothing is changed yet."""
+        cluster = self._locator.located()
+        self._survey = survey(cluster, self._client, self._prefix, [*missing_programs(cluster, self._test)])
+        self._proxies = proxies_of(self._survey.cluster, self._client, self._locator)
+        self._contacts = list(self._proxies or self._client.contacts(self._survey.statuses))
+        self._observers = Observers(self._survey.statuses, lambda: self.now, self._recorder.role)
+        self._addresses: dict[str, Address] = {}
+        self._move(self._locator.addresses(self._proxies))
+        self._summary = summary(cluster, self._survey.statuses, self._addresses, self._families)
+        self._notes = list(self._survey.warnings)
+        for family, verb in VERBS.items():
+            if family in self._families and verb in cluster.remarks:
+                self._notes.append(f"each {family} is {cluster.remarks[verb]}")
+            if is_unchosen(self._test) and verb in cluster.refusals and verb != "delay":
+                self._notes.append(f"there is no {family} in this run: {cluster.refusals[verb]}")
+        for line in (*(f"note: {line}" for line in self._summary), *(f"warning: {line}" for line in self._notes)):
+            self._say(line)
+
+    def _move(self, addresses: Mapping[str, Address]) -> None:
+        """Reach the servers and proxies at these addresses from now on."""
+
+        def sites(names: Iterable[str]) -> list[Site]:
+            cluster = msgspec.structs.replace(self._survey.cluster, nodes={name: known[name] for name in names})
+            return sites_of(cluster, self._prefix, self._test.timeout / SECOND, self._options)
+
+        known = {**self._survey.cluster.nodes, **addresses}
+        if known != self._addresses:
+            self._addresses, self._sites = known, sites(self._survey.cluster.nodes)
+            self._by_name = {site.name: site for site in (*self._sites, *(sites([name])[0] for name in self._proxies))}
+            self._observers.move(self._sites)
+
+    def _locate(self) -> None:
+        with self._locating, suppress(UsageError):  # the old addresses are the best guess if the engine is silent
+            self._move(self._locator.addresses(self._proxies))
+
+    def _follow(self) -> None:
+        since = 0
+        while not self._closed.wait(LOCATE):
+            if self._observers.was_silent(since) or (self._proxies and self._observers.symptoms(since)):
+                since = self.now
+                self._locate()
+
+    def _steps(self, unit: Unit) -> list[Step]:
+        if is_built_in(unit.fault.family, self._cluster):
+            return self._links.steps(unit)
+        return fault_steps(msgspec.structs.replace(self._cluster, nodes=self._addresses), unit)
+
     def _set_up(self, site: Site) -> None:
         try:
             self._client.set_up(site)
@@ -207,9 +278,9 @@ class RunningWorld(BaseWorld[CommandInjector]):
             raise UsageError(f"the run's data ({self._data}) cannot be created: {reason}") from None
 
     def _contact(self, client: int) -> Site:
-        """The server to which the client with this number connects first."""
+        """The server or proxy to which the client with this number connects first."""
         contacts = self._contacts
-        return contacts[client % len(contacts)]
+        return self._by_name[contacts[client % len(contacts)]]
 
     def _new_client(self, number: int) -> Client:
         contact = partial(self._contact, number)
@@ -228,7 +299,7 @@ class RunningWorld(BaseWorld[CommandInjector]):
     def _restore(self) -> None:
         result = self._guardian.ask("restore").result()
         if result is GONE and self._ledger.directory.exists():
-            result = Guardian(self._ledger, self._cluster.secrets).restore()
+            result = Guardian(self._ledger, self._survey.cluster.secrets).restore()
         if result.problems:
             self._notes.append(f"the cluster is not restored: {'; '.join(result.problems)}; run `splitbrain clean`")
         elif not self._client.removes:

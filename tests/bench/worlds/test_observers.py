@@ -1,7 +1,10 @@
 """Which answers of a running cluster count as symptoms of a fault."""
 
+import pytest
+
 from splitbrain import Invocation
-from splitbrain.bench.worlds.running.observers import WINDOW, Observers
+from splitbrain.bench.worlds.running.observers import SILENT, SLOW, WINDOW, Observers, Symptom
+from splitbrain.bench.worlds.running.strain import Strain, beyond_doubt
 from splitbrain.histories.operation import Outcome
 from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.external.cluster_client import Status
@@ -56,3 +59,30 @@ def test_a_cluster_with_two_primaries_has_not_recovered() -> None:
     watched = Watched()
     assert watched.symptoms("read", Status("leader")) == {"b became leader"}
     assert watched.observers.troubles(0) == ["a and b led at once"]
+
+
+def timeouts(text: str, *ends: float) -> list[Symptom]:
+    """Symptoms of questions that ended at these seconds, each after a second and a half."""
+    return [Symptom("a", text, int((end - 1.5) * SECOND), int(end * SECOND)) for end in ends]
+
+
+@pytest.mark.parametrize(
+    ("symptoms", "busy", "stalled", "counts"),
+    [
+        (timeouts(SILENT, 12), [], [], True),
+        (timeouts(SILENT, 12), [2], [], True),
+        (timeouts(SILENT, 12), [11], [], False),
+        (timeouts("became leader", 12), [], [9], False),
+        ([Symptom("a", SILENT, 12 * SECOND, 12 * SECOND + MILLISECOND)], [12], [12], True),
+        (timeouts(SILENT, 12, 13.7, 15.4), [15], [], True),
+        (timeouts(SILENT, 12, 13.7, 15.4), [15], [13], False),
+        (timeouts(SILENT, 12, 17, 22), [22], [], False),
+        (timeouts(SLOW, 12, 13, 14, 15, 16), [16], [], False),
+    ],
+)
+def test_a_busy_machine_explains_brief_symptoms(
+    symptoms: list[Symptom], busy: list[int], stalled: list[int], counts: bool
+) -> None:
+    strain = Strain(lambda: 0)
+    strain.busy, strain.stalled = [time * SECOND for time in busy], [time * SECOND for time in stalled]
+    assert beyond_doubt(symptoms, strain) == counts

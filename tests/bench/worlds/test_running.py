@@ -11,7 +11,7 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from compose_project import Project, example, project, until
+from compose_project import Project, project, until
 
 from splitbrain import Invocation, UsageError, load
 from splitbrain.bench.cli.main import run
@@ -75,40 +75,9 @@ def splitbrain(line: str) -> tuple[int, RunRecord]:
 
 
 def variant(recipe: str) -> str:
-    text = Path("cluster.toml").read_text().replace('recipe = "docker compose"', f'fault_time = "1s"\n{recipe}')
+    text = Path("cluster.toml").read_text().replace('recipe = "systemctl"', f'fault_time = "1s"\n{recipe}')
     Path("variant.toml").write_text(text)
     return "variant.toml"
-
-
-def follow_the_manual() -> None:
-    up, first, second = example("sh").splitlines()
-    subprocess.run(up.split(), check=True)
-    code, record = splitbrain(first)
-    assert code == 0, record.sentence
-    (leader,) = record.effects[0].targets
-    assert record.effects[0].done == f"{leader} did not answer"
-    servers = json.loads((LATEST / "servers.json").read_text())
-    assert {*servers["asked"].values()} == {line["server"] for line in servers["logs"]} == {"etcd1", "etcd2", "etcd3"}
-    assert {span["server"] for span in servers["roles"] if span["role"] == "leader"} > {leader}
-    code, record = splitbrain(second)
-    assert code == 0, record.sentence
-    assert "etcd1" in record.effects[0].targets
-
-
-def test_the_example_of_the_manual(team: Project) -> None:
-    follow_the_manual()
-
-
-def test_the_example_of_the_manual_with_real_docker(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.setenv("COMPOSE_PROJECT_NAME", f"splitbrain-test-{os.getpid()}")
-    Path("compose.yaml").write_text(example("yaml"))
-    if subprocess.run("docker compose version && docker compose pull", shell=True, capture_output=True).returncode:
-        pytest.skip("there is no Docker with Compose that can pull the image")
-    try:
-        follow_the_manual()
-    finally:
-        subprocess.run(["docker", "compose", "down", "--volumes"], check=True)
 
 
 @pytest.mark.parametrize(
@@ -122,6 +91,7 @@ def test_the_example_of_the_manual_with_real_docker(tmp_path: Path, monkeypatch:
 def test_recipes(team: Project, recipe: str, fault: str, effect: str) -> None:
     _, record = splitbrain(f"run {variant(recipe)} --faults {fault} --time 3s --rate 10")
     assert record.effects[0].done.endswith(effect)
+    assert ("a graceful stop" in record.effects[0].downgraded) == ("kubectl" in recipe)
 
 
 @pytest.mark.parametrize(
@@ -138,12 +108,12 @@ def test_a_command_that_fails_or_has_no_effect_is_named(
     monkeypatch.setenv(variable, verb)
     code, record = splitbrain(f"run cluster.toml --faults {verb} --time 2s --rate 20")
     assert (code, record.grade) == (2, grade)
-    assert record.sentence.startswith(f"`docker compose {verb} etcd")
+    assert record.sentence.startswith("`systemctl kill -s ")
     assert words in record.sentence
 
 
 def test_a_probe_without_effect_is_inert_and_the_printed_command_repeats_it(team: Project) -> None:
-    code, record = splitbrain("probe compose.yaml --before 1s --after 200ms --rate 10 --undo 'echo a b' -- true")
+    code, record = splitbrain("probe cluster.toml --before 1s --after 200ms --rate 10 --undo 'echo a b' -- true")
     assert (code, record.grade) == (2, "inert")
     first, test = LATEST.resolve(), read_recorded(LATEST).test
     assert splitbrain(record.command)[0] == 2
@@ -152,11 +122,11 @@ def test_a_probe_without_effect_is_inert_and_the_printed_command_repeats_it(team
 
 
 def test_a_probe_says_whether_the_leader_changed(team: Project) -> None:
-    splitbrain("probe compose.yaml --before 200ms --after 200ms --rate 10 -- true")
+    splitbrain("probe cluster.toml --before 200ms --after 200ms --rate 10 -- true")
     roles = {span["role"]: span["server"] for span in json.loads((LATEST / "servers.json").read_text())["roles"]}
-    commands = "--undo 'docker compose unpause {0}' -- docker compose pause {0}"
-    pause = "probe compose.yaml --before 1s --after {1} --rate 20 " + commands
-    code, record = splitbrain(pause.format(roles["follower"], "3s"))
+    commands = "--undo 'systemctl kill -s CONT {0}' -- systemctl kill -s STOP {0}"
+    pause = "probe cluster.toml --before 1s --after {1} --rate 20 " + commands
+    code, record = splitbrain(pause.format(roles["follower"], "6s"))
     assert code == 0, record.sentence
     assert f"the leader never changed: to test a failover, let the command keep {roles['leader']}" in record.sentence
     code, record = splitbrain(pause.format(roles["leader"], "6s"))
@@ -177,7 +147,7 @@ def test_an_isolated_member_gives_stale_serializable_reads(team: Project) -> Non
 
 def test_an_undo_that_fails_is_left_to_clean(team: Project, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("FAIL", "start")
-    file = variant('recipe = "docker"\nrecovery_time = "5s"')
+    file = variant('recipe = "systemctl"\nrecovery_time = "5s"')
     code, record = splitbrain(f"run {file} --faults kill --time 2s --rate 10")
     assert (code, record.grade, team.faults()) == (2, "unknown", {"kill"})
     assert any("run `splitbrain clean`" in warning for warning in record.warnings)
@@ -192,7 +162,7 @@ def test_an_undo_that_fails_is_left_to_clean(team: Project, monkeypatch: pytest.
 
 def test_a_kill_that_comes_after_its_undo_is_undone_again(team: Project) -> None:
     late = """kill = 'true'
-start = 'if mkdir started; then (sleep 1; docker kill {node}) & else docker start {node}; fi'
+start = 'if mkdir started; then (sleep 1; systemctl kill {node}) & else systemctl start {node}; fi'
 """
     Path("late.toml").write_text(Path("cluster.toml").read_text() + late)
     Path("plan.json").write_text('[{"unit": 0, "family": "kill", "at": 0, "lasts": 1, "on": "role:follower"}]')
@@ -216,12 +186,10 @@ def guardian_of(bench: subprocess.Popen[bytes]) -> int:
     return int(subprocess.check_output(["pgrep", "-P", str(bench.pid), "-f", "guardian"]))
 
 
-@pytest.mark.parametrize("fault", ["kill", "pause", "partition"])
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
-def test_everything_is_undone_when_the_bench_gets_a_signal(team: Project, fault: str, number: int) -> None:
-    with bench_during(team, fault) as bench:
-        os.killpg(bench.pid, number)
-    assert bench.returncode == (-number if number == signal.SIGKILL else 2)
+def test_the_users_commands_are_undone_when_the_bench_is_terminated(team: Project) -> None:
+    with bench_during(team, "partition") as bench:
+        os.killpg(bench.pid, signal.SIGTERM)
+    assert bench.returncode == 2
     until(lambda: not any(ledger.is_held("guardian") for ledger in abandoned()))
 
 

@@ -1,4 +1,4 @@
-"""URLs, cluster files and compose files: what they describe, their mistakes, and where their passwords go."""
+"""URLs and cluster files: what they describe, their mistakes, and where their passwords go."""
 
 import os
 from pathlib import Path
@@ -107,98 +107,33 @@ def test_only_faults_with_commands_are_planned() -> None:
         plan_of(Test(system="c.toml", seed=1, faults="partition"))
 
 
-COMPOSE = """
-services:
-  web: {build: ., ports: [8080, "80:80"]}
-  metrics: {image: oliver006/redis_exporter, ports: ["9121:9121"]}
-  db:
-    image: docker.io/library/postgres:16@sha256:00
-    ports: [{target: 5432, published: "${DB_PORT:-5433}"}]
-    environment: {POSTGRES_USER: 0123, POSTGRES_PASSWORD_FILE: /run/secrets/db}
-  cache:
-    image: valkey/valkey:8
-    command: sh -c 'valkey-server --requirepass "$$PASS"'
-    environment: ["PASS=${CACHE_PASSWORD}"]
-    ports: ["127.0.0.2:7000-7001:6378-6379/tcp"]
-  replica: {image: redis, ports: ["6379"]}
-  sentinel: {image: bitnami/redis-sentinel, ports: ["1:1"]}
-secrets: {db: {file: db.txt}}
-"""
-
-
-def test_a_compose_file_names_images_ports_and_passwords() -> None:
-    Path(".env").write_text("CACHE_PASSWORD='from env'\n")
-    Path("db.txt").write_text("from secret\n")
-    Path("compose.override.yaml").write_text('services: {sentinel: {ports: !override ["26380:26379"]}}')
-    with pytest.raises(UsageError, match="it has postgres and redis"):
-        described("compose.yaml", COMPOSE)
-    db, cache = cluster_of("compose.yaml#postgres"), cluster_of("compose.yaml#valkey")
-    assert [*map(str, db.nodes.values()), db.settings["user"]] == ["127.0.0.1:5433", "0123"]
-    assert [*map(str, cache.nodes.values())] == ["127.0.0.2:7001", "127.0.0.1:26380"]
-    assert (db.secrets, cache.secrets) == ({"password": "from secret"}, {"password": "from env"})
-    assert cache.notes[0].startswith("replica: no fixed port")
-    assert db.commands["kill"] == "docker compose -f compose.yaml -f compose.override.yaml kill {node}"
-
-
 @pytest.mark.parametrize(
-    ("services", "nodes", "settings"),
+    ("recipe", "verb", "text"),
     [
+        ("docker exec box systemctl", "kill", "docker exec box systemctl kill -s KILL {node}"),
         (
-            """
-  a: {image: bitnami/etcd, ports: ["1:12380", "2:12379"], environment: ["ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:12379"]}
-  b: {image: etcd, network_mode: host, command: [etcd, "-listen-client-urls=http://[::1]:3,http://127.0.0.1:3"]}
-  extra: {image: etcd, profiles: [large], ports: ["4:2379"]}""",
-            {"a": 2, "b": 3},
-            {},
+            "sudo -n docker exec box sudo -n systemctl",
+            "start",
+            "sudo -n docker exec box sudo -n systemctl start {node}",
         ),
+        ("kubectl --context docker", "kill", "kubectl --context docker delete pod {node}"),
+        ("systemctl -H db1", "logs", "ssh db1 journalctl --no-pager"),
         (
-            """
-  a: {image: "redis:7", ports: ["1:6379"], entrypoint: [sh, -ec], command: ["redis-server \\\\\\n --requirepass 'p w'"]}
-  sentinel: {build: ./sentinel, ports: ["2:26379"]}
-  proxy: {image: haproxy, ports: ["3:6379"]}
-  here: {image: redis, network_mode: host, command: redis-sentinel /etc/s.conf}
-  web: {build: ., ports: ["4:80"]}""",
-            {"a": 1, "sentinel": 2, "here": 26379},
-            {"password": "p w"},
-        ),
-        (
-            '{a: {image: redis/redis-stack, ports: ["1:6379", "2:8001"], environment: {REDIS_ARGS: --requirepass pw}}}',
-            {"a": 1},
-            {"password": "pw"},
-        ),
-        ('{a: {image: postgres, command: -c port=6000, ports: ["1:8008", "2:6000"]}}', {"a": 2}, {}),
-        ('{a: {image: nats, command: -p 5 -user u -pass pw, ports: ["1:8222", "2:5"]}}', {"a": 2}, {"password": "pw"}),
-        (
-            '{a: {image: mariadb, ports: ["1:3306"], environment: '
-            "[MYSQL_USER=u, MYSQL_PASSWORD=no database, MYSQL_ROOT_PASSWORD=pw]}}",
-            {"a": 1},
-            {"user": "root", "password": "pw"},
+            "ssh a docker compose -p b",
+            "start",
+            "ssh a docker start $(ssh a docker compose -p b ps --all --quiet {node})",
         ),
     ],
 )
-def test_ports_and_logins_of_common_images(services: str, nodes: dict[str, int], settings: dict[str, str]) -> None:
-    described("compose.yaml", f"services: {services}")
-    cluster = cluster_of("compose.yaml")
-    assert {name: address.port for name, address in cluster.nodes.items()} == nodes
-    assert settings.items() <= cluster.settings.items()
-    assert cluster.notes == ()
+def test_the_last_tool_of_a_recipe_decides(recipe: str, verb: str, text: str) -> None:
+    assert described("c.toml", f'client = "etcd"\nrecipe = "{recipe}"\n{NODES}').commands[verb].startswith(text)
 
 
-def test_services_come_from_files_that_are_included_or_extended() -> None:
-    Path("db").mkdir()
-    Path("db/db.env").write_text("POSTGRES_DB=shop")
-    Path("db/common.yaml").write_text("services: {base: {image: postgres, environment: [POSTGRES_PASSWORD=pa$$s]}}")
-    Path("db/db.yaml").write_text(
-        "services:\n"
-        '  a: {extends: {file: common.yaml, service: base}, ports: ["1:5432"], env_file: db.env}\n'
-        '  b: {extends: a, ports: !override ["2:5432"]}\n'
-    )
-    described("compose.yaml", "include: [db/db.yaml]")
-    cluster = cluster_of("compose.yaml")
-    assert [address.port for address in cluster.nodes.values()] == [1, 2]
-    assert (cluster.settings["database"], cluster.secrets) == ("shop", {"password": "pa$s"})
-    with pytest.raises(UsageError, match="includes or extends itself"):
-        described("compose.yaml", "include: [{path: [compose.yaml]}]")
+def test_without_an_engine_a_cluster_file_has_no_faults_but_can_be_read() -> None:
+    described("c.toml", f'client = "etcd"\nrecipe = "./absent/docker"\n{NODES}')
+    assert plan_of(Test(system="c.toml", seed=1, faults="none")) == ()
+    with pytest.raises(UsageError, match=r"kill is refused: \./absent/docker cannot be run"):
+        plan_of(Test(system="c.toml", seed=1, faults="kill"))
 
 
 def test_parameters_of_drivers_are_passed_over() -> None:
@@ -216,10 +151,3 @@ def test_options_and_settings_are_listed(capsys: pytest.CaptureFixture[str]) -> 
     text = capsys.readouterr().out
     assert "linearizable | serializable" in text
     assert "ETCDCTL_CACERT" in text
-
-
-@pytest.mark.parametrize(("other", "client"), [("nginx", "mongodb"), ("redis", "redis")])
-def test_mongodb_is_chosen_only_without_another_database(other: str, client: str) -> None:
-    pytest.importorskip("pymongo")
-    services = f"{{a: {{image: mongo, ports: ['27017:27017']}}, b: {{image: {other}, ports: ['6379:6379']}}}}"
-    assert described("compose.yaml", f"services: {services}").client == client

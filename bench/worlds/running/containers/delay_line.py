@@ -1,0 +1,81 @@
+"""Delays the IPv4 packets that a network namespace receives from some addresses, also where the kernel lacks netem.
+
+    python delay_line.py NAME DELAY JITTER ADDRESS...    begin, and go on in the background (times in seconds)
+    python delay_line.py NAME                            end, after the packets that wait
+
+A packet socket sees each packet before a rule of nftables drops it (rules.py). Later the packet is sent again, through
+the loopback interface. This file runs in helper containers too, so it imports nothing of Splitbrain.
+"""
+
+import collections
+import contextlib
+import os
+import random
+import select
+import socket
+import struct
+import sys
+import time
+
+IPV4 = 0x0800
+ALL = 0x0003
+"""Only a socket for all protocols sees packets before the rules do."""
+CHECKSUM_AT = {socket.IPPROTO_TCP: 16, socket.IPPROTO_UDP: 6}
+BUFFER = 8 << 20
+SO_RCVBUFFORCE = 33
+
+
+def begin(name: str, delay: float, jitter: float, sources: "set[bytes]") -> None:
+    """Return when packets are being taken. They keep their order."""
+    tap = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(ALL))
+    with contextlib.suppress(OSError):
+        tap.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, BUFFER)
+    again = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW)
+    order = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+    order.bind(f"\0{name}")
+    if os.fork():
+        return
+    for descriptor in range(3):
+        os.dup2(os.open(os.devnull, os.O_RDWR), descriptor)
+    waiting: collections.deque[tuple[float, bytes]] = collections.deque()
+    while True:
+        ready = select.select([tap, order], [], [], max(0, waiting[0][0] - time.monotonic()) if waiting else 1)[0]
+        if tap in ready:
+            packet, (interface, protocol, *_) = tap.recvfrom(1 << 16)
+            if protocol == IPV4 and interface != "lo" and packet[12:16] in sources:
+                waiting.append((time.monotonic() + delay + random.uniform(-jitter, jitter), packet))
+        while waiting and (order in ready or waiting[0][0] <= time.monotonic()):
+            packet = with_checksum(waiting.popleft()[1])
+            with contextlib.suppress(OSError):
+                again.sendto(packet, (socket.inet_ntoa(packet[16:20]), 0))
+        if order in ready or (not ready and not _is_connected(sources)):
+            os._exit(0)
+
+
+def end(name: str) -> None:
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as order, contextlib.suppress(ConnectionRefusedError):
+        order.sendto(b".", f"\0{name}")
+
+
+def with_checksum(packet: bytes) -> bytes:
+    """The packet with its checksum of TCP or UDP (RFC 1071), which virtual interfaces leave unfinished."""
+    start, is_fragment = 4 * (packet[0] & 15), int.from_bytes(packet[6:8], "big") & 0x3FFF
+    if packet[9] not in CHECKSUM_AT or is_fragment:
+        return packet
+    packet, at = packet[: int.from_bytes(packet[2:4], "big")], start + CHECKSUM_AT[packet[9]]
+    summed = packet[12:20] + struct.pack("!HH", packet[9], len(packet) - start) + packet[start:at] + packet[at + 2 :]
+    total = int.from_bytes(summed + bytes(len(summed) % 2), "big") % 0xFFFF
+    return packet[:at] + struct.pack("!H", 0xFFFF - total) + packet[at + 2 :]
+
+
+def _is_connected(sources: "set[bytes]") -> bool:
+    """Whether there is still a route to the sources. A container that has ended has none."""
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as trial:
+        return any(trial.connect_ex((socket.inet_ntoa(source), 9)) == 0 for source in sources)
+
+
+if __name__ == "__main__":
+    if sys.argv[2:]:
+        begin(sys.argv[1], float(sys.argv[2]), float(sys.argv[3]), {*map(socket.inet_aton, sys.argv[4:])})
+    else:
+        end(sys.argv[1])

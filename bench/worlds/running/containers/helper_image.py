@@ -1,0 +1,71 @@
+"""The image of helper containers, which has `python3` and `nft`. It is made of this machine's own programs."""
+
+import hashlib
+import io
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tarfile
+from collections.abc import Iterable, Mapping
+from typing import Final
+
+from .....errors import UsageError
+from .....systems.running.engine import Engine, output_of
+
+NAME: Final = "splitbrain-helper"
+"""An image of this name is used if there is one. The one that Splitbrain makes has a tag besides."""
+ADVICE: Final = f"printf 'FROM alpine\\nRUN apk add nftables python3' | docker build -t {NAME} -"
+PYTHON: Final = ("-I", "-S", "-X", "utf8")
+"""The options with which Python needs few files."""
+_MODULES: Final = """
+import collections, contextlib, encodings.ascii, os, queue, random, select, signal, socket, struct, sys, threading
+print(*filter(None, (getattr(module, "__file__", "") for module in sys.modules.values())), sep="\\n")
+"""
+"""Prints the files of the modules that delay_line.py and relay.py need."""
+_MACHINES: Final = {"x86_64": "amd64", "aarch64": "arm64"}
+
+
+def helper_image(engine: Engine, *, with_nft: bool) -> str:
+    """The name of the image, which is made if the engine lacks it. Raises UsageError if it cannot be."""
+    if engine.ask("images", "--quiet", f"{NAME}:latest"):
+        return NAME
+    nft, machine = system_program("nft"), os.uname().machine
+    platform = engine.ask("version", "--format", "{{.Server.Arch}}").decode().strip()
+    if sys.platform != "linux" or platform != _MACHINES.get(machine, machine) or (with_nft and not nft):
+        either = "install nftables, or " * (sys.platform == "linux" and not nft)
+        raise UsageError(f"a helper container is needed: {either}make its image with `{ADVICE}`")
+    programs = {"python3": os.path.realpath(sys.executable), **({"nft": nft} if nft else {})}
+    modules = output_of((programs["python3"], *PYTHON, "-c", _MODULES)).decode().splitlines()
+    versions = [(path, os.stat(path).st_mtime) for path in (*programs.values(), *modules)]
+    name = f"{NAME}:{hashlib.sha256(repr(versions).encode()).hexdigest()[:12]}"
+    if not engine.ask("images", "--quiet", name):
+        import_programs(engine, name, programs, modules)
+    return name
+
+
+def import_programs(engine: Engine, name: str, programs: Mapping[str, str], files: Iterable[str] = ()) -> None:
+    """Make an image of programs of this machine, by the names under which they are run, and further files."""
+    paths = {*programs.values(), *files}
+    linked = subprocess.run(
+        ["ldd", *programs.values(), *(path for path in paths if path.endswith(".so"))], capture_output=True, text=True
+    )
+    libraries = {os.path.normpath(path) for path in re.findall(r"(/\S+) \(0x", linked.stdout)}
+    packed = io.BytesIO()
+    with tarfile.open(fileobj=packed, mode="w", dereference=True) as archive:
+        for path in sorted(paths | libraries):
+            archive.add(path)
+        for program, path in programs.items():
+            link = tarfile.TarInfo(f"programs/{program}")
+            link.type, link.linkname = tarfile.SYMTYPE, path
+            archive.addfile(link)
+    folders = ":".join(sorted({*map(os.path.dirname, libraries)}))
+    engine.ask(
+        "import", "--change", f"ENV PATH=/programs LD_LIBRARY_PATH={folders}", "-", name, given=packed.getvalue()
+    )
+
+
+def system_program(name: str) -> str:
+    """The path of a program that may not be on an ordinary user's PATH; "" if it is not installed."""
+    return shutil.which(name) or shutil.which(name, path="/usr/sbin:/sbin") or ""

@@ -1,0 +1,78 @@
+"""Looks up the addresses at which this machine reaches containers. They may change with each start."""
+
+import socket
+from collections.abc import Mapping
+from functools import cached_property
+
+import msgspec
+
+from .....errors import UsageError
+from .....systems.cluster import Address, Member, RunningCluster
+from .....systems.running.engine import Container, Engine
+from .tunnel import Tunnel
+
+
+class Locator:
+    """Takes a published port, or else the container's own address, or else a tunnel. Methods raise UsageError.
+
+    Containers are asked for by their names, which they keep if Compose makes them anew.
+    """
+
+    def __init__(self, cluster: RunningCluster, environment: Mapping[str, str] | None = None) -> None:
+        self._cluster = cluster
+        self._engine = Engine(cluster.containers.engine if cluster.containers else (), environment)
+        servers = cluster.containers.servers if cluster.containers else {}
+        self._servers = {node: member for node, member in servers.items() if member.ports}
+        self._tunnels: dict[str, Tunnel] = {}
+        self._nowhere: socket.socket | None = None
+
+    def located(self) -> RunningCluster:
+        """The cluster with the addresses that its servers have now."""
+        return msgspec.structs.replace(self._cluster, nodes=self._cluster.nodes | self.addresses({}))
+
+    def addresses(self, further: Mapping[str, Member]) -> dict[str, Address]:
+        """The addresses of the servers that no file gives, and of the first ports of further containers."""
+        members = {**self._servers, **further}
+        found = {each.name: each for each in self._engine.inspect({member.name for member in members.values()})}
+        owners = self._engine.inspect({each.network_owner for each in found.values()} - {""})
+        for name, each in found.items():
+            if each.runs and each.network_owner:
+                found[name] = next((owner for owner in owners if owner.is_called(each.network_owner)), each)
+        return {name: self._address(found.get(member.name), member.ports[0]) for name, member in members.items()}
+
+    def close(self) -> None:
+        for tunnel in self._tunnels.values():
+            tunnel.close()
+        if self._nowhere:
+            self._nowhere.close()
+
+    @cached_property
+    def _is_local(self) -> bool:
+        return self._engine.is_local()
+
+    def _address(self, container: Container | None, port: int) -> Address:
+        if container is None or not container.runs:
+            return self._refusing()
+        inside = {name: each for name, each in container.networks.items() if each.get("IPAddress")}
+        if self._is_local:
+            if container.on_host or port in container.published:
+                return container.published.get(port) or Address("127.0.0.1", port)
+            # Without the network's bridge, its addresses would lead to other machines, as with Docker Desktop.
+            bridges = {name for _, name in socket.if_nameindex()}
+            for each in inside.values():
+                if f"br-{each['NetworkID'][:12]}" in bridges:
+                    return Address(each["IPAddress"], port)
+        if not inside and not container.on_host:
+            raise UsageError(f"{container.name} has no IPv4 address: publish its port {port}")
+        network = next((name for name in inside if name in self._tunnels), next(iter(inside), "host"))
+        if network not in self._tunnels:
+            self._tunnels[network] = Tunnel(self._engine, network)
+        goal = Address(inside[network]["IPAddress"] if inside else "127.0.0.1", port)
+        return self._tunnels[network].entrance((container.name, port), goal)
+
+    def _refusing(self) -> Address:
+        """The address for a container that does not run. Its old one may be given to any other container."""
+        if self._nowhere is None:
+            self._nowhere = socket.socket()
+            self._nowhere.bind(("127.0.0.1", 0))
+        return Address(*self._nowhere.getsockname())

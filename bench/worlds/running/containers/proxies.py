@@ -1,0 +1,46 @@
+"""Finds the proxies through which clients use a cluster, by asking them as if they were servers."""
+
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from typing import Final
+
+import msgspec
+
+from .....systems.cluster import Address, Member, RunningCluster
+from .....systems.external.cluster_client import LEADER, ClusterClient
+from .....systems.running.clients import sites_of
+from .locator import Locator
+
+PATIENCE: Final = 3.0
+"""Seconds for an answer. A port for anything else may give none."""
+READ_ONLY: Final = ("replica", "sentinel", "arbiter")
+
+
+def proxies_of(cluster: RunningCluster, client: ClusterClient, locator: Locator) -> dict[str, Member]:
+    """Each proxy with its port for clients: one that always leads to the leader, or else to servers that take writes.
+
+    A port that spreads connections over replicas is left out, because their stale reads are no fault of the cluster.
+    """
+    others = cluster.containers.others if cluster.containers else {}
+    ports = {
+        f"{name}:{port}": Member(each.id, each.name, (port,)) for name, each in others.items() for port in each.ports
+    }
+    addresses = locator.addresses(ports) if ports else {}
+    with ThreadPoolExecutor(16) as pool:
+        roles = dict(zip(ports, pool.map(lambda key: _roles(cluster, client, addresses[key]), ports), strict=True))
+    usable = [key for key in ports if roles[key] and roles[key].isdisjoint(READ_ONLY)]
+    best_last = sorted(usable, key=lambda key: (roles[key] == {LEADER}, -ports[key].ports[0]))
+    return {key.rpartition(":")[0]: ports[key] for key in best_last}
+
+
+def _roles(cluster: RunningCluster, client: ClusterClient, address: Address) -> set[str]:
+    """The roles of the servers that new connections to this address reach; none if one of them is not answered."""
+    (site,) = sites_of(msgspec.structs.replace(cluster, nodes={"proxy": address}), "splitbrain", PATIENCE, {})
+    roles = set()
+    try:
+        for _ in range(2 * len(cluster.nodes)):
+            with closing(client.watch(site)) as statuses:
+                roles.add(next(statuses).role)
+    except Exception:  # another kind of server can cause any error
+        return set()
+    return roles

@@ -1,0 +1,28 @@
+"""Says before the first fault which containers a run will touch, and what it takes each of them for."""
+
+from collections.abc import Mapping, Sequence
+
+from .....systems.cluster import Address, RunningCluster
+from .....systems.external.cluster_client import Status
+
+
+def summary(
+    cluster: RunningCluster, statuses: Mapping[str, Status], addresses: Mapping[str, Address], families: Sequence[str]
+) -> list[str]:
+    """A line for each server and proxy, and one for all other containers. `addresses` include those of the proxies."""
+    if (containers := cluster.containers) is None:
+        return []
+    faults = f"will get {', '.join(families)}" if families else "gets no fault from Splitbrain"
+    lines = [
+        f"{node}: {cluster.client} {statuses[node].role or 'server'} in {member.name} ({member.id}) "
+        f"at {addresses[node]}, {faults}"
+        for node, member in containers.servers.items()
+    ]
+    lines += [
+        f"{name}: proxy in {member.name} at {addresses[name]}, takes all operations and gets no fault"
+        for name, member in containers.others.items()
+        if name in addresses
+    ]
+    alone = [name for name in containers.others if name not in addresses]
+    alone += [f"{name} (not running)" for name in containers.ended]
+    return [*lines, f"left alone: {', '.join(alone)}"] if alone else lines

@@ -1,0 +1,66 @@
+"""Reaches containers whose addresses this machine cannot reach: through a helper container in their network."""
+
+import os
+import socket
+import subprocess
+import threading
+from contextlib import suppress
+from pathlib import Path
+
+from .....errors import UsageError
+from .....systems.cluster import Address
+from .....systems.running.engine import Engine
+from . import relay
+from .helper_image import PYTHON, helper_image
+
+
+class Tunnel:
+    """Connections go through the input and output of `docker run`, so the helper publishes no port.
+
+    The helper ends with its input, however this process ends. Raises UsageError if it cannot be started.
+    """
+
+    def __init__(self, engine: Engine, network: str) -> None:
+        options = ("--rm", "--interactive", "--log-driver=none", "--cap-drop=ALL", f"--network={network}")
+        program = ("--entrypoint=python3", helper_image(engine, with_nft=False), *PYTHON)
+        command = (*engine.command, "run", *options, *program, "-c", Path(relay.__file__).read_text("utf-8"))
+        (source, its_sink), (its_source, sink) = os.pipe(), os.pipe()
+        self._process = subprocess.Popen(
+            command,
+            stdin=its_source,
+            stdout=its_sink,
+            stderr=subprocess.PIPE,
+            env=engine.environment,
+            start_new_session=True,
+        )
+        os.close(its_source)
+        os.close(its_sink)
+        is_ready = bool(os.read(source, relay.HEADER.size))
+        self._relay = relay.Relay(source, sink)
+        self._goals: dict[object, Address] = {}
+        self._entrances: dict[object, socket.socket] = {}
+        threading.Thread(target=self._relay.run, daemon=True).start()
+        if not is_ready:
+            message = " ".join(self._process.communicate()[1].decode(errors="replace").split())
+            raise UsageError(f"a helper container in the network {network} cannot be started: {message[-300:]}")
+
+    def entrance(self, key: object, goal: Address) -> Address:
+        """The address on this machine that leads to `goal` from now on. It is the same for the same key."""
+        self._goals[key] = goal
+        if key not in self._entrances:
+            self._entrances[key] = socket.create_server(("127.0.0.1", 0))
+            threading.Thread(target=self._accept, args=(key,), daemon=True).start()
+        return Address(*self._entrances[key].getsockname())
+
+    def close(self) -> None:
+        for entrance in self._entrances.values():
+            with entrance, suppress(OSError):
+                entrance.shutdown(socket.SHUT_RDWR)
+        self._relay.close()
+        self._process.communicate()
+
+    def _accept(self, key: object) -> None:
+        with suppress(OSError):  # the entrance is closed
+            while True:
+                end, _ = self._entrances[key].accept()
+                self._relay.carry(end, self._goals[key].host, self._goals[key].port)

@@ -1,0 +1,82 @@
+"""Reads the port and the login of a server from the flags and variables that its usual images take."""
+
+import re
+import shlex
+from collections import ChainMap
+from collections.abc import Mapping, Sequence
+from itertools import pairwise
+from typing import Final
+
+from .clients import CLIENTS, client_named
+from .engine import Container, Engine
+from .roles import SENTINEL, Occupied
+
+SENTINEL_PORT: Final = 26379
+NOT_FOR_CLIENTS: Final = (2380, 2888, 3888, 4369, 4444, 4567, 4568, 6222, 8008, 8080, 8222, 15672, 15692, 25672)
+"""Ports for peers and for monitoring, on which a server that is starting may listen first."""
+
+
+def port_of(engine: Engine, server: Occupied, client: str) -> int:
+    """The port for clients inside the container."""
+    container, known = server.container, client_named(client)
+    values = _values(container)
+    given = [found[1] for line in server.processes if (found := re.match(r"\S*(?:redis|valkey)-\w+ \S+:(\d+)", line))]
+    for name in known.image_ports.split():
+        given += re.findall(r"(?:^|[:,])(\d+)/?(?=,|$)", values.get(name, ""))
+    if given:
+        return int(given[0])
+    usual = SENTINEL_PORT if server.runs(SENTINEL) else known.port
+    if container.on_host or usual in container.published:
+        return usual
+    listening = [port for port in engine.listening(container) if port not in NOT_FOR_CLIENTS]
+    return usual if usual in listening or not listening else listening[0]
+
+
+def login_of(engine: Engine, servers: Sequence[Container], client: str) -> dict[str, str]:
+    """The settings for the login. A variable `NAME_FILE` with the path of a file counts as `NAME`."""
+    logins = client_named(client).image_logins if client in CLIENTS else {}
+    of_servers = [(each, _values(each)) for each in servers]
+    values = ChainMap(*(its for _, its in of_servers))
+
+    def value_of(names: str) -> str:
+        for name in names.split():
+            if values.get(name):
+                return values[name]
+            for container, its in of_servers:
+                if f"{name}_FILE" in its:
+                    return engine.text(container, its[f"{name}_FILE"]).rstrip("\r\n")
+        return ""
+
+    login = {setting: value for setting, names in logins.items() if (value := value_of(names))}
+    root = value_of("MARIADB_ROOT_PASSWORD MYSQL_ROOT_PASSWORD") if client == "mariadb" else ""
+    if root and not login.keys() >= {"user", "password", "database"}:
+        return {**login, "user": "root", "password": root}  # any other user has rights only in the database
+    return {"user": "root", **login} if client == "etcd" and login else login
+
+
+def _values(container: Container) -> dict[str, str]:
+    """The container's variables, and the flags of its command."""
+    values = container.variables
+    for flag, value in {**_flags(container.command), **_flags(_words(values.get("REDIS_ARGS", "")))}.items():
+        if not value.startswith("$("):  # only the container's shell knows the output of a command
+            values[flag] = values.get(value.strip("${}"), value) if value.startswith("$") else value
+    return values
+
+
+def _flags(words: Sequence[str]) -> Mapping[str, str]:
+    """The options in a command, also inside `sh -c`. All get two dashes, and PostgreSQL's `-c a=b` is `--a=b`."""
+    if len(words) > 2 and words[-3].endswith("sh") and re.fullmatch(r"-\w*c", words[-2]):
+        words = _words(words[-1].replace("\\\n", " "))
+    flags = {}
+    for word, after in pairwise([*words, ""]):
+        if word.startswith("-"):
+            name, sign, value = (after if word == "-c" else word).partition("=")
+            flags[f"--{name.lstrip('-')}"] = value if sign else after
+    return flags
+
+
+def _words(line: str) -> list[str]:
+    try:
+        return shlex.split(line, comments=True)
+    except ValueError:
+        return []

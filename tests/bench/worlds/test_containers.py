@@ -1,0 +1,288 @@
+"""Clusters on a real Docker engine: which containers are hit, how they are reached, and that all is undone."""
+
+import json
+import os
+import shlex
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from compose_project import example, until
+from docker_engine import IMAGE, PROGRAMS, Project, docker, require_engine, running
+
+from splitbrain import UsageError
+from splitbrain.bench.cli.main import run
+from splitbrain.bench.directories.directory import read_record
+from splitbrain.bench.worlds.running.ledger import abandoned
+from splitbrain.reports.record import RunRecord
+from splitbrain.systems.running.description import cluster_of
+
+pytestmark = [pytest.mark.containers, pytest.mark.slow]
+FILES = Path(__file__).with_name("compose")
+LATEST = Path("runs/latest")
+SECOND = 10**9
+DELAY = SECOND // 5
+OTHER_NETWORK = ("unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "-")
+"""Runs a command where the engine's socket is, but none of its networks, as with Docker Desktop."""
+
+
+def member(home: Path) -> tuple[str, ...]:
+    """Runs a command as an ordinary user who may use the engine. That user may also read root's Python."""
+    for folder in (home, home / "runs"):
+        folder.mkdir(exist_ok=True)
+        folder.chmod(0o777)
+    group = str(os.stat(os.environ["DOCKER_HOST"].removeprefix("unix://")).st_gid)
+    user = ("--reuid=65534", "--regid=65534", f"--groups={group}")
+    reads = ("--inh-caps=+dac_read_search", "--ambient-caps=+dac_read_search")
+    return ("setpriv", *user, *reads, "env", f"XDG_STATE_HOME={home}/state")
+
+
+def command(line: str, *before: str) -> list[str]:
+    return [*before, sys.executable, "-m", "splitbrain", *shlex.split(line.removeprefix("splitbrain "))]
+
+
+def splitbrain(line: str, *before: str) -> tuple[RunRecord, str]:
+    """The record of a run, and what it has said beside its result."""
+    ended = subprocess.run(command(line, *before), capture_output=True, text=True)
+    assert ended.returncode in (0, 1, 2), ended.stderr
+    record = read_record(LATEST)
+    assert record is not None
+    return record, ended.stderr
+
+
+def plan(family: str, **fields: object) -> str:
+    shape = {"partition": {"shape": "isolate"}, "packets.delay": {"delay": DELAY}}.get(family, {})
+    fault = {"unit": 0, "family": family, "at": SECOND, "lasts": 3600 * SECOND, "on": "primaries", **shape, **fields}
+    Path("plan.json").write_text(json.dumps([fault]))
+    return "--faults plan.json"
+
+
+def until_failover(family: str) -> str:
+    """The options of a run that waits until the leader is replaced, and ends soon after."""
+    return f"{plan(family, lasts=120 * SECOND, outage=True, linger=2 * SECOND)} --operations 400"
+
+
+def helpers() -> list[str]:
+    images = docker("ps", "--all", "--format", "{{.Image}}").split()
+    return [image for image in images if image.startswith("splitbrain-helper")]
+
+
+@pytest.fixture(autouse=True)
+def own_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    require_engine()
+    monkeypatch.chdir(tmp_path)
+
+
+@pytest.fixture(scope="class")
+def started(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Project]:
+    with running(tmp_path_factory.mktemp("etcd"), (FILES / "etcd.yaml").read_text()) as project:
+        yield project
+
+
+@pytest.fixture
+def etcd(started: Project) -> Iterator[Project]:
+    """Every test must leave it without faults and helpers, and its job must not have run again."""
+    started.wait(3)
+    yield started
+    assert (started.faults(), started.rules()) == (set(), "")
+    assert docker("logs", "shop-init-1") == "ran\n"
+    assert abandoned() == []
+    until(lambda: not helpers(), seconds=0.2)  # the engine removes that of a tunnel after it has ended
+
+
+class TestEtcd:
+    @pytest.mark.parametrize("family", ["kill", "pause"])
+    def test_a_leader_is_replaced(self, etcd: Project, family: str) -> None:
+        record, said = splitbrain(f"run {etcd.file} {until_failover(family)}")
+        assert (record.grade, record.tested.failovers > 0) == ("valid", True), record.sentence
+        assert "in shop-etcd2-1 (" in said
+        assert "left alone: init (not running)" in said
+        assert {line["server"] for line in json.loads((LATEST / "servers.json").read_text())["logs"]} > {"etcd1"}
+
+    @pytest.mark.parametrize("is_root", [True, False], ids=["root", "member"])
+    @pytest.mark.parametrize(("reads", "grade"), [("serializable", "invalid"), ("linearizable", "valid")])
+    def test_a_partition(self, etcd: Project, tmp_path: Path, is_root: bool, reads: str, grade: str) -> None:
+        line = f"run {etcd.file} {until_failover('partition')} -o reads={reads} --workload readers"
+        record, _ = splitbrain(line, *(() if is_root else member(tmp_path)))
+        assert (record.grade, record.tested.failovers > 0) == (grade, True), record.sentence
+
+    def test_a_delay_holds_up_a_write_and_loses_none_of_it(self, etcd: Project, tmp_path: Path) -> None:
+        put = ("docker", "exec", "-i", "shop-etcd1-1", "etcdctl", "--command-timeout=2m", "put", "large")
+        with bench_during(etcd, "packets.delay", *member(tmp_path), on="all") as bench:
+            until(lambda: etcd.rules().count("iifname") == 3, seconds=0.2)
+            began = time.monotonic_ns()
+            answer = subprocess.run(put, input=b"x" * 50_000, capture_output=True)
+            took = time.monotonic_ns() - began
+            bench.send_signal(signal.SIGINT)
+        assert answer.stdout == b"OK\n", answer.stderr
+        assert took > 2 * DELAY  # a busy machine only adds to this
+
+    def test_servers_are_reached_through_a_helper_where_their_addresses_are_not(self, etcd: Project) -> None:
+        record, said = splitbrain(f"run {etcd.file} {until_failover('kill')}", *OTHER_NETWORK)
+        assert (record.grade, record.tested.failovers > 0) == ("valid", True), record.sentence
+        assert said.count(" at 127.0.0.1:") == 3
+        assert dict(record.facts)["data"].endswith("removed")
+
+    @pytest.mark.parametrize(
+        ("family", "number", "is_root"),
+        [
+            ("kill", signal.SIGINT, True),
+            ("kill", signal.SIGKILL, False),
+            ("pause", signal.SIGINT, False),
+            ("pause", signal.SIGKILL, True),
+            ("partition", signal.SIGINT, True),
+            ("partition", signal.SIGKILL, False),
+            ("packets.delay", signal.SIGKILL, True),
+        ],
+    )
+    def test_a_signal_undoes_the_fault(
+        self, etcd: Project, tmp_path: Path, family: str, number: int, is_root: bool
+    ) -> None:
+        with bench_during(etcd, family, *(() if is_root else member(tmp_path))) as bench:
+            os.killpg(bench.pid, number)
+        assert bench.returncode == (-number if number == signal.SIGKILL else 2)
+        records = Path(os.environ["XDG_STATE_HOME"] if is_root else tmp_path / "state")
+        until(lambda: not any(records.glob("splitbrain/runs/*")))
+        assert subprocess.run(["pgrep", "-f", "delay_line.py"], capture_output=True).stdout == b""
+
+    def test_clean_mends_a_partition_whose_helpers_are_gone(self, etcd: Project, tmp_path: Path) -> None:
+        with bench_during(etcd, "partition", *member(tmp_path)) as bench:
+            bench.send_signal(signal.SIGSTOP)
+            os.kill(int(subprocess.check_output(["pgrep", "-P", str(bench.pid), "-f", "guardian"])), signal.SIGKILL)
+            bench.kill()
+        docker("rm", "--force", *docker("ps", "--quiet", "--filter=name=splitbrain_").split())
+        assert etcd.faults() == {"partition"}
+        subprocess.run(command("clean", *member(tmp_path)), cwd="/", check=True)
+
+    def test_the_recipe_of_a_cluster_file_runs_no_job_again(self, etcd: Project) -> None:
+        nodes = {name: each.addresses[0] for name, each in etcd.containers().items() if each.runs}
+        lines = [f'{name} = "{address}"' for name, address in nodes.items()]
+        Path("c.toml").write_text("\n".join(('recipe = "docker compose -p shop"\nclient = "etcd"\n[nodes]', *lines)))
+        cluster = cluster_of("c.toml")
+        assert (cluster.commands["start"], cluster.refusals) == ("docker start {container}", {})
+        assert cluster.containers is not None
+        assert cluster.containers.servers["etcd2"].id == etcd.containers()["etcd2"].id
+
+    def test_a_second_copy_is_not_hit(self, etcd: Project, monkeypatch: pytest.MonkeyPatch) -> None:
+        with running(etcd.file.parent, etcd.file.read_text(), "copy"):
+            with pytest.raises(UsageError, match=r"projects copy and shop: choose one, as in COMPOSE_PROJECT_NAME="):
+                cluster_of(str(etcd.file))
+            monkeypatch.setenv("COMPOSE_PROJECT_NAME", "shop")
+            containers = cluster_of(str(etcd.file)).containers
+            assert containers is not None
+            assert [each.name for each in containers.servers.values()] == [f"shop-etcd{n}-1" for n in (1, 2, 3)]
+
+            nodes = "".join(
+                f'{name} = "{each.addresses[0]}"\n' for name, each in etcd.containers().items() if each.runs
+            )
+            Path("c.toml").write_text(f'client = "etcd"\nrecipe = "docker compose -p copy"\n[nodes]\n{nodes}')
+            record, _ = splitbrain("run c.toml --faults pause --rate 10")
+        assert (record.grade, sum(effect.started is not None for effect in record.effects)) == ("inert", 1)
+        assert any("the first has hit something that clients do not see" in each for each in record.warnings)
+
+
+def bench_during(project: Project, family: str, *before: str, **fields: object) -> subprocess.Popen[bytes]:
+    """A bench whose fault is in force, and would be for an hour."""
+    line = f"run {project.file} {plan(family, **fields)} --time 1h --rate 10"
+    bench = subprocess.Popen(command(line, *before), start_new_session=True)
+    until(lambda: family in project.faults() or bench.poll() is not None, seconds=0.2)
+    assert bench.poll() is None
+    return bench
+
+
+def test_the_example_of_the_manual(tmp_path: Path) -> None:
+    text = example("yaml").replace("quay.io/coreos/etcd:v3.5.17", f"{IMAGE}\n  volumes: {PROGRAMS}")
+    with running(tmp_path, text, tmp_path.name) as project:
+        project.wait(3)
+        _, first, second = example("sh").splitlines()
+        record, _ = splitbrain(first)
+        assert record.grade == "invalid", record.sentence
+        project.wait(3)
+        record, _ = splitbrain(second)
+        assert record.grade == "valid", record.sentence
+        assert "etcd1" in record.effects[0].targets
+
+
+def test_sentinels_replace_an_isolated_primary(tmp_path: Path) -> None:
+    with running(tmp_path, (FILES / "sentinel.yaml").read_text()) as project:
+        project.wait(5)
+        for number in (1, 2, 3):
+            ask = ("exec", f"shop-sentinel-{number}", "redis-cli", "-p", "26379", "info", "sentinel")
+            until(lambda ask=ask: "slaves=1,sentinels=3" in docker(*ask), seconds=0.5)
+        record, said = splitbrain(f"run compose.yaml {until_failover('partition')}")
+    assert record.tested.failovers > 0
+    assert record.grade in ("valid", "invalid"), record.sentence  # the old primary takes writes, and loses them
+    assert "sentinel-3: redis sentinel in shop-sentinel-3" in said
+
+
+def test_patroni_is_asked_through_its_proxy_while_its_primary_is_isolated(tmp_path: Path) -> None:
+    with running(tmp_path, (FILES / "patroni.yaml").read_text()) as project:
+        project.wait(2)
+        until(
+            lambda: "Sync Standby" in docker("exec", "shop-one-1", "patronictl", "-c", "patroni.yaml", "list"),
+            seconds=1,
+        )
+        port = project.containers()["front"].published[5001]
+        record, said = splitbrain(f"run compose.yaml {until_failover('partition')} --workload set")
+    assert (record.grade, record.tested.failovers > 0) == ("valid", True), record.sentence
+    assert f"front: proxy in shop-front-1 at {port}," in said
+    assert "left alone: store" in said
+    assert {*json.loads((LATEST / "servers.json").read_text())["asked"].values()} == {"front"}
+
+
+REDIS = f"""
+x-splitbrain: {{fault_time: 1s}}
+secrets: {{login: {{file: login.txt}}}}
+services:
+  db:
+    image: {IMAGE}
+    volumes: {PROGRAMS}
+    working_dir: /data
+    ports: ["127.0.0.1::6379"]
+"""
+
+
+def test_a_server_is_found_again_at_the_port_that_docker_has_chosen_anew(tmp_path: Path) -> None:
+    Path("login.txt").write_text("from secret\n")
+    server = """
+    command: sh -c 'exec redis-server --appendonly yes --requirepass "$$(cat $$REDIS_PASSWORD_FILE)"'
+    environment: {REDIS_PASSWORD_FILE: /run/secrets/login}
+    secrets: [login]
+    """
+    with running(tmp_path, REDIS + server) as project:
+        project.wait(1)
+        assert cluster_of("compose.yaml").fault_time == SECOND
+        before = project.containers()["db"].published
+        record, _ = splitbrain(f"run compose.yaml {plan('kill', lasts=SECOND)} --time 4s")
+        assert project.containers()["db"].published != before
+    assert record.grade == "valid", record.sentence
+
+
+def test_a_kill_that_would_erase_data_is_refused(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    Path("login.txt").touch()
+    server = """
+    command: redis-server --protected-mode no
+    environment: {REDIS_PASSWORD: the server ignores it}
+    tmpfs: /data
+    """
+    with running(tmp_path, REDIS + server):
+        until(lambda: "Ready to accept" in docker("logs", "shop-db-1"), seconds=0.2)
+        assert run(["run", "compose.yaml", "--faults", "kill"]) == 254
+        assert "kill is refused: db has /data on a tmpfs" in capsys.readouterr().err
+        record, said = splitbrain("run compose.yaml --time 3s")
+    assert {effect.family for effect in record.effects} == {"pause"}
+    assert "warning: there is no kill in this run" in said
+
+
+def test_a_container_that_would_be_removed_is_not_killed(capsys: pytest.CaptureFixture[str]) -> None:
+    Path("c.toml").write_text('client = "redis"\nrecipe = "docker"\nnodes = {solo = "127.0.0.1:6379"}')
+    docker("run", "--detach", "--rm", "--name=solo", "--volume=/usr:/usr:ro", IMAGE, "redis-server")
+    try:
+        assert run(["run", "c.toml", "--faults", "kill"]) == 254
+    finally:
+        docker("rm", "--force", "solo")
+    assert "solo was started with --rm" in capsys.readouterr().err

@@ -1,0 +1,114 @@
+"""The roles of containers, by their programs, flags and mounts. test_containers.py has real containers."""
+
+import shlex
+from typing import Any
+
+import pytest
+
+from splitbrain import UsageError
+from splitbrain.systems.running.engine import Container, Engine
+from splitbrain.systems.running.images import login_of, port_of
+from splitbrain.systems.running.obstacles import refusals_of
+from splitbrain.systems.running.roles import Occupied, client_for, may_be_proxy, servers_among
+
+NO_ENGINE = Engine(("false",))
+PATRONI = "/usr/bin/python3 /usr/bin/patroni postgres0.yml"
+
+
+def container(line: str, *variables: str, name: str = "a", image: str = "built", **host: Any) -> Container:
+    path, *arguments = shlex.split(line)
+    return Container(
+        {
+            "Id": name * 64,
+            "Name": f"/{name}",
+            "Path": path,
+            "Args": arguments,
+            "State": {"Running": True},
+            "Config": {"Image": image, "Env": list(variables), "WorkingDir": ""},
+            "HostConfig": {"NetworkMode": "shop_default", **host},
+            "NetworkSettings": {"Ports": None},
+        }
+    )
+
+
+def occupied(*lines: str, image: str = "built") -> Occupied:
+    return Occupied(container("true", image=image), lines)
+
+
+@pytest.mark.parametrize(
+    ("programs", "client", "servers"),
+    [
+        ({"a": PATRONI, "b": "etcd --name b", "c": "haproxy -f x", "d": "postgres"}, "postgres", "a"),
+        ({"a": "/opt/bitnami/etcd/bin/etcd", "b": "etcd grpc-proxy start", "c": "etcdctl watch x"}, "etcd", "a"),
+        ({"a": "valkey-server *:6379", "b": "redis-sentinel *:26379 [sentinel]", "c": "redis_exporter"}, "redis", "ab"),
+        ({"a": "redis-server *:7000 [cluster]"}, "redis_cluster", "a"),
+        ({"a": "mongod --replSet r", "b": "redis-server *:6379"}, "redis", "b"),
+        ({"a": "/erts/bin/beam.smp -W w -- -s rabbit boot", "b": "/erts/bin/beam.smp -s shop"}, "rabbitmq", "a"),
+        ({"a": "java -Xmx1g org.apache.zookeeper.server.quorum.QuorumPeerMain zoo.cfg"}, "zookeeper", "a"),
+        ({"a": "mariadbd --wsrep-on", "b": "maxscale -d", "c": "sh -c mariadbd"}, "mariadb", "a"),
+    ],
+)
+def test_programs_tell_the_client_and_the_servers(programs: dict[str, str], client: str, servers: str) -> None:
+    containers = {name: occupied(line) for name, line in programs.items()}
+    assert client_for(list(containers.values()), "") == client
+    assert servers_among(containers, client) == list(servers)
+
+
+def test_two_databases_are_a_question() -> None:
+    containers = [occupied("postgres"), occupied("etcd")]
+    with pytest.raises(UsageError, match=r"it has etcd and postgres: .* compose\.yaml#etcd"):
+        client_for(containers, "")
+    assert client_for(containers, "postgresql") == "postgres"
+
+
+def test_images_decide_if_the_engine_lists_no_processes() -> None:
+    containers = {"a": occupied(image="docker.io/library/postgres:16@sha256:00"), "b": occupied(image="nginx")}
+    assert client_for(list(containers.values()), "") == "postgres"
+    assert servers_among(containers, "postgres") == ["a"]
+
+
+def test_a_pooler_is_not_asked_as_a_proxy() -> None:
+    assert may_be_proxy(occupied("haproxy -W -db"), 5432)
+    assert not may_be_proxy(occupied("/usr/bin/pgbouncer a.ini"), 5432)
+
+
+@pytest.mark.parametrize(
+    ("client", "line", "variables", "port", "login"),
+    [
+        ("etcd", "etcd", ["ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:12379"], 12379, {}),
+        (
+            "etcd",
+            "etcd -listen-client-urls=http://[::1]:3",
+            ["ETCD_ROOT_PASSWORD=pw"],
+            3,
+            {"user": "root", "password": "pw"},
+        ),
+        ("redis", """entry.sh sh -ec "redis-server --requirepass 'p w'" """, [], 6379, {"password": "p w"}),
+        ("redis", "sh -c 'redis-server --requirepass ${PASS}'", ["PASS=pw"], 6379, {"password": "pw"}),
+        ("redis", "redis-server *:7000", ["REDIS_ARGS=--requirepass pw"], 7000, {"password": "pw"}),
+        ("postgres", "postgres -c port=6000", ["POSTGRES_USER=0123"], 6000, {"user": "0123"}),
+        ("nats", "nats-server -p 5 -user u -pass pw", [], 5, {"user": "u", "password": "pw"}),
+        ("mariadb", "mariadbd", ["MYSQL_USER=u", "MYSQL_ROOT_PASSWORD=pw"], 3306, {"user": "root", "password": "pw"}),
+    ],
+)
+def test_ports_and_logins(client: str, line: str, variables: list[str], port: int, login: dict[str, str]) -> None:
+    server = container(line, *variables)
+    assert port_of(NO_ENGINE, Occupied(server, [line]), client) == port
+    assert login_of(NO_ENGINE, [server], client) == login
+
+
+@pytest.mark.parametrize(
+    ("server", "refused"),
+    [
+        (container("etcd", Tmpfs={"/tmp": "", "/run": ""}), ""),
+        (container("etcd --data-dir /tmp/etcd", Tmpfs={"/tmp": ""}), "kill"),
+        (container("postgres", "PGDATA=/run/data", Tmpfs={"/run": ""}), "kill"),
+        (container("postgres", Tmpfs={"/var/lib/postgresql/data": ""}), "kill"),
+        (container("etcd", AutoRemove=True), "kill"),
+        (container("etcd", NetworkMode="host"), "cut delay"),
+        (container("etcd", NetworkMode=f"container:{'b' * 64}"), "kill cut delay"),
+    ],
+)
+def test_faults_that_are_refused(server: Container, refused: str) -> None:
+    servers = {"a": server, "b": container("etcd", name="b")}
+    assert " ".join(refusals_of(NO_ENGINE, servers, list(servers.values()))) == refused
