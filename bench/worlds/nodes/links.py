@@ -45,6 +45,9 @@ class NetworkProfile:
 Parcel = tuple[int, Any, str, int]
 """A message that is kept back: its place in the order of sending, itself, the nested node, and when it was sent."""
 
+place = itemgetter(3, 0)
+"""Sorts parcels as they were sent. A parcel that was released and kept again has a new number, but its old time."""
+
 
 class Link:
     """One direction between two nodes.
@@ -93,8 +96,16 @@ class Link:
         self.faulty = bool(self.cuts or self.rules)
         if unit not in self.kept:
             return []
-        parcels = sorted(self.kept.pop(unit), key=itemgetter(0))
-        return [parcel for parcel in parcels if not self._held(parcel)]
+        parcels = sorted(self.kept.pop(unit), key=place if self.ordered else itemgetter(0))
+        return [parcel for parcel in parcels if not self._held(parcel) and not self._waits_for_earlier(parcel)]
+
+    def _waits_for_earlier(self, parcel: "Parcel") -> bool:
+        """On an ordered link, keep the message back with another unit that keeps one which was not sent later."""
+        for others in self.kept.values() if self.ordered else ():
+            if any(other[3] <= parcel[3] for other in others):
+                others.append(parcel)
+                return True
+        return False
 
     def _held(self, parcel: "Parcel") -> bool:
         """Keep the message back if the whole link is held."""
@@ -131,7 +142,7 @@ class Link:
         copies = []
         for unit, (fault, effect) in self.rules.items():
             follows = self.ordered and unit in self.kept  # nothing may overtake what the unit keeps back
-            if fault.type not in ("", name) or (chance(key, n, root, unit, 0) >= fault.rate and not follows):
+            if not follows and (fault.type not in ("", name) or chance(key, n, root, unit, 0) >= fault.rate):
                 continue
             effect.count += 1
             amount = chance(key, n, root, unit, 1)

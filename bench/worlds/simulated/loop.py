@@ -252,7 +252,8 @@ class Loop:
     def _send_along(self, link: Link, message: Message, path: str, identity: int, n: int, due: int) -> None:
         """Send a message on a link on which faults act, or on which none overtakes another."""
         if link.faulty:
-            extras = link.copies((self._sequence, message, path, self.now), _type_of(message), identity, n, self._root)
+            parcel = (self._sequence + 1, message, path, self.now)
+            extras = link.copies(parcel, _type_of(message), identity, n, self._root)
             if isinstance(extras, str):
                 self._sequence += 1
                 self._pending.append((self.now, extras, link.dst, link.src, message, self.now))

@@ -13,8 +13,8 @@ from ....nemesis.fault import Effect, Fault
 from ....systems.node import ClientNode, Message
 from ....systems.storage import Disk, kind_of_write
 from ..nodes.host import Host
-from ..nodes.links import chance, pick
-from .loop import CALL, TIMER, Loop
+from ..nodes.links import Link, Parcel, chance, pick, place
+from .loop import CALL, MESSAGE, TIMER, Loop
 from .old_messages import OldMessages, Received
 from .write_watch import Writes, WriteWatch
 
@@ -124,6 +124,8 @@ class Simulator(Loop):
         if self._old.pop(unit, None) and not self._old:
             self._aims.remove(self._repeat_old)
         link = self._hosts[src].links[dst]
+        if link.ordered and unit in link.kept and link.latest >= self.now:
+            self._call_back(link, link.kept[unit])
         if not (parcels := link.mend(unit)):
             return
         held, due = self._faults.effects[unit].family == "links.hold", self.now
@@ -169,6 +171,16 @@ class Simulator(Loop):
             method(*arguments)
             if host.blocked and len(host.backlog) == waiting:
                 host.backlog.rotate(1)  # Paused again before it was handled: it is still the first.
+
+    def _call_back(self, link: Link, kept: list[Parcel]) -> None:
+        """Add the messages on the wire to the kept ones, if they were sent after one of these and would overtake it."""
+        first, events = min(map(place, kept)), [*self._heap]
+        self._heap.clear()
+        for event in events:
+            if event[2] == MESSAGE and event[3] is link and place(parcel := (event[1], *event[4:])) > first:
+                kept.append(parcel)
+            else:
+                self._heappush(self._heap, event)
 
     def _damage(self, host: Host, family: Family) -> None:
         draw = partial(chance, host.key, host.epoch, self._root)

@@ -159,7 +159,9 @@ private:
         push(link, message, path, first);
     }
 
-    Ref parcel(PyObject* message, PyObject* path) { return tuple(get(self_, names->_sequence), message, path, now_); }
+    Ref parcel(PyObject* message, PyObject* path) {
+        return tuple(integer(number(get(self_, names->_sequence)) + 1), message, path, now_);
+    }
 
     // As Link.copies.
     Ref copies(PyObject* link, PyObject* message, PyObject* path, PyObject* key, PyObject* n) {
@@ -187,8 +189,8 @@ private:
             };
             const Ref type = get(fault, names->type);
             const bool follows = has(link, names->ordered) && found(kept, unit);
-            if (is_true(type) && !equal(type, name)) continue;
-            if (chance(0) >= real(get(fault, names->rate)) && !follows) continue;
+            if (!follows && is_true(type) && !equal(type, name)) continue;
+            if (!follows && chance(0) >= real(get(fault, names->rate))) continue;
             count(item(rule, 1));
             const Ref family = get(fault, names->family);
             if (is(family, "messages.loss")) return Ref::to(names->drop);
