@@ -47,7 +47,11 @@ def resolve(
         fault = replace(fault, type=weighted(sent, random) if sent else "")
     unit = _aim(fault, cluster, model, random, beyond_tolerance)
     if fault.outage and (model.leaders or model.foreign):
-        return replace(unit, deposes=any(cluster.roles.get(name) in PRIMARY_ROLES for name in unit.chosen))
+        deposes = any(cluster.roles.get(name) in PRIMARY_ROLES for name in unit.chosen)
+        if fault.on == "leader" and fault.linger and cluster.leaders and not deposes:
+            # It fell into an election and hit a follower, so there is no failover to wait for.
+            return replace(unit, fault=replace(unit.fault, lasts=min(fault.lasts, fault.linger), linger=0))
+        return replace(unit, deposes=deposes)
     return unit
 
 

@@ -216,7 +216,7 @@ class Outage:
 
     def begin(self, unit: Unit, now: int, lasts: int, left: int) -> None:
         """The fault has begun, and lasts this long at most."""
-        self.start, self.by_roles = now, unit.deposes
+        self.fault, self.start, self.by_roles = unit.fault, now, unit.deposes
         self.stage = Stage("away", now, now + lasts, left // 4)
 
     def failed_over(self, now: int, left: int) -> None:

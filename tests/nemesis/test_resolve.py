@@ -54,6 +54,17 @@ def test_without_a_primary_one_server_is_drawn() -> None:
     assert len({run(fault("kill", "primaries"), headless, seed=seed).nodes for seed in range(50)}) == 5
 
 
+@pytest.mark.parametrize(
+    ("roles", "leaders", "lasts"),
+    [({"s2": "leader"}, ("s2",), 80), ({"s2": "candidate"}, ("s2",), 3), ({}, (), 80)],
+    ids=["with a leader", "in an election", "without roles"],
+)
+def test_an_outage_does_not_wait_if_it_falls_into_an_election(roles, leaders, lasts) -> None:
+    outage = Fault(unit=0, family="kill", at=0, lasts=80, on="leader", outage=True, linger=3)
+    unit = run(outage, replace(CLUSTER, roles=roles, leaders=leaders), replace(model(), leaders=True))
+    assert unit.fault.lasts == lasts
+
+
 def test_trigger_is_where_it_fired() -> None:
     assert run(fault("kill", "trigger"), replace(CLUSTER, trigger="s4")).nodes == ("s4",)
 
