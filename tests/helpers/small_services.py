@@ -118,6 +118,19 @@ async def ignores_end_of_file(name: str, *_: Any) -> None:
     await serving
 
 
+async def careless(*_: Any) -> None:
+    async def look_up(key: str) -> Any:
+        return registers[key]
+
+    async def call_nobody() -> None:
+        await asyncio.open_connection("s1", PORT + 1)
+
+    asyncio.ensure_future(call_nobody())  # noqa: RUF006
+    await asyncio.sleep(0.1)
+    asyncio.ensure_future(look_up("missing"))  # noqa: RUF006
+    await serve(atomically)
+
+
 def datagrams(*_: Any) -> None:
     with socket.socket(type=socket.SOCK_DGRAM) as end:
         end.bind((socket.gethostname(), PORT))
@@ -173,6 +186,7 @@ late = service("late", electing, ThreadSession, ready=has_leader, **ONE)
 hasty = service("hasty", electing, Session, **ONE)
 unreachable = service("unreachable", private, Session, ready=has_leader, **ONE)
 spinning = service("spinning", ignores_end_of_file, Session, liveness=10**9, **ONE)
+raising = service("raising", careless, Session, **ONE)
 udp = service("udp", datagrams, DatagramSession, **ONE)
 native = service("native", calls_native_code, Session, **ONE)
 bulk = service("bulk", bulky, BulkySession, defaults={"operations": 15}, **ONE)

@@ -8,6 +8,7 @@ from asyncio.sslproto import SSLProtocol
 from contextlib import suppress
 from typing import Any, Final
 
+from ....support.tracebacks import line_of
 from .machine.machine import Machine, PowerCut, here
 from .machine.refusal import refuse
 from .network.names import look_up
@@ -21,6 +22,7 @@ RUN: Final = BaseEventLoop.run_forever
 SET_RUNNING: Final = asyncio._set_running_loop
 SET_HOOKS: Final = sys.set_asyncgen_hooks
 NEW_TASK: Final = BaseEventLoop.create_task
+LOG_ERROR: Final = BaseEventLoop.default_exception_handler
 
 
 def _new_loop(machine: Machine, loop: Any, selector: Any = None) -> None:
@@ -63,6 +65,14 @@ def _new_task(machine: Machine, loop: Any, coro: Any, *, name: Any = None, **opt
     task = NEW_TASK(loop, coro, name=name or f"Task-{next(machine.task_numbers)}", **options)
     machine.first_task = machine.first_task or weakref.ref(task)
     return task
+
+
+def _log_error(machine: Machine, loop: Any, context: dict[str, Any]) -> None:
+    """As `default_exception_handler`. Errors of connections follow from faults; the others may be the program's."""
+    error = context.get("exception")
+    if isinstance(error, Exception) and not isinstance(error, OSError | EOFError) and not machine.dead:
+        machine.unhandled = machine.unhandled or f"{type(error).__name__} at {line_of(error)}"
+    LOG_ERROR(loop, context)
 
 
 async def _look_up(machine: Machine, loop: Any, host: Any, port: Any, **options: Any) -> Any:
@@ -152,6 +162,7 @@ METHODS: Final[dict[tuple[Any, str], Any]] = {
     (LOOPS, "close"): _close,
     (BaseEventLoop, "run_forever"): _run,
     (BaseEventLoop, "create_task"): _new_task,
+    (BaseEventLoop, "default_exception_handler"): _log_error,
     (BaseEventLoop, "getaddrinfo"): _look_up,
     (asyncio.StreamReader, "feed_eof"): _feed_eof,
 }

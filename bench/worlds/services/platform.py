@@ -88,6 +88,7 @@ class ServicePlatform:
         """End the programs of these nodes and of the dead ones."""
         services = [node for node in (*self._dead, *nodes) if isinstance(node, Service)]
         blocked = [(node.machine.name, line) for node in services if (line := node.scheduler.blocked_at())]
+        unhandled = {node.machine.unhandled: node.machine.name for node in services if node.machine.unhandled}
         imports = {name for node in services for name in node.machine.imports}
         for node in services:
             node.machine.die()
@@ -98,13 +99,15 @@ class ServicePlatform:
         finally:
             if services:
                 _collect(services)
-        return Remarks(
-            tuple(
-                f"{name} blocked its event loop and never went on, at {line}; end that loop or await that call"
-                for name, line in dict.fromkeys(blocked)
-            ),
-            unseeded(imports),
+        stuck = (
+            f"{name} blocked its event loop and never went on, at {line}; end that loop or await that call"
+            for name, line in dict.fromkeys(blocked)
         )
+        raised = (
+            f"a task of {name} ended with {error}, and the program went on; see the traceback in nodes/{name}.log"
+            for error, name in unhandled.items()
+        )
+        return Remarks((*stuck, *raised), unseeded(imports))
 
 
 def _collect(nodes: list[Service]) -> None:

@@ -85,6 +85,13 @@ def test_a_server_that_ignores_the_end_of_file_hangs_and_the_line_is_named() -> 
     assert any("s1 blocked its event loop" in each and "small_services.py:" in each for each in result.record.warnings)
 
 
+def test_an_exception_that_asyncio_only_logs_is_a_warning_unless_a_connection_failed() -> None:
+    record = ran("raising").record
+    assert record.grade == "valid"
+    (warning,) = (each for each in record.warnings if "a task of" in each)
+    assert warning.startswith("a task of s1 ended with KeyError at small_services.py:")
+
+
 def test_no_exact_replay_is_promised_with_native_randomness() -> None:
     assert ran("native").record.again == "replays it, except for random numbers that native code draws (in ctypes)"
     assert "except" not in ran("correct").record.again

@@ -116,6 +116,8 @@ class Machine:
         self.thread_numbers, self.task_numbers = count(1), count(1)
         self.first_task: Any = None
         """A weak reference to the task that it has made first."""
+        self.unhandled = ""
+        """The first exception that ended one of its tasks and that asyncio only logged, with its line."""
         self.imports: set[str] = set()
         """The names of the modules that its code has imported."""
         self._line = ""
