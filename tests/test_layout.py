@@ -33,7 +33,7 @@ ORDERS = {
     ),
     "bench.worlds": (
         *("crash", "loops", "actions", "world", "provenance", "abilities", "kind"),
-        *("base", "nodes", "services", "machine", "shims", "ssh"),
+        *("base", "nodes", "services", "machine", "shims", "ssh", "tracer"),
         *("simulated", "local", "databases", "maelstrom", "running", "choice"),
     ),
 }

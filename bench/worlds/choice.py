@@ -17,6 +17,7 @@ KINDS: Final[Mapping[str, str]] = {
     "local": "splitbrain.bench.worlds.local.kind:KIND",
     "databases": "splitbrain.bench.worlds.databases.kind:KIND",
     "maelstrom": "splitbrain.bench.worlds.maelstrom.kind:KIND",
+    "traced": "splitbrain.bench.worlds.maelstrom.kind:SIMULATED_KIND",
     "running": "splitbrain.bench.worlds.running.kind:KIND",
 }
 
@@ -35,7 +36,7 @@ def kind_of(system: System | None, test: Test) -> WorldKind:
     elif servers and (servers.database is not None or test.workload in servers.adapters):
         name = "databases"
     elif servers and servers.program:
-        name = "maelstrom"
+        name = "traced" if simulated else "maelstrom"
     else:
         name = "simulated" if simulated else "local"
     kind: WorldKind = resolve(KINDS[name])

@@ -26,6 +26,8 @@ class Trace(Struct, frozen=True, kw_only=True):
     """Equal for equal runs; "" in real time, and if the system sent what has no encoding."""
     unseeded: Sequence[str] = ()
     """The libraries whose random numbers the seed does not control."""
+    forced: bool = False
+    """Whether a program was interrupted at a moment that the seed did not choose."""
     keys: Mapping[str, Value] = {}
     """The keys of the history, by what stands for them in messages."""
 

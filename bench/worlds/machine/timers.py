@@ -1,4 +1,4 @@
-"""Calls that are due at a later time, for worlds that wait in real time without an event loop."""
+"""Calls that are due at a later time, for worlds that run without an event loop."""
 
 import heapq
 from collections.abc import Callable
@@ -21,6 +21,11 @@ class Timers:
     def now(self) -> int:
         return self._clock.now
 
+    @property
+    def due(self) -> int | None:
+        """The time of the next call, if there is one."""
+        return self._heap[0][0] if self._heap else None
+
     def call(self, delay: int, function: Callable[..., None], *arguments: object) -> None:
         """Call the function after `delay` nanoseconds."""
         heapq.heappush(self._heap, (self.now + delay, next(self._order), function, arguments))
@@ -39,5 +44,5 @@ class Timers:
 
     def seconds_left(self, until: int | None) -> float | None:
         """Seconds to the next call, or to the time `until` if that is sooner. None if there is neither."""
-        due = [time for time in (until, self._heap[0][0] if self._heap else None) if time is not None]
+        due = [time for time in (until, self.due) if time is not None]
         return max(0, min(due) - self.now) / SECOND if due else None

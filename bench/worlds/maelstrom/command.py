@@ -1,8 +1,10 @@
 """Rewrites the relative paths in the command of `--bin`, so that it works in each node's own directory."""
 
+import hashlib
 import shlex
 import shutil
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from ....errors import UsageError
@@ -26,6 +28,15 @@ def command_of(program: str, chosen: Mapping[str, str]) -> list[str]:
     if path is None:
         raise UsageError(f"--bin: {chosen[program]} is not a program that can be run: is it there, and executable?")
     return [str(Path(path).absolute()), *map(_from_the_root, words[1:])]
+
+
+def fingerprint(command: Sequence[str]) -> str:
+    """A short hash of the files that the command names."""
+    digest = hashlib.sha256()
+    for path in (Path(word.rpartition("=")[2]) for word in command):
+        with suppress(OSError):
+            digest.update(path.read_bytes() if path.is_file() else b"")
+    return digest.hexdigest()[:12]
 
 
 def _from_the_root(word: str) -> str:

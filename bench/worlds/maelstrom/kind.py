@@ -1,4 +1,4 @@
-"""The kind of the world of programs that speak Maelstrom's protocol, in real time."""
+"""The kinds of the two worlds of programs that speak Maelstrom's protocol: in real time, and simulated."""
 
 from contextlib import AbstractContextManager
 from dataclasses import replace
@@ -12,23 +12,25 @@ from ....systems.system import System
 from ...definition.test import Test
 from ..abilities import Abilities, of_processes
 from ..kind import Setting, WorldKind
-from ..provenance import provenance
+from ..provenance import Provenance, provenance
+from ..tracer.tracer import is_supported
 from ..world import World
+from .command import command_of, fingerprint
 
-LACKS: Final[dict[str, str]] = {
-    **dict.fromkeys(
-        CLOCKS, "the bench cannot set the clock of a Maelstrom program; use pause to let its timers expire"
-    ),
-    **dict.fromkeys((*STORAGE, *DISKS, "power"), "the bench cannot damage the files of a Maelstrom program; use kill"),
-}
+NO_CLOCKS: Final[dict[str, str]] = dict.fromkeys(
+    CLOCKS, "the bench cannot set the clock of a Maelstrom program in real time; use --world simulated, or pause"
+)
+NO_DAMAGE: Final[dict[str, str]] = dict.fromkeys(
+    (*STORAGE, *DISKS, "power"), "the bench cannot damage the files of a Maelstrom program; use kill"
+)
 LEADERLESS: Final = ("echo", "unique_ids", "broadcast", "g_set", "g_counter", "pn_counter")
 """The workloads that each node must serve by itself, so that there is no failover to wait for."""
 
 
 def _fit(system: System, test: Test) -> System:
     system = system.processes or system
-    if test.world != "local":
-        raise UsageError(f"{system.name} is made of programs: it runs in --world local")
+    if test.world not in ("local", "simulated"):
+        raise UsageError(f"{system.name} is made of programs: it runs in --world local or simulated")
     if test.network != "loopback":
         raise UsageError(f"{system.name} has a network of its own: leave out --network {test.network}")
     if test.workload in LEADERLESS:
@@ -37,16 +39,29 @@ def _fit(system: System, test: Test) -> System:
 
 
 def _abilities(test: Test) -> Abilities:
-    return msgspec.structs.replace(of_processes(test), directories=True, lacks=LACKS)
+    return msgspec.structs.replace(of_processes(test), directories=True, lacks=NO_CLOCKS | NO_DAMAGE)
+
+
+def _simulated_abilities(test: Test) -> Abilities:
+    return Abilities(name="the simulated world", needs_linux=True, directories=True, lacks=NO_DAMAGE)
+
+
+def _simulated_provenance(system: System, test: Test) -> Provenance:
+    """A seed gives the same run only with the same program, so its files are told apart by their content."""
+    files = fingerprint(command_of(system.program, dict(test.binaries)))
+    return provenance(system.deploy.__module__, {name: f"{command} ({files})" for name, command in test.binaries})
 
 
 def _open(setting: Setting) -> AbstractContextManager[World]:
-    from .world import MaelstromWorld  # It needs Linux.
+    from .real_time import RealTimeWorld  # It needs Linux.
 
-    system = setting.system
-    return MaelstromWorld(
-        setting.test, setting.deployment, system.program, system.fault_model, setting.logs, setting.data
-    )
+    return RealTimeWorld(setting)
+
+
+def _open_simulated(setting: Setting) -> AbstractContextManager[World]:
+    from .virtual_time import VirtualTimeWorld  # It needs Linux.
+
+    return VirtualTimeWorld(setting)
 
 
 KIND: Final = WorldKind(
@@ -54,4 +69,12 @@ KIND: Final = WorldKind(
     abilities=_abilities,
     provenance=lambda system, test: provenance(system.deploy.__module__, dict(test.binaries)),
     open=_open,
+    can_be_simulated=is_supported(),
+)
+SIMULATED_KIND: Final = WorldKind(
+    fit=_fit,
+    abilities=_simulated_abilities,
+    provenance=_simulated_provenance,
+    open=_open_simulated,
+    repeatable=True,
 )

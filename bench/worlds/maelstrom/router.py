@@ -1,6 +1,5 @@
-"""Carries the messages between the nodes, clients and services of a Maelstrom program, in real time."""
+"""Carries the messages between the nodes, clients and services of a Maelstrom program."""
 
-import select
 import zlib
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
@@ -27,8 +26,6 @@ from .silence import Silence
 LATEST: Final = 12
 """Among so many requests between nodes, whoever has made more than half of them leads. A new leader of five is known by
 its first heartbeat, after the votes that it has asked for."""
-LONGEST: Final = 60.0
-"""Seconds that are waited at once, at most."""
 
 
 class Router:
@@ -82,37 +79,10 @@ class Router:
     def now(self) -> int:
         return self._timers.now
 
-    def wait(self, until: int | None) -> None:
-        """Carry messages, up to that time, or until there is something to be reported."""
-        while not self._reports:
-            self.step(until)
-            if until is not None and self.now >= until:
-                return
-
-    def step(self, until: int | None) -> None:
-        """Do what is due and take in what was written, once; at most up to that time."""
-        while self._timers.run_next():
-            if self._reports:
-                return
-        left = self._timers.seconds_left(until)
-        up = [node for node in self._nodes.values() if node.up]
-        writing = [node.writes for node in up if node.unwritten]
-        timeout = LONGEST if left is None else min(left, LONGEST)
-        reads, writes, _ = select.select([node.reads for node in up], writing, [], timeout)
-        for node in up:
-            if node.up and node.writes in writes:
-                node.flush()
-            if node.up and node.reads in reads:
-                self._hear(node)
-
     # Messages
 
-    def _hear(self, node: Node) -> None:
-        """Take in what a node has written."""
-        lines = node.read()
-        if lines is None:
-            self._crashed(node)
-            return
+    def hear(self, node: Node, lines: Sequence[bytes]) -> None:
+        """Take in what a node has written. Raises ContractError for a line that is no message."""
         for line in lines:
             message = parsed(line, node.name)
             for name in (message.src, message.dest):
@@ -239,9 +209,9 @@ class Router:
         elif given == "error" or body.get("in_reply_to") == told["msg_id"]:
             raise ContractError(f"{node.name} answered {told['type']} with {body}: it must be {told['type']}_ok")
 
-    def _crashed(self, node: Node) -> None:
-        """Report a node that has ended by itself. Raises ContractError if it was not set up yet."""
-        served, code = node.ready, node.code()
+    def crashed(self, node: Node, code: int | None) -> None:
+        """Report a node whose output has ended, with its exit code. Raises ContractError if it was not set up yet."""
+        served = node.ready
         excuse = self.injector.exited(node.name)
         ended = "closed its standard output" if code is None else f"ended by itself {ending(code)}"
         said = cause_of(node.log)

@@ -1,31 +1,25 @@
 """The world of programs that speak Maelstrom's protocol, as the runner drives it (bench/worlds/actions.py)."""
 
-import os
-import time
-from collections.abc import Sequence
-from datetime import datetime
+from abc import ABC, abstractmethod
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from types import TracebackType
+from typing import Self
 
-from ....errors import ContractError, UsageError
+from ....errors import ContractError
 from ....nemesis.injector import LeverInjector
 from ....nemesis.levers import Levers
 from ....reports.record import Finding
 from ....reports.server_record import ServerRecord
-from ....support.interrupts import PRESSES
 from ....support.units import SECOND
 from ....systems.maelstrom import OPTIONS, nanoseconds
 from ....systems.random_streams import derive, stream
-from ....systems.system import Deployment, FaultModel
-from ...definition.test import Test
 from ..actions import Healed, Report, Reports
 from ..base import BaseWorld
 from ..crash import cause_of
-from ..machine.launch import dying_with_us
-from ..machine.supervisor import Supervisor
+from ..kind import Setting
 from ..machine.timers import Timers
-from ..machine.workspace import Workspace, clean, start_of
-from ..nodes.clock import MonotonicClock
+from ..machine.workspace import Workspace, clean
 from ..world import Trace, WorldRecord
 from .clients import Answers
 from .command import command_of, folders_of
@@ -36,12 +30,10 @@ from .services import NAMES, services
 from .topology import TOPOLOGIES
 
 
-class MaelstromWorld(BaseWorld[LeverInjector]):
-    """Processes of a program on this machine, and clients c0, c1, …, with all messages between them, in real time.
+class MaelstromWorld(BaseWorld[LeverInjector], ABC):
+    """The nodes of a program and clients c0, c1, …, with all messages between them. A derived class runs the nodes.
 
-    `model` bounds the faults. Nodes log to `logs`, a directory that exists, where they write to standard error;
-    without it that is not kept. What is in their directories in the end is copied to `data`. What benches that were
-    killed have left behind is removed first.
+    Nodes log what they write to standard error. What benches that were killed have left behind is removed first.
 
     To be used in a `with` statement, at whose end all processes have ended. Raises UsageError if there is no such
     program and ContractError if it breaks the protocol.
@@ -49,25 +41,37 @@ class MaelstromWorld(BaseWorld[LeverInjector]):
 
     restart = 0
 
-    def __init__(
-        self,
-        test: Test,
-        deployment: Deployment,
-        program: str,
-        model: FaultModel,
-        logs: Path | None = None,
-        data: Path | None = None,
-    ) -> None:
-        if start_of(os.getpid()) is None:
-            raise UsageError("programs are run on Linux only, with /proc")
-        command = command_of(program, dict(test.binaries))
+    def __init__(self, setting: Setting) -> None:
+        self._setting = setting
+        self._command = command_of(setting.system.program, dict(setting.test.binaries))
         clean()
-        self._workspace = Workspace(data)
-        self._clock = MonotonicClock(time.monotonic_ns())
+        self._workspace = Workspace(setting.data)
+        self._healing = False
+        self._silent: tuple[str, ...] = ()
+
+    @abstractmethod
+    def close(self) -> None:
+        """End all processes, and remove what was on disk. Nothing happens the second time."""
+
+    @abstractmethod
+    def _start(self) -> None:
+        """Start the nodes, and wait until they are ready."""
+
+    @abstractmethod
+    def _step(self, until: int | None) -> bool:
+        """Do what comes next, waiting up to that time at most. Returns False if nothing more comes before it."""
+
+    @abstractmethod
+    def _beginning(self) -> str:
+        """The date and time that the clocks of nodes showed at time 0."""
+
+    def _connect(self, nodes: Mapping[str, Node], timers: Timers) -> None:
+        """Make the clients, the services and the router."""
+        test = self._setting.test
         options = {name: values[0] for name, values in OPTIONS.items()} | dict(test.options)
         self._patience = nanoseconds(options["startup"])
         self._availability = options["availability"]
-        self._names = tuple(deployment.servers)
+        self._names = tuple(nodes)
         topology = TOPOLOGIES[options["topology"]](self._names)
 
         def setup(name: str) -> Sequence[Body]:
@@ -75,11 +79,10 @@ class MaelstromWorld(BaseWorld[LeverInjector]):
             told = {"type": "topology", "topology": {one: list(others) for one, others in topology.items()}}
             return [init, told] if test.workload == "broadcast" else [init]
 
-        self._nodes = {name: self._node(name, command, logs or self._workspace.path) for name in self._names}
+        self._nodes = nodes
         self._answers = Answers(test.workload)
         self._keys = keys_in_messages(test)
         self._reports = Reports()
-        timers = Timers(self._clock)
         self._router = router = Router(
             self._nodes,
             test.clients,
@@ -90,30 +93,26 @@ class MaelstromWorld(BaseWorld[LeverInjector]):
             root=derive(test.seed, "network"),
             timers=timers,
             reports=self._reports,
-            trace=logs is not None,
+            trace=self._setting.logs is not None,
         )
         self._clients = tuple(router.clients.values())
-        self._supervisor = Supervisor(self._nodes)
-        levers = Levers(timers, self._supervisor, router.links, resources=self._supervisor)
-        self._injector = router.injector = LeverInjector(
+
+    def _offer(self, levers: Levers) -> None:
+        """Make the injector of faults."""
+        setting = self._setting
+        self._injector = self._router.injector = LeverInjector(
             levers,
             self._reports,
-            groups=deployment.groups,
-            clients=tuple(router.clients),
-            model=model,
-            seed=test.seed,
-            beyond_tolerance=test.beyond_tolerance,
+            groups=setting.deployment.groups,
+            clients=tuple(self._router.clients),
+            model=setting.system.fault_model,
+            seed=setting.test.seed,
+            beyond_tolerance=setting.test.beyond_tolerance,
         )
-        self._healing = False
-        self._silent: tuple[str, ...] = ()
 
-    def __enter__(self) -> "MaelstromWorld":
+    def __enter__(self) -> Self:
         try:
-            for name in self._nodes:
-                self._supervisor.start(name)
-            self._wait_until_ready()
-            self._clock.origin = time.monotonic_ns()
-            self._began = datetime.now()
+            self._start()
             self._router.spoke = -1
         except BaseException:
             self.close()
@@ -130,7 +129,7 @@ class MaelstromWorld(BaseWorld[LeverInjector]):
 
     @property
     def now(self) -> int:
-        return self._clock.now
+        return self._router.now
 
     def _heal(self) -> None:
         self._look_for_silence()
@@ -146,7 +145,8 @@ class MaelstromWorld(BaseWorld[LeverInjector]):
             self._wait_until_ready()
             self._healing = False
             self._reports.append(Healed())
-        self._router.wait(until)
+        while not self._reports and self._step(until):
+            pass
         return self._reports.take()
 
     def record(self) -> WorldRecord:
@@ -170,10 +170,7 @@ class MaelstromWorld(BaseWorld[LeverInjector]):
                 "messages",
                 f"{router.sent:,}, {router.between:,} of them between nodes: {each:.2f} for each operation",
             ),
-            (
-                "began",
-                f"{self._began:%Y-%m-%d %H:%M:%S.%f}"[:-3] + ", which is 0 s here, by the clock that nodes log by",
-            ),
+            ("began", f"{self._beginning()}, which is 0 s here, by the clock that nodes log by"),
             ("answered", f"{answers.ok:,} of {answers.invoked:,} operations ok: {answers.available:.2%}"),
             *((("spread", everywhere),) if everywhere else ()),
         )
@@ -186,14 +183,6 @@ class MaelstromWorld(BaseWorld[LeverInjector]):
         missing = f"{self._answers.ok:,} of {self._answers.invoked:,} operations were ok, not {wanted:.2%}"
         return (Finding(monitor="availability", sentence=missing, node="the clients", time=self.now),)
 
-    @PRESSES.held()
-    def close(self) -> None:
-        """End all processes, and remove what was on disk. Nothing happens the second time."""
-        self._supervisor.close()
-        for node in self._nodes.values():
-            node.kill()
-        self._workspace.close()
-
     def _look_for_silence(self) -> None:
         """Partitions are moot where no node had anything to say to another one from the first of them on."""
         cuts = [effect for effect in self._injector.effects.values() if effect.family == "partition"]
@@ -201,25 +190,25 @@ class MaelstromWorld(BaseWorld[LeverInjector]):
         for cut in cuts:
             cut.moot = silent
 
-    def _node(self, name: str, command: Sequence[str], logs: Path) -> Node:
+    def _directory(self, name: str) -> Path:
+        """Make the working directory of a node."""
         directory = self._workspace.path / name
         directory.mkdir()
-        for folder in folders_of(command):
+        for folder in folders_of(self._command):
             (directory / folder.name).symlink_to(folder)
-        return Node(name, (*dying_with_us(), *command), directory, f"{directory}/", logs / f"{name}.log", self._started)
+        return directory
 
-    def _started(self, node: Node, pid: int) -> None:
-        self._workspace.own(pid)
-        self._router.welcome(node)
+    def _log(self, name: str) -> Path:
+        return (self._setting.logs or self._workspace.path) / f"{name}.log"
 
     def _wait_until_ready(self) -> None:
         """Carry messages until all nodes are set up."""
         end = self.now + self._patience
         while waiting := [node for node in self._nodes.values() if node.up and not node.ready]:
-            if self.now > end:
+            if self.now >= end:
                 node = waiting[0]
                 raise ContractError(
                     f"{node.name} has not answered {node.missing} within "
                     f"{self._patience / SECOND:g} s (-o startup=TIME gives it longer): {cause_of(node.log)}"
                 )
-            self._router.step(end)
+            self._step(end)

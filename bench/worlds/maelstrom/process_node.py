@@ -1,0 +1,104 @@
+"""A node that is a process in real time."""
+
+import os
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from subprocess import TimeoutExpired
+from typing import Final
+
+from ....errors import ContractError
+from ....nemesis.family import Family
+from ..machine.server_processes import Processes
+from ..machine.workspace import Process
+from .node import Node
+
+LARGEST: Final = 1 << 16
+"""Bytes that are read at once, at most."""
+ENDING: Final = 1.0
+"""Seconds that a process has to end once it has closed its standard output."""
+
+
+class ProcessNode(Node):
+    """Runs `command` in `directory`. `started` is called with the node and the number of each new process."""
+
+    def __init__(
+        self, name: str, command: Sequence[str], directory: Path, log: Path, started: Callable[[Node, int], None]
+    ) -> None:
+        super().__init__(name, log)
+        self.reads: int = -1
+        """The file descriptor from which its messages are read."""
+        self.writes: int = -1
+        """The file descriptor to which messages for it are written."""
+        self.unwritten = bytearray()
+        self._command = command
+        self._started = started
+        self._directory = directory
+        self._processes = Processes(f"{directory}/", log)
+
+    def processes(self) -> Sequence[Process]:
+        """What it consists of at present."""
+        return self._processes.all()
+
+    def start(self) -> None:
+        """Start its process. Raises ContractError if there is none to be started."""
+        self.unwritten.clear()
+        try:
+            process = self._processes.talk(self._command, self._directory)
+        except OSError as error:
+            raise ContractError(f"{self.name} cannot be started: {error.strerror}") from None
+        assert process.stdin is not None
+        assert process.stdout is not None
+        self._process = process
+        self._pipes = process.stdin, process.stdout
+        self.writes, self.reads = process.stdin.fileno(), process.stdout.fileno()
+        os.set_blocking(self.writes, False)
+        os.set_blocking(self.reads, False)
+        self._begin_anew(up=True)
+        self._started(self, process.pid)
+
+    def kill(self, family: Family = "kill") -> None:
+        """End its process, whatever it does."""
+        self._processes.kill()
+        if self.up:
+            for pipe in self._pipes:
+                pipe.close()
+        self._begin_anew(up=False)
+
+    def pause(self) -> None:
+        """Stop its process."""
+        self.blocked = True
+        self._processes.pause()
+
+    def resume(self) -> None:
+        """Let its process go on."""
+        self._processes.resume()
+        self.blocked = False
+
+    def code(self) -> int | None:
+        """The exit code of its process, whose output has come to an end; None if it goes on without it."""
+        try:
+            return self._process.wait(ENDING)
+        except TimeoutExpired:
+            return None
+
+    def write(self, line: bytes) -> None:
+        self.unwritten += line
+        self.flush()
+
+    def flush(self) -> None:
+        """Write as much as fits into the pipe. What goes to a process that has ended is lost."""
+        try:
+            while self.unwritten:
+                del self.unwritten[: os.write(self.writes, self.unwritten)]
+        except BlockingIOError:
+            pass
+        except OSError:
+            self.unwritten.clear()
+
+    def read(self) -> list[bytes] | None:
+        """The lines that it has written; None at the end of its output."""
+        try:
+            data = os.read(self.reads, LARGEST)
+        except BlockingIOError:
+            return []
+        return self.lines(data) if data else None

@@ -1,0 +1,86 @@
+"""Programs that speak Maelstrom's protocol as ordinary processes, in real time."""
+
+import os
+import select
+import time
+from datetime import datetime
+from typing import Final
+
+from ....errors import UsageError
+from ....nemesis.levers import Levers
+from ....support.interrupts import PRESSES
+from ..kind import Setting
+from ..machine.launch import dying_with_us
+from ..machine.supervisor import Supervisor
+from ..machine.timers import Timers
+from ..machine.workspace import start_of
+from ..nodes.clock import MonotonicClock
+from .node import Node
+from .process_node import ProcessNode
+from .world import MaelstromWorld
+
+LONGEST: Final = 60.0
+"""Seconds that are waited at once, at most."""
+
+
+class RealTimeWorld(MaelstromWorld):
+    """Each node is a process of this machine. Time begins when all are ready."""
+
+    def __init__(self, setting: Setting) -> None:
+        if start_of(os.getpid()) is None:
+            raise UsageError("programs are run on Linux only, with /proc")
+        super().__init__(setting)
+        self._clock = MonotonicClock(time.monotonic_ns())
+        self._timers = Timers(self._clock)
+        command = (*dying_with_us(), *self._command)
+        self._processes = {
+            name: ProcessNode(name, command, self._directory(name), self._log(name), self._started)
+            for name in setting.deployment.servers
+        }
+        self._supervisor = Supervisor(self._processes)
+        self._connect(self._processes, self._timers)
+        self._offer(Levers(self._timers, self._supervisor, self._router.links, resources=self._supervisor))
+
+    @PRESSES.held()
+    def close(self) -> None:
+        self._supervisor.close()
+        for node in self._processes.values():
+            node.kill()
+        self._workspace.close()
+
+    def _start(self) -> None:
+        for name in self._processes:
+            self._supervisor.start(name)
+        self._wait_until_ready()
+        self._clock.origin = time.monotonic_ns()
+        self._began = datetime.now()
+
+    def _started(self, node: Node, pid: int) -> None:
+        self._workspace.own(pid)
+        self._router.welcome(node)
+
+    def _step(self, until: int | None) -> bool:
+        while self._timers.run_next():
+            if self._reports:
+                return True
+        left = self._timers.seconds_left(until)
+        up = [node for node in self._processes.values() if node.up]
+        writing = [node.writes for node in up if node.unwritten]
+        timeout = LONGEST if left is None else min(left, LONGEST)
+        reads, writes, _ = select.select([node.reads for node in up], writing, [], timeout)
+        for node in up:
+            if node.up and node.writes in writes:
+                node.flush()
+            if node.up and node.reads in reads:
+                self._hear(node)
+        return until is None or self.now < until
+
+    def _hear(self, node: ProcessNode) -> None:
+        lines = node.read()
+        if lines is None:
+            self._router.crashed(node, node.code())
+        else:
+            self._router.hear(node, lines)
+
+    def _beginning(self) -> str:
+        return f"{self._began:%Y-%m-%d %H:%M:%S.%f}"[:-3]

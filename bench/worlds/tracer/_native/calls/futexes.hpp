@@ -1,0 +1,89 @@
+// Futexes, on which the locks and conditions of all runtimes are built. The kernel never sees them.
+#pragma once
+#include <linux/futex.h>
+
+#include "../waits.hpp"
+
+namespace tracer {
+
+constexpr Word wakes_per_switch = 4;  // after one of so many wakes, the woken thread may overtake the waker
+
+// The threads that wait for this futex, the earliest first. Processes share a futex only at the same address.
+inline std::vector<Thread*> waiters(const Process& process, Futex futex) {
+    std::vector<Thread*> found;
+    for (Thread& thread : process.node.threads) {
+        if (!thread.wait || thread.wait->is_over) continue;
+        const Futex& awaited = thread.wait->futex;
+        bool is_reached = &thread.process == &process || (futex.is_shared && awaited.is_shared);
+        if (is_reached && awaited.address == futex.address && awaited.bits & futex.bits) found.push_back(&thread);
+    }
+    std::sort(found.begin(), found.end(), [](auto a, auto b) { return a->wait->futex.ticket < b->wait->futex.ticket; });
+    return found;
+}
+
+// Waiters in other processes are all woken: the memory may not be shared after all, and a needless wake is allowed.
+inline int wake(const Process& process, Futex futex, int most) {
+    int count = 0;
+    for (Thread* thread : waiters(process, futex)) {
+        bool is_own = &thread->process == &process;
+        if (is_own && count >= most) continue;
+        thread->wait->is_over = true;
+        count += is_own;
+    }
+    return count;
+}
+
+inline void require_value(const Thread& thread, Word address, uint32_t expected) {
+    if (load<uint32_t>(thread, address) != expected) throw Refusal{EAGAIN};
+}
+
+inline void futex_wait(Thread& thread, Futex futex, Deadline deadline) {
+    require_value(thread, futex.address, thread.argument(2));
+    Wait& wait = block(thread, deadline);
+    wait.futex = futex;
+    wait.futex.ticket = thread.node().tickets++;
+    wait.ready = answering(0);
+    wait.expired = answering(-ETIMEDOUT);
+}
+
+inline void futex_wake(Thread& thread, Futex futex) {
+    int count = wake(thread.process, futex, std::max(1, int(thread.argument(2))));
+    answer(thread, count);
+    if (count && thread.node().schedule.next() % wakes_per_switch == 0) thread.wait.emplace().is_over = true;
+}
+
+inline void futex_requeue(Thread& thread, Futex futex) {
+    int woken = wake(thread.process, futex, thread.argument(2)), moved = 0;
+    for (Thread* waiter : waiters(thread.process, futex)) {
+        if (moved == int(thread.argument(3))) break;
+        waiter->wait->futex.address = thread.argument(4);
+        moved++;
+    }
+    answer(thread, woken + moved);
+}
+
+inline void on_futex(Thread& thread) {
+    int flags = thread.argument(1), operation = flags & FUTEX_CMD_MASK;
+    Futex futex{thread.argument(0), FUTEX_BITSET_MATCH_ANY, !(flags & FUTEX_PRIVATE_FLAG)};
+    if (operation == FUTEX_WAIT_BITSET || operation == FUTEX_WAKE_BITSET) futex.bits = thread.argument(5);
+    if (!futex.bits) throw Refusal{EINVAL};
+    clockid_t clock = flags & FUTEX_CLOCK_REALTIME ? CLOCK_REALTIME : CLOCK_MONOTONIC;
+    switch (operation) {
+        case FUTEX_WAIT:
+            return futex_wait(thread, futex, after(load_time(thread, thread.argument(3))));
+        case FUTEX_WAIT_BITSET:
+            return futex_wait(thread, futex, when(clock, load_time(thread, thread.argument(3))));
+        case FUTEX_WAKE:
+        case FUTEX_WAKE_BITSET:
+            return futex_wake(thread, futex);
+        case FUTEX_CMP_REQUEUE:
+            require_value(thread, futex.address, thread.argument(5));
+            [[fallthrough]];
+        case FUTEX_REQUEUE:
+            return futex_requeue(thread, futex);
+        default:
+            return refuse_as_absent(thread, "futex with the operation " + std::to_string(operation));
+    }
+}
+
+}  // namespace tracer

@@ -1,0 +1,48 @@
+// Facts about the machine and its load. They are the same in every run.
+#pragma once
+#include <sys/resource.h>
+#include <sys/sysinfo.h>
+#include <sys/times.h>
+
+#include "../tracee.hpp"
+
+namespace tracer {
+
+// With one processor, runtimes start one worker, and a program that blocks it would hang only here.
+constexpr int processors = 2;
+constexpr Word total_memory = Word{4} << 30, free_memory = Word{3} << 30;  // bytes
+constexpr Time clock_tick = 10 * millisecond;
+
+inline void on_sched_getaffinity(Thread& thread) {
+    if (thread.argument(1) < sizeof(Word)) throw Refusal{EINVAL};
+    store(thread, thread.argument(2), (Word{1} << processors) - 1);
+    answer(thread, sizeof(Word));
+}
+
+inline void on_getcpu(Thread& thread) {
+    store(thread, thread.argument(0), 0u);
+    store(thread, thread.argument(1), 0u);
+    answer(thread, 0);
+}
+
+inline void on_getrusage(Thread& thread) {
+    store(thread, thread.argument(1), rusage{});
+    answer(thread, 0);
+}
+
+inline void on_times(Thread& thread) {
+    store(thread, thread.argument(0), tms{});
+    answer(thread, shown_by(CLOCK_MONOTONIC) / clock_tick);
+}
+
+inline void on_sysinfo(Thread& thread) {
+    struct sysinfo facts {};
+    facts.uptime = shown_by(CLOCK_MONOTONIC) / second;
+    facts.totalram = total_memory;
+    facts.freeram = free_memory;
+    facts.mem_unit = 1;
+    store(thread, thread.argument(0), facts);
+    answer(thread, 0);
+}
+
+}  // namespace tracer

@@ -1,0 +1,92 @@
+// epoll, poll and select. The tracer waits on copies of the descriptors, and then the kernel gives the answer.
+#pragma once
+#include "../vdso.hpp"
+#include "../waits.hpp"
+
+namespace tracer {
+
+inline Time from_milliseconds(int timeout) { return timeout < 0 ? never : timeout * millisecond; }
+
+// Whether the call can go to the kernel as it is, because it does not wait.
+inline bool returns_at_once(Thread& thread, Time timeout) { return timeout == 0 && !is_spinning(thread); }
+
+// `finish` makes the call without a timeout. `signal_mask` is the address of the mask that holds meanwhile.
+inline Wait& await_events(Thread& thread, std::vector<Watch> watches, Time timeout, Word signal_mask,
+                          Wait::Step finish) {
+    Wait& wait = timeout ? block(thread, after(timeout)) : give_way(thread);
+    wait.watches = std::move(watches);
+    if (timeout) {
+        wait.restart = timeout == never ? Restart::if_no_handler : Restart::with_time_left;
+        wait.signal_mask = signal_mask;
+        wait.ready = wait.expired = finish;
+    }
+    return wait;
+}
+
+// Finishes a call whose argument `place` points to its timeout. The kernel would store the real time that is left.
+template <class Value>
+Wait::Step finishing(int place, Value (*convert)(Time)) {
+    return [=](Thread& thread, Wait& wait) {
+        if (!thread.argument(place)) return;
+        execute(thread, thread.call(), {{place, shared_address(&page->no_time)}});
+        store(thread, thread.argument(place), convert(std::max<Time>(0, wait.deadline.left() - timer_slack)));
+    };
+}
+
+inline void on_epoll_wait(Thread& thread) {
+    Word given = thread.argument(3);
+    Time timeout = thread.call() == SYS_epoll_pwait2 ? load_time(thread, given) : from_milliseconds(given);
+    if (returns_at_once(thread, timeout)) return;
+    if (int(thread.argument(2)) <= 0) throw Refusal{EINVAL};
+    std::vector<Watch> watches;
+    watches.push_back({copy_of(thread, thread.argument(0)), POLLIN});
+    Word signal_mask = thread.call() == SYS_epoll_wait ? 0 : thread.argument(4);
+    await_events(thread, std::move(watches), timeout, signal_mask, nullptr).expired = answering(0);
+}
+
+inline void on_poll(Thread& thread) {
+    bool is_plain = thread.call() == SYS_poll;
+    Time timeout = is_plain ? from_milliseconds(thread.argument(2)) : load_time(thread, thread.argument(2));
+    if (returns_at_once(thread, timeout)) return;
+    std::vector<Watch> watches;
+    for (pollfd each : load_array<pollfd>(thread, thread.argument(0), uint32_t(thread.argument(1)))) {
+        try {
+            if (each.fd >= 0) watches.push_back({copy_of(thread, each.fd), each.events});
+        } catch (Refusal) {
+            return;  // the kernel reports POLLNVAL at once
+        }
+    }
+    if (is_plain)
+        await_events(thread, std::move(watches), timeout, 0, nullptr).expired = [](Thread& thread, Wait&) {
+            execute(thread, SYS_poll, {{2, 0}});
+        };
+    else
+        await_events(thread, std::move(watches), timeout, thread.argument(3), finishing(2, to_timespec));
+}
+
+inline std::vector<Watch> selected(const Thread& thread) {
+    int count = thread.argument(0);
+    if (count < 0) throw Refusal{EINVAL};
+    std::vector<Watch> watches;
+    for (auto [place, events] : {std::pair<int, short>{1, POLLIN}, {2, POLLOUT}, {3, POLLPRI}}) {
+        if (!thread.argument(place)) continue;
+        auto set = load_array<uint8_t>(thread, thread.argument(place), (size_t(count) + 7) / 8);
+        for (int descriptor = 0; descriptor < count; descriptor++)
+            if (set[descriptor / 8] >> descriptor % 8 & 1) watches.push_back({copy_of(thread, descriptor), events});
+    }
+    return watches;
+}
+
+inline void on_select(Thread& thread) {
+    Time timeout = load_time<timeval>(thread, thread.argument(4));
+    if (!returns_at_once(thread, timeout)) await_events(thread, selected(thread), timeout, 0, finishing(4, to_timeval));
+}
+
+inline void on_pselect6(Thread& thread) {
+    Time timeout = load_time(thread, thread.argument(4));
+    if (returns_at_once(thread, timeout)) return;
+    Word signal_mask = thread.argument(5) ? load<Word>(thread, thread.argument(5)) : 0;
+    await_events(thread, selected(thread), timeout, signal_mask, finishing(4, to_timespec));
+}
+
+}  // namespace tracer

@@ -1,0 +1,186 @@
+// The lives of threads and processes: clone, exec, exit and wait.
+#pragma once
+#include <sched.h>
+#include <sys/resource.h>
+
+#include "../vdso.hpp"
+#include "futexes.hpp"
+
+namespace tracer {
+
+inline Process& add_process(Node& node, pid_t id, pid_t parent) {
+    Descriptor handle(check(syscall(SYS_pidfd_open, id, 0), "this machine has no pidfd_open, which Linux 5.6 has"));
+    return node.processes.emplace_back(Process{node, id, parent, std::move(handle)});
+}
+
+inline Thread& add_thread(Process& process, pid_t id) { return process.node.threads.emplace_back(Thread{process, id}); }
+
+inline Word event_message(const Thread& thread) {
+    Word message;
+    trace(PTRACE_GETEVENTMSG, thread.id, 0, &message);
+    return message;
+}
+
+// The thread has made a thread or a process, which stands still until the scheduler chooses it.
+inline void after_clone(Thread& thread, bool is_vfork) {
+    pid_t id = event_message(thread);
+    read_registers(thread);
+    next_status(id);
+    Word flags = thread.call() == SYS_clone ? thread.argument(0) : 0;
+    Process& process = flags & CLONE_THREAD ? thread.process : add_process(thread.node(), id, thread.process.id);
+    add_thread(process, id).id_address = flags & CLONE_CHILD_CLEARTID ? thread.argument(3) : 0;
+    if (is_vfork) {
+        process.lender = thread.id;
+        thread.wait.emplace().restart = Restart::not_interrupted;
+    }
+}
+
+inline void on_set_tid_address(Thread& thread) { thread.id_address = thread.argument(0); }
+
+inline void release_lender(Process& process) {
+    for (Thread& thread : process.node.threads)
+        if (thread.id == process.lender && thread.wait) thread.wait->is_over = true;
+    process.lender = 0;
+}
+
+// Exec
+
+// Has a program that has just been loaded attach the vDSO, with an instruction that is put at its entry for a moment.
+inline void attach_vdso(Thread& thread) {
+    constexpr Word syscall_instruction = 0x050f;
+    Word entry = thread.registers.rip, code = load<Word>(thread, entry), mask, all = -1;
+    trace(PTRACE_GETSIGMASK, thread.id, sizeof mask, &mask);
+    trace(PTRACE_SETSIGMASK, thread.id, sizeof all, &all);
+    trace(PTRACE_POKETEXT, thread.id, entry, syscall_instruction);
+    user_regs_struct at_entry = thread.registers;
+    answer(thread, SYS_shmat);
+    run_to_call_stop(thread);
+    read_registers(thread);
+    int64_t address = execute(thread, SYS_shmat, {{0, Word(vdso_segment)}, {1, vdso_address}, {2, SHM_EXEC}});
+    errno = -address;
+    check(address, "a program cannot attach shared memory");
+    set_registers(thread, thread.registers = at_entry);
+    trace(PTRACE_POKETEXT, thread.id, entry, code);
+    trace(PTRACE_SETSIGMASK, thread.id, sizeof mask, &mask);
+}
+
+// The auxiliary vector, which follows the arguments and the environment on the stack, names the vDSO and has 16
+// random bytes.
+inline void rewrite_auxiliary_vector(Thread& thread) {
+    Word stack = thread.registers.rsp, at = stack + sizeof(Word) * (load<Word>(thread, stack) + 2);
+    while (load<Word>(thread, at)) at += sizeof(Word);
+    for (at += sizeof(Word);; at += sizeof(Elf64_auxv_t)) {
+        auto entry = load<Elf64_auxv_t>(thread, at);
+        if (entry.a_type == AT_NULL) return;
+        if (entry.a_type == AT_RANDOM) store_bytes(thread, entry.a_un.a_val, thread.node().entropy.bytes(16));
+        if (entry.a_type == AT_SYSINFO_EHDR) store(thread, at, Elf64_auxv_t{AT_SYSINFO_EHDR, {vdso_address}});
+    }
+}
+
+// Carries out exec, and says whether it has succeeded. The kernel waits until the other threads have ended, and
+// gives the thread the id of its process.
+inline bool load_program(Thread& thread) {
+    trace(PTRACE_SYSCALL, thread.id);
+    for (;;) {
+        int status;
+        pid_t id = check(uninterrupted([&] { return waitpid(-1, &status, __WALL); }), "a thread is lost");
+        if (id == thread.process.id && event_of(status) == PTRACE_EVENT_EXEC) return true;
+        if (id == thread.id && is_ending(status)) throw Killed{};
+        if (id == thread.id) return false;
+        if (WIFSTOPPED(status)) ptrace(PTRACE_CONT, id, 0, 0);
+    }
+}
+
+inline void on_execve(Thread& thread) {
+    constexpr Word code_segment_of_64_bits = 0x33;
+    if (!load_program(thread)) return;
+    Process& process = thread.process;
+    process.node.threads.remove_if([&](Thread& other) { return &other.process == &process && &other != &thread; });
+    process.timers.clear();
+    thread.id = process.id;
+    thread.id_address = 0;
+    run_to_call_stop(thread);
+    read_registers(thread);
+    if (thread.registers.cs != code_segment_of_64_bits) throw Failure("programs of 32 bits cannot be simulated");
+    attach_vdso(thread);
+    rewrite_auxiliary_vector(thread);
+    release_lender(process);
+}
+
+// Exit
+
+// Lets a thread that is ending end, and returns its status.
+inline int reap(pid_t thread) {
+    int status = 0;
+    do ptrace(PTRACE_CONT, thread, 0, 0);
+    while (uninterrupted([&] { return waitpid(thread, &status, __WALL); }) >= 0 && WIFSTOPPED(status));
+    return status;
+}
+
+// Ends a process, unless it is ending already, and tells its parent. The kernel reports the first thread last.
+inline void end_process(Process& process) {
+    Node& node = process.node;
+    syscall(SYS_pidfd_send_signal, *process.handle, SIGKILL, nullptr, 0);
+    for (Thread& thread : node.threads)
+        if (&thread.process == &process && thread.id != process.id) reap(thread.id);
+    int status = reap(process.id);
+    if (process.id == node.first && !node.status) node.status = status;
+    node.threads.remove_if([&](Thread& thread) { return &thread.process == &process; });
+    for (Thread& thread : node.threads)
+        if (thread.process.id == process.parent && thread.wait && thread.wait->for_child) thread.wait->is_over = true;
+    release_lender(process);
+    node.has_signals = true;
+    node.processes.remove_if([&](Process& each) { return &each == &process; });
+}
+
+// The thread is about to end, alone or with its process. A first thread stays stopped until its process ends.
+inline void end_thread(Thread& thread) {
+    Process& process = thread.process;
+    auto& threads = process.node.threads;
+    read_registers(thread);
+    auto is_sibling = [&](Thread& other) { return &other.process == &process && &other != &thread; };
+    if (thread.call() != SYS_exit || std::none_of(threads.begin(), threads.end(), is_sibling))
+        return end_process(process);
+    if (thread.id != process.id)
+        reap(thread.id);
+    else
+        try {
+            store(thread, thread.id_address, pid_t{0});
+        } catch (Refusal) {  // the kernel ignores this too
+        }
+    wake(process, {thread.id_address, FUTEX_BITSET_MATCH_ANY}, INT32_MAX);
+    threads.remove_if([&](Thread& each) { return &each == &thread; });
+}
+
+// Whether a thread that the tracer has left stopped was killed since. It then runs, or has stopped anew.
+inline bool was_killed(const Thread& thread) {
+    Word message;
+    siginfo_t news{};
+    if (ptrace(PTRACE_GETEVENTMSG, thread.id, 0, &message) < 0) return true;
+    return waitid(P_PID, thread.id, &news, WEXITED | WSTOPPED | WNOHANG | WNOWAIT | __WALL) < 0 || news.si_pid;
+}
+
+inline void end_killed_processes(Node& node) {
+    auto& threads = node.threads;
+    for (;;) {
+        auto killed = std::find_if(threads.begin(), threads.end(), was_killed);
+        if (killed == threads.end()) return;
+        end_process(killed->process);
+    }
+}
+
+// wait4 and waitid ask the kernel without blocking, and again when a child has ended.
+inline void on_wait(Thread& thread) {
+    bool is_wait4 = thread.call() == SYS_wait4;
+    int place = is_wait4 ? 2 : 3;
+    Word flags = thread.argument(place), news = thread.argument(2);
+    int64_t result = execute(thread, thread.call(), {{place, flags | WNOHANG}});
+    if (result < 0) return;
+    store(thread, thread.argument(place + 1), rusage{});
+    if (result || flags & WNOHANG || (!is_wait4 && news && load<siginfo_t>(thread, news).si_pid)) return;
+    Wait& wait = block(thread);
+    wait.for_child = true;
+    wait.ready = [](Thread& thread, Wait&) { repeat(thread); };
+}
+
+}  // namespace tracer

@@ -1,0 +1,65 @@
+// Sockets are the kernel's, on a loopback of their own. The tracer takes chance and real time out of them.
+#pragma once
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+
+#include "transfers.hpp"
+
+namespace tracer {
+
+constexpr int first_port = 32768, port_count = 28000;  // Linux draws from about the same range
+
+// The port is at the same place in the addresses of both families.
+union Address {
+    sockaddr any;
+    sockaddr_in four;
+    sockaddr_in6 six;
+};
+
+inline bool is_internet(const Channel& socket) {
+    int family = socket.option<int>(SO_DOMAIN);
+    return family == AF_INET || family == AF_INET6;
+}
+
+// Binds to the next port that is free, where the kernel would draw one. Returns 0, or an error as calls do.
+inline int bind_in_turn(const Channel& socket, Address address) {
+    static int turn = 0;
+    for (int tries = 0; tries < port_count; tries++) {
+        address.four.sin_port = htons(first_port + turn++ % port_count);
+        if (bind(*socket.copy, &address.any, sizeof address) == 0) return 0;
+        if (errno != EADDRINUSE) break;
+    }
+    return -errno;
+}
+
+// Nagle's algorithm would keep data back until a timer in real time expires.
+inline void send_without_delay(const Channel& socket) {
+    int yes = 1;
+    setsockopt(*socket.copy, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes);
+}
+
+inline void on_bind(Thread& thread) {
+    Channel socket(thread);
+    socklen_t size = thread.argument(2);
+    if (!is_internet(socket) || size < sizeof(sockaddr_in)) return;
+    send_without_delay(socket);  // accepted connections inherit this
+    Address address{};
+    copy_memory(process_vm_readv, thread, thread.argument(1), &address, std::min<size_t>(size, sizeof address));
+    if (address.four.sin_port == 0) answer(thread, bind_in_turn(socket, address));
+}
+
+inline void on_connect(Thread& thread) {
+    Channel socket(thread);
+    if (!is_internet(socket)) return;
+    send_without_delay(socket);
+    Address own{};
+    socklen_t size = sizeof own;
+    if (getsockname(*socket.copy, &own.any, &size) == 0 && own.four.sin_port == 0) bind_in_turn(socket, own);
+}
+
+inline void on_accept(Thread& thread) {
+    Channel socket(thread);
+    if (socket.option<int>(SO_ACCEPTCONN)) await_channel(thread, std::move(socket), POLLIN);
+}
+
+}  // namespace tracer

@@ -1,0 +1,114 @@
+// The system calls that stop a thread, each with its handler. All others go straight to the kernel.
+//
+// A handler answers the call, or makes the thread wait, or does neither: then the kernel carries out the call.
+#pragma once
+#include "clocks.hpp"
+#include "polls.hpp"
+#include "processes.hpp"
+#include "signals.hpp"
+#include "sockets.hpp"
+#include "timers.hpp"
+
+namespace tracer {
+
+using Handler = std::function<void(Thread&)>;
+
+struct Call {
+    std::vector<Word> numbers;
+    Handler handle;
+    // Calls on files take no time. How many a runtime makes when it starts depends on its search paths.
+    Time takes = microsecond;
+};
+
+inline void succeed(Thread& thread) { answer(thread, 0); }
+inline void on_restart_syscall(Thread& thread);
+
+inline Handler not_simulated(const char* name) {
+    return [name](Thread& thread) { refuse_as_absent(thread, name); };
+}
+
+inline const std::vector<Call> calls = {
+    {{SYS_futex}, on_futex},
+    {{SYS_nanosleep}, on_nanosleep},
+    {{SYS_clock_nanosleep}, on_clock_nanosleep},
+    {{SYS_sched_yield}, on_sched_yield},
+    {{SYS_clock_gettime}, on_clock_gettime},
+    {{SYS_gettimeofday}, on_gettimeofday},
+    {{SYS_time}, on_time},
+
+    {{SYS_epoll_wait, SYS_epoll_pwait, SYS_epoll_pwait2}, on_epoll_wait},
+    {{SYS_poll, SYS_ppoll}, on_poll},
+    {{SYS_select}, on_select},
+    {{SYS_pselect6}, on_pselect6},
+
+    {{SYS_read, SYS_readv, SYS_recvfrom, SYS_recvmsg}, on_read, 0},
+    {{SYS_write, SYS_writev, SYS_sendto, SYS_sendmsg, SYS_sendmmsg}, on_write},
+    {{SYS_getrandom}, on_getrandom},
+    {{SYS_bind}, on_bind},
+    {{SYS_connect}, on_connect},
+    {{SYS_accept, SYS_accept4}, on_accept},
+
+    {{SYS_alarm}, on_alarm},
+    {{SYS_setitimer, SYS_getitimer}, on_itimer},
+    {{SYS_timerfd_create}, on_timerfd_create},
+    {{SYS_timerfd_settime, SYS_timerfd_gettime}, on_timerfd_time},
+    {{SYS_close}, on_close, 0},
+
+    {{SYS_kill, SYS_tkill, SYS_tgkill, SYS_rt_sigqueueinfo, SYS_rt_tgsigqueueinfo, SYS_pidfd_send_signal}, on_kill},
+    {{SYS_pause, SYS_rt_sigsuspend}, on_pause},
+    {{SYS_rt_sigtimedwait}, on_sigtimedwait},
+    {{SYS_restart_syscall}, on_restart_syscall},
+
+    {{SYS_execve, SYS_execveat}, on_execve, 0},
+    {{SYS_set_tid_address}, on_set_tid_address},
+    {{SYS_wait4, SYS_waitid}, on_wait},
+
+    {{SYS_open, SYS_openat}, on_open, 0},
+    {{SYS_stat, SYS_lstat, SYS_fstat, SYS_newfstatat}, on_stat, 0},
+    {{SYS_statx}, on_statx, 0},
+    {{SYS_pwrite64, SYS_pwritev, SYS_ftruncate}, on_file_change, 0},
+    {{SYS_flock}, on_flock},
+    {{SYS_fsync, SYS_fdatasync}, succeed},  // a kill loses nothing that was written, as in real time
+
+    {{SYS_sched_getaffinity}, on_sched_getaffinity},
+    {{SYS_sched_setaffinity}, succeed},
+    {{SYS_getcpu}, on_getcpu},
+    {{SYS_getrusage}, on_getrusage},
+    {{SYS_times}, on_times},
+    {{SYS_sysinfo}, on_sysinfo},
+
+    {{SYS_timer_create}, not_simulated("timer_create")},
+    {{SYS_signalfd, SYS_signalfd4}, not_simulated("signalfd")},
+    {{SYS_futex_waitv}, not_simulated("futex_waitv")},
+    {{SYS_recvmmsg}, not_simulated("recvmmsg")},
+    {{SYS_semtimedop}, not_simulated("semtimedop")},
+    {{SYS_mq_open}, not_simulated("mq_open")},
+    {{SYS_io_setup}, not_simulated("io_setup")},
+};
+
+// Runtimes try these calls, and do without them on older kernels. They get ENOSYS without a stop or a remark.
+constexpr Word optional_calls[] = {SYS_clone3, SYS_rseq, SYS_io_uring_setup, SYS_openat2};
+
+inline const Call& call_of(const Thread& thread) {
+    static const auto by_number = [] {
+        std::map<Word, const Call*> found;
+        for (const Call& call : calls)
+            for (Word number : call.numbers) found[number] = &call;
+        return found;
+    }();
+    static const Call of_another_filter{{}, not_simulated("a call that its own seccomp filter traces")};
+    auto found = by_number.find(thread.call());
+    return found == by_number.end() ? of_another_filter : *found->second;
+}
+
+// A signal without a handler has interrupted a call with a timeout. The call goes on until its old deadline.
+inline void on_restart_syscall(Thread& thread) {
+    if (!thread.interrupted) throw Refusal{EINTR};
+    auto [number, deadline] = *std::exchange(thread.interrupted, std::nullopt);
+    thread.registers.orig_rax = number;
+    set_registers(thread, thread.registers);
+    call_of(thread).handle(thread);
+    if (thread.wait) thread.wait->deadline = deadline;
+}
+
+}  // namespace tracer

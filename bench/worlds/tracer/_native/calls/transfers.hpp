@@ -1,0 +1,162 @@
+// Reads and writes. Pipes and sockets stay the kernel's: a call goes on once it cannot block.
+#pragma once
+#include <sys/socket.h>
+#include <sys/sysmacros.h>
+
+#include <climits>
+#include <memory>
+
+#include "files.hpp"
+
+namespace tracer {
+
+// The descriptor that a call reads or writes.
+struct Channel {
+    Descriptor copy;
+    struct stat status;
+
+    explicit Channel(const Thread& thread) : copy(copy_of(thread, thread.argument(0))) {
+        check(fstat(*copy, &status), "a descriptor of the program cannot be examined");
+    }
+
+    bool is_file() const { return S_ISREG(status.st_mode) || S_ISDIR(status.st_mode); }
+    bool is_socket() const { return S_ISSOCK(status.st_mode); }
+
+    bool is_random() const {
+        return S_ISCHR(status.st_mode) && (status.st_rdev == makedev(1, 8) || status.st_rdev == makedev(1, 9));
+    }
+
+    template <class Value>
+    Value option(int name) const {
+        Value value{};
+        socklen_t size = sizeof value;
+        if (is_socket()) getsockopt(*copy, SOL_SOCKET, name, &value, &size);
+        return value;
+    }
+
+    bool is_stream() const { return S_ISFIFO(status.st_mode) || option<int>(SO_TYPE) == SOCK_STREAM; }
+
+    Deadline deadline(short events) const {
+        Time timeout = nanoseconds(option<timeval>(events == POLLIN ? SO_RCVTIMEO : SO_SNDTIMEO));
+        return after(timeout ? timeout : never);
+    }
+};
+
+inline int message_flags(const Thread& thread) {
+    switch (thread.call()) {
+        case SYS_recvmsg:
+        case SYS_sendmsg:
+            return thread.argument(2);
+        case SYS_recvfrom:
+        case SYS_sendto:
+        case SYS_sendmmsg:
+            return thread.argument(3);
+        default:
+            return 0;
+    }
+}
+
+inline bool may_block(const Thread& thread, const Channel& channel) {
+    return !(message_flags(thread) & MSG_DONTWAIT) && !(fcntl(*channel.copy, F_GETFL) & O_NONBLOCK);
+}
+
+// The memory that a call reads into or writes from; none for a message that carries more than bytes.
+inline std::vector<iovec> buffers_of(const Thread& thread) {
+    switch (thread.call()) {
+        case SYS_readv:
+        case SYS_writev:
+            return load_array<iovec>(thread, thread.argument(1), thread.argument(2));
+        case SYS_sendmsg: {
+            auto message = load<msghdr>(thread, thread.argument(1));
+            return load_array<iovec>(thread, Word(message.msg_iov), message.msg_controllen ? 0 : message.msg_iovlen);
+        }
+        case SYS_sendmmsg:
+            return {};
+        default:
+            return {{reinterpret_cast<void*>(thread.argument(1)), thread.argument(2)}};
+    }
+}
+
+inline size_t size_of(const std::vector<iovec>& buffers) {
+    size_t size = 0;
+    for (iovec buffer : buffers) size += buffer.iov_len;
+    return size;
+}
+
+inline void await_channel(Thread& thread, Channel channel, short events) {
+    if (channel.copy.is_ready(events)) return note_progress(thread);
+    if (may_block(thread, channel))
+        block(thread, channel.deadline(events)).expired = answering(-EAGAIN);
+    else if (is_spinning(thread))
+        give_way(thread);
+    if (thread.wait) thread.wait->watches.push_back({std::move(channel.copy), events});
+}
+
+inline void answer_with_entropy(Thread& thread, const std::vector<iovec>& buffers) {
+    constexpr size_t most = 1 << 25;  // Linux too may give less than was asked for
+    size_t count = 0;
+    for (iovec buffer : buffers) {
+        size_t size = std::min(buffer.iov_len, most - count);
+        store_bytes(thread, Word(buffer.iov_base), thread.node().entropy.bytes(size));
+        count += size;
+    }
+    answer(thread, count);
+}
+
+inline void on_getrandom(Thread& thread) {
+    answer_with_entropy(thread, {{reinterpret_cast<void*>(thread.argument(0)), thread.argument(1)}});
+}
+
+inline void on_read(Thread& thread) {
+    Channel channel(thread);
+    if (channel.is_file() || (thread.call() == SYS_read && thread.argument(2) == 0)) return;
+    if (channel.is_random()) return answer_with_entropy(thread, buffers_of(thread));
+    if (message_flags(thread) & MSG_WAITALL)
+        thread.node().remarks.insert("received with MSG_WAITALL, which is not simulated if data come in parts");
+    await_channel(thread, std::move(channel), POLLIN);
+}
+
+// A blocking write that may be larger than the room in its pipe or socket. The tracer makes it, part by part.
+struct LongWrite {
+    std::vector<char> bytes;
+    size_t written = 0;
+};
+
+inline void write_part(Thread& thread, std::shared_ptr<LongWrite> data, Descriptor copy, Deadline deadline) {
+    int flags = fcntl(*copy, F_GETFL);
+    fcntl(*copy, F_SETFL, flags | O_NONBLOCK);
+    ssize_t count = write(*copy, data->bytes.data() + data->written, data->bytes.size() - data->written);
+    bool has_failed = count < 0 && errno != EAGAIN;
+    fcntl(*copy, F_SETFL, flags);
+    if (has_failed && !data->written) return;  // the kernel gives the error, and SIGPIPE
+    data->written += std::max<ssize_t>(0, count);
+    if (has_failed || data->written == data->bytes.size()) return answer(thread, data->written);
+    Wait& wait = block(thread, deadline);
+    wait.watches.push_back({std::move(copy), POLLOUT});
+    wait.ready = [=](Thread& thread, Wait& wait) {
+        write_part(thread, data, std::move(wait.watches[0].copy), deadline);
+    };
+    wait.expired = answering(data->written ? int64_t(data->written) : -EAGAIN);
+    if (data->written) wait.interrupted = wait.expired;
+}
+
+inline void on_write(Thread& thread) {
+    Channel channel(thread);
+    if (channel.is_file()) return note_change(channel.status);
+    std::vector<iovec> buffers = buffers_of(thread);
+    if (size_of(buffers) <= PIPE_BUF || !channel.is_stream() || !may_block(thread, channel))
+        return await_channel(thread, std::move(channel), POLLOUT);
+    auto data = std::make_shared<LongWrite>();
+    for (iovec buffer : buffers) {
+        auto part = load_array<char>(thread, Word(buffer.iov_base), buffer.iov_len);
+        data->bytes.insert(data->bytes.end(), part.begin(), part.end());
+    }
+    note_progress(thread);
+    Deadline deadline = channel.deadline(POLLOUT);
+    write_part(thread, data, std::move(channel.copy), deadline);
+}
+
+// pwrite and ftruncate, which never block.
+inline void on_file_change(Thread& thread) { note_change(Channel(thread).status); }
+
+}  // namespace tracer

@@ -1,0 +1,95 @@
+// The tracer's own file descriptors, and the error that ends the tracer.
+#pragma once
+#include <fcntl.h>
+#include <poll.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+#include <utility>
+
+namespace tracer {
+
+// The tracer cannot go on. The text is shown to the user.
+struct Failure : std::runtime_error {
+    using std::runtime_error::runtime_error;
+};
+
+// Passes on the result of a system call. If the call has failed, throws `problem` with the kernel's reason.
+template <class Result>
+Result check(Result result, std::string_view problem) {
+    if (result < 0) throw Failure(std::string(problem) + " (" + std::strerror(errno) + ")");
+    return result;
+}
+
+// Makes a call again if the watchdog's signal has interrupted it.
+template <class Call>
+auto uninterrupted(Call call) {
+    for (;;)
+        if (auto result = call(); result >= 0 || errno != EINTR) return result;
+}
+
+class Descriptor {
+public:
+    Descriptor() = default;
+    explicit Descriptor(int number) : number_(number) {}
+    Descriptor(Descriptor&& other) noexcept : number_(std::exchange(other.number_, -1)) {}
+    Descriptor& operator=(Descriptor&& other) noexcept {
+        std::swap(number_, other.number_);
+        return *this;
+    }
+    ~Descriptor() {
+        if (number_ >= 0) close(number_);
+    }
+
+    explicit operator bool() const { return number_ >= 0; }
+    int operator*() const { return number_; }
+
+    bool is_ready(short events) const {
+        pollfd one{number_, events, 0};
+        return uninterrupted([&] { return poll(&one, 1, 0); }) > 0;
+    }
+
+private:
+    int number_ = -1;
+};
+
+struct Pipe {
+    Descriptor reader, writer;
+
+    Pipe() {
+        int ends[2];
+        check(pipe2(ends, O_CLOEXEC), "a pipe cannot be made");
+        reader = Descriptor(ends[0]);
+        writer = Descriptor(ends[1]);
+    }
+};
+
+inline bool write_all(int descriptor, std::string_view bytes) {
+    while (!bytes.empty()) {
+        ssize_t count = uninterrupted([&] { return write(descriptor, bytes.data(), bytes.size()); });
+        if (count < 0) return false;
+        bytes.remove_prefix(count);
+    }
+    return true;
+}
+
+inline bool write_file(const std::string& path, std::string_view text) {
+    Descriptor file(open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0644));
+    return file && write_all(*file, text);
+}
+
+// The text of a file; empty if it cannot be read.
+inline std::string read_file(const std::string& path) {
+    Descriptor file(open(path.c_str(), O_RDONLY | O_CLOEXEC));
+    std::string text;
+    char block[4096];
+    for (ssize_t count; (count = uninterrupted([&] { return read(*file, block, sizeof block); })) > 0;)
+        text.append(block, count);
+    return text;
+}
+
+}  // namespace tracer

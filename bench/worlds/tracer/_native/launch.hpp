@@ -1,0 +1,117 @@
+// Starts the program of a node under the tracer, and ends it.
+#pragma once
+#include <linux/audit.h>
+#include <linux/filter.h>
+#include <linux/seccomp.h>
+#include <sys/personality.h>
+
+#include "calls/table.hpp"
+
+namespace tracer {
+
+constexpr int not_started = 127;  // the exit code, as shells have it
+
+struct Launch {
+    std::string directory, log;
+    std::vector<std::string> command;
+};
+
+inline std::vector<sock_filter> filter() {
+    std::vector<sock_filter> rules = {
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, arch)),
+        BPF_JUMP(BPF_JMP | BPF_JEQ, AUDIT_ARCH_X86_64, 1, 0),
+        BPF_STMT(BPF_RET, SECCOMP_RET_ERRNO | ENOSYS),
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr)),
+    };
+    auto add = [&](uint32_t number, uint32_t action) {
+        rules.push_back(BPF_JUMP(BPF_JMP | BPF_JEQ, number, 0, 1));
+        rules.push_back(BPF_STMT(BPF_RET, action));
+    };
+    for (const Call& call : calls)
+        for (Word number : call.numbers) add(number, SECCOMP_RET_TRACE);
+    for (Word number : optional_calls) add(number, SECCOMP_RET_ERRNO | ENOSYS);
+    rules.push_back(BPF_STMT(BPF_RET, SECCOMP_RET_ALLOW));
+    return rules;
+}
+
+// Gives the process the same addresses and signals in every run, whatever the user's shell has set.
+inline void make_repeatable() {
+    check(personality(ADDR_NO_RANDOMIZE), "this machine or container forbids to switch off random addresses");
+    check(prctl(PR_SET_TSC, PR_TSC_SIGSEGV), "this machine or container forbids to trap the instruction rdtsc");
+    rlimit stack;
+    getrlimit(RLIMIT_STACK, &stack);
+    stack.rlim_cur = std::min<rlim_t>(8 << 20, stack.rlim_max);
+    setrlimit(RLIMIT_STACK, &stack);
+    for (int number = 1; number < NSIG; number++) signal(number, SIG_DFL);
+    sigset_t none;
+    sigemptyset(&none);
+    sigprocmask(SIG_SETMASK, &none, nullptr);
+}
+
+inline void install_filter() {
+    constexpr auto problem = "this machine or container forbids seccomp filters";
+    std::vector<sock_filter> rules = filter();
+    sock_fprog program{static_cast<unsigned short>(rules.size()), rules.data()};
+    check(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), problem);
+    // Without the flag, older kernels slow the program down with their defence against Spectre.
+    check(syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_SPEC_ALLOW, &program), problem);
+}
+
+// The child's part. It waits for the first byte of its input, which says that it is traced.
+[[noreturn]] inline void become(const Launch& launch, int input, int output, int log) {
+    try {
+        check(std::min({dup2(input, STDIN_FILENO), dup2(output, STDOUT_FILENO), dup2(log, STDERR_FILENO)}), "dup2");
+        if (char go; read(STDIN_FILENO, &go, 1) != 1) _exit(not_started);
+        check(chdir(launch.directory.c_str()), launch.directory + " cannot be entered");
+        setsid();
+        make_repeatable();
+        install_filter();
+        sched_yield();  // its first stop
+        std::vector<char*> words;
+        for (const std::string& word : launch.command) words.push_back(const_cast<char*>(word.c_str()));
+        words.push_back(nullptr);
+        check(execvp(words[0], words.data()), launch.command[0] + " cannot be started");
+    } catch (const Failure& failure) {
+        write_all(STDERR_FILENO, std::string(failure.what()) + "\n");
+    }
+    _exit(not_started);
+}
+
+// Kernels without this file count from 2, which is the same in every run too.
+inline void draw_next_process_id(Random& random) {
+    write_file("/proc/sys/kernel/ns_last_pid", std::to_string(1000 + random.next() % 20000));
+}
+
+// The program runs when the node is advanced.
+inline void start(Node& node, const Launch& launch, Word seed) {
+    constexpr long options = PTRACE_O_TRACESECCOMP | PTRACE_O_TRACESYSGOOD | PTRACE_O_TRACECLONE | PTRACE_O_TRACEFORK |
+                             PTRACE_O_TRACEVFORK | PTRACE_O_TRACEEXEC | PTRACE_O_TRACEEXIT | PTRACE_O_EXITKILL;
+    Random random{seed};
+    node.entropy = {random.next()};
+    node.schedule = {random.next()};
+    Pipe input, output;
+    int flags = O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC;
+    Descriptor log(check(open(launch.log.c_str(), flags, 0644), launch.log + " cannot be written"));
+    if (struct stat file; fstat(*log, &file) == 0) note_change(file);
+    draw_next_process_id(random);
+    node.first = check(fork(), "the tracer cannot start a process");
+    if (node.first == 0) become(launch, *input.reader, *output.writer, *log);
+    check(ptrace(PTRACE_SEIZE, node.first, 0, options), "this machine or container forbids ptrace");
+    write_all(*input.writer, "!");
+    if (event_of(next_status(node.first)) != PTRACE_EVENT_SECCOMP) {
+        std::string said = read_file(launch.log);
+        said = said.substr(0, said.size() - 1);
+        throw Failure(said.substr(said.rfind('\n') + 1));
+    }
+    add_thread(add_process(node, node.first, 0), node.first);
+    node.input = std::move(input.writer);
+    node.output = std::move(output.reader);
+    fcntl(*node.input, F_SETFL, O_NONBLOCK);
+    fcntl(*node.output, F_SETFL, O_NONBLOCK);
+}
+
+inline void stop(Node& node) {
+    while (!node.processes.empty()) end_process(node.processes.back());
+}
+
+}  // namespace tracer

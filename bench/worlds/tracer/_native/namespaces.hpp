@@ -1,0 +1,73 @@
+// Moves the tracer into namespaces of its own. There it sees only the processes that it starts, these have the same
+// ids, paths and ports in every run, and the kernel ends them all when the tracer ends.
+#pragma once
+#include <net/if.h>
+#include <sched.h>
+#include <sys/ioctl.h>
+#include <sys/mount.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+
+#include "calls/machine.hpp"
+
+namespace tracer {
+
+// /sys is replaced anyway, because it describes the real machine, and no user keeps a program there.
+constexpr auto own_files = "/sys/tracer";
+constexpr auto workspace = "/sys/nodes";  // the tracer's working directory, whatever its real name is
+
+// An ordinary user needs a user namespace for the others, and keeps the own ids in it.
+inline void unshare_namespaces() {
+    constexpr int kinds = CLONE_NEWPID | CLONE_NEWNS | CLONE_NEWNET | CLONE_NEWIPC;
+    constexpr auto problem = "this machine or container forbids user namespaces";
+    if (unshare(kinds) == 0) return;
+    auto same = [](unsigned id) { return std::to_string(id) + " " + std::to_string(id) + " 1"; };
+    std::string user = same(geteuid()), group = same(getegid());
+    check(unshare(kinds | CLONE_NEWUSER), problem);
+    bool is_mapped = write_file("/proc/self/setgroups", "deny") && write_file("/proc/self/uid_map", user) &&
+                     write_file("/proc/self/gid_map", group);
+    check(is_mapped ? 0 : -1, problem);
+}
+
+// Only a child is in the new namespace of process ids. It returns as process 1, and the parent ends when it does.
+inline void become_first_process() {
+    check(prctl(PR_SET_PDEATHSIG, SIGKILL), "the tracer cannot be tied to the bench");
+    if (pid_t child = check(fork(), "the tracer cannot start a process")) {
+        int status = next_status(child);
+        if (WIFSIGNALED(status)) throw Failure(std::string("the tracer got a signal: ") + strsignal(WTERMSIG(status)));
+        _exit(WEXITSTATUS(status));
+    }
+    check(prctl(PR_SET_PDEATHSIG, SIGKILL), "the tracer cannot be tied to the bench");
+}
+
+inline void mount_files() {
+    constexpr auto problem = "this machine or container forbids mounts in a namespace";
+    check(mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr), problem);
+    check(mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, nullptr),
+          "this machine or container forbids to mount /proc in a namespace");
+    check(mount("tmpfs", "/sys", "tmpfs", MS_NOSUID | MS_NODEV, "mode=755"), problem);
+    for (auto folder : {own_files, workspace, "/sys/devices", "/sys/devices/system", "/sys/devices/system/cpu"})
+        check(mkdir(folder, 0755), problem);
+    for (std::string name : {"online", "possible", "present"})
+        write_file("/sys/devices/system/cpu/" + name, "0-" + std::to_string(processors - 1) + "\n");
+    check(mount(".", workspace, nullptr, MS_BIND, nullptr), problem);
+    check(chdir(workspace), problem);
+}
+
+inline void raise_loopback() {
+    constexpr auto problem = "this machine or container forbids a loopback in a namespace";
+    Descriptor any(check(socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), problem));
+    ifreq loopback{{"lo"}, {}};
+    loopback.ifr_flags = IFF_UP | IFF_LOOPBACK | IFF_RUNNING;
+    check(ioctl(*any, SIOCSIFFLAGS, &loopback), problem);
+}
+
+inline void isolate() {
+    unshare_namespaces();
+    become_first_process();
+    mount_files();
+    raise_loopback();
+}
+
+}  // namespace tracer

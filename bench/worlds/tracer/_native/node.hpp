@@ -1,0 +1,134 @@
+// The tracer's state: nodes, their processes and threads, and what each thread waits for.
+#pragma once
+#include <sys/user.h>
+
+#include <functional>
+#include <list>
+#include <map>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "clock.hpp"
+#include "descriptor.hpp"
+
+namespace tracer {
+
+struct Node;
+struct Thread;
+
+// SplitMix64 (Steele, Lea and Flood 2014).
+struct Random {
+    Word state = 0;
+
+    Word next() {
+        Word bits = state += 0x9e3779b97f4a7c15;
+        bits = (bits ^ bits >> 30) * 0xbf58476d1ce4e5b9;
+        bits = (bits ^ bits >> 27) * 0x94d049bb133111eb;
+        return bits ^ bits >> 31;
+    }
+
+    std::string bytes(size_t count) {
+        std::string drawn;
+        while (drawn.size() < count) {
+            Word word = next();
+            drawn.append(reinterpret_cast<char*>(&word), std::min(sizeof word, count - drawn.size()));
+        }
+        return drawn;
+    }
+};
+
+// The tracer's copy of a program's descriptor, and the events for which a thread waits.
+struct Watch {
+    Descriptor copy;
+    short events;
+};
+
+struct Futex {
+    Word address = 0;
+    uint32_t bits = 0;
+    bool is_shared = false;
+    Word ticket = 0;  // waiters are woken in the order of their tickets
+};
+
+// The kernel's codes for a call that a signal has interrupted. They decide whether the call is made again.
+enum class Restart { not_interrupted, if_handler_asks = 512, if_no_handler = 514, with_time_left = 516 };
+
+// A thread that would block stays stopped in its call. One of three steps ends the wait.
+struct Wait {
+    using Step = std::function<void(Thread&, Wait&)>;
+
+    Deadline deadline;
+    std::vector<Watch> watches;
+    Futex futex;
+    bool for_child = false;  // it is ready when a child ends
+    bool is_over = false;    // another thread has made it ready
+
+    Word signal_mask = 0;    // the address of a mask that holds during the call
+    Word signals_taken = 0;  // blocked signals that end the wait too
+    Restart restart = Restart::if_handler_asks;
+
+    Step ready;        // without it, the kernel carries out the call, which cannot block any more
+    Step expired;      // the same
+    Step interrupted;  // without it, the call ends as `restart` says
+};
+
+struct Timer {
+    Deadline due;
+    Time interval = 0;
+    clockid_t clock = CLOCK_MONOTONIC;
+    Descriptor counter;  // the eventfd that the program has in place of a timerfd
+};
+
+struct Process {
+    Node& node;
+    pid_t id, parent;
+    Descriptor handle;
+    pid_t lender = 0;  // the thread that waits in vfork until this process calls exec or ends
+    Timer alarm;
+    std::map<int, Timer> timers;  // by the program's descriptor
+};
+
+struct Thread {
+    Process& process;
+    pid_t id;
+    user_regs_struct registers{};  // as they were when its latest call began
+    bool is_entering = false;      // the kernel has not begun that call yet
+    std::optional<Wait> wait;
+    int signal = 0;        // is delivered when the thread goes on
+    int spins = 0;         // how often it has polled or yielded since it last waited
+    Word id_address = 0;   // a futex that is cleared when the thread ends
+    std::optional<std::pair<Word, Deadline>> interrupted;  // a call with a timeout that may go on after a signal
+
+    Node& node() const { return process.node; }
+    Word call() const { return registers.orig_rax; }
+    Word argument(int place) const;
+};
+
+// The registers that hold the arguments of a system call.
+constexpr decltype(&user_regs_struct::rdi) argument_registers[] = {
+    &user_regs_struct::rdi, &user_regs_struct::rsi, &user_regs_struct::rdx,
+    &user_regs_struct::r10, &user_regs_struct::r8,  &user_regs_struct::r9,
+};
+
+inline Word Thread::argument(int place) const { return registers.*argument_registers[place]; }
+
+// One simulated machine: a program and all that it starts, with one clock.
+struct Node {
+    Time time = 0, wall_origin = 0;
+    Random entropy, schedule;  // for the program, and for the choice of threads
+    std::list<Process> processes;
+    std::list<Thread> threads;
+    bool has_signals = false;  // whether a signal may be pending
+    Word tickets = 0;
+
+    pid_t first = 0;
+    std::optional<int> status;  // how the first process has ended, as `waitpid` says it
+    Descriptor input, output;   // the tracer's ends of standard input and output
+    std::string unwritten, printed;
+
+    std::set<std::string> remarks;  // sentences about what was not simulated, without their subject
+    bool was_forced = false;        // whether a thread was interrupted at a moment that real time chose
+};
+
+}  // namespace tracer

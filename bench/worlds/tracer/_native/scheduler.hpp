@@ -1,0 +1,184 @@
+// Runs the threads of a node, one at a time. The seed chooses among those that can go on.
+#pragma once
+#include "calls/table.hpp"
+#include "watchdog.hpp"
+
+namespace tracer {
+
+constexpr int looks_per_turn = 1000;           // looks at the clock after which a thread yields
+constexpr Time longest_turn = millisecond;     // a thread that has made calls for so long gives way
+constexpr int stops_per_turn = 20'000;         // the same for calls that take no time
+constexpr Time time_slice = 500 * microsecond; // a node gets no input for so long at most
+
+// Takes a step of a call. If the kernel would refuse the call, so does the tracer.
+template <class Step>
+void attempt(Thread& thread, Step step) {
+    try {
+        step();
+    } catch (Refusal refusal) {
+        thread.wait.reset();
+        answer(thread, -refusal.error);
+    }
+}
+
+inline void handle_call(Thread& thread) {
+    const Call& call = call_of(thread);
+    page->now += call.takes;
+    attempt(thread, [&] { call.handle(thread); });
+}
+
+// Acts on a stop of a thread that is not ending. `is_late` says that its turn is over.
+inline void handle_stop(Thread& thread, int status, bool is_late) {
+    int event = event_of(status);
+    thread.is_entering = event == PTRACE_EVENT_SECCOMP;
+    if (thread.is_entering) {
+        read_registers(thread);
+        if (!is_late) return handle_call(thread);
+        thread.spins++;
+        give_way(thread).expired = [](Thread& thread, Wait&) { handle_call(thread); };
+    } else if (event == PTRACE_EVENT_STOP) {
+        give_way(thread);
+    } else if (event) {
+        after_clone(thread, event == PTRACE_EVENT_VFORK);
+    } else if (WSTOPSIG(status) == SIGSEGV && answer_cycle_counter(thread)) {
+        page->now += microsecond;
+        if (!is_late) return;
+        thread.spins++;
+        give_way(thread);
+    } else {
+        thread.signal = deliverable(thread, WSTOPSIG(status));
+    }
+}
+
+// Runs a thread until it waits or ends.
+inline void run(Thread& thread) {
+    page->looks_left = looks_per_turn;
+    Time end = now() + longest_turn;
+    for (int stops = 0; !thread.wait; stops++) {
+        trace(PTRACE_CONT, thread.id, 0, Word(std::exchange(thread.signal, 0)));
+        int status = watch(thread);
+        if (!WIFSTOPPED(status)) throw Killed{};
+        if (is_ending(status)) return end_thread(thread);
+        handle_stop(thread, status, now() > end || stops > stops_per_turn);
+    }
+}
+
+// A thread that can go on, and the step that ends its wait.
+struct Candidate {
+    Thread* thread;
+    Wait::Step Wait::*step;
+};
+
+inline void resume(Candidate candidate) {
+    Thread& thread = *candidate.thread;
+    Process& process = thread.process;
+    try {
+        if (std::optional<Wait> wait = std::exchange(thread.wait, std::nullopt)) {
+            if (const Wait::Step& step = *wait.*candidate.step)
+                attempt(thread, [&] { step(thread, *wait); });
+            else if (candidate.step == &Wait::interrupted)
+                interrupt(thread, *wait);
+        }
+        run(thread);
+    } catch (Killed) {
+        end_process(process);
+    }
+}
+
+inline void feed_input(Node& node) {
+    if (node.unwritten.empty()) return;
+    ssize_t count = write(*node.input, node.unwritten.data(), node.unwritten.size());
+    if (count >= 0 || errno != EAGAIN) node.unwritten.erase(0, count < 0 ? std::string::npos : count);
+}
+
+inline void drain_output(Node& node) {
+    static char block[1 << 16];
+    ssize_t count = read(*node.output, block, sizeof block);
+    if (count > 0) node.printed.append(block, count);
+    if (count == 0) node.output = Descriptor();
+}
+
+// Polls the descriptors for which the node's threads wait, in the order of the threads. The node's output is the last.
+inline std::vector<pollfd> poll_watches(const Node& node) {
+    std::vector<pollfd> polled;
+    for (const Thread& thread : node.threads)
+        if (thread.wait)
+            for (const Watch& watch : thread.wait->watches) polled.push_back({*watch.copy, watch.events, 0});
+    polled.push_back({*node.output, POLLIN, 0});
+    check(uninterrupted([&] { return poll(polled.data(), polled.size(), 0); }), "descriptors cannot be polled");
+    return polled;
+}
+
+// Whether a signal ends the thread's wait. Notes in the node if one is pending at all.
+inline bool is_signalled(Thread& thread) {
+    try {
+        Word pending = pending_signals(thread);
+        thread.node().has_signals |= pending != 0;
+        if (!pending || !thread.wait || thread.wait->restart == Restart::not_interrupted) return false;
+        return pending & ~blocked_signals(thread);
+    } catch (Killed) {
+        return true;
+    }
+}
+
+inline std::vector<Candidate> candidates(Node& node) {
+    if (node.has_signals) end_killed_processes(node);
+    std::vector<pollfd> polled = poll_watches(node);
+    while (polled.back().revents) {  // this makes room for threads that wait to write
+        drain_output(node);
+        polled = poll_watches(node);
+    }
+    std::vector<Candidate> found;
+    bool has_signals = std::exchange(node.has_signals, false);
+    auto next = polled.begin();
+    for (Thread& thread : node.threads) {
+        bool has_signal = has_signals && is_signalled(thread), is_ready = !thread.wait || thread.wait->is_over;
+        for (size_t left = thread.wait ? thread.wait->watches.size() : 0; left; left--) is_ready |= next++->revents != 0;
+        if (is_ready)
+            found.push_back({&thread, &Wait::ready});
+        else if (has_signal)
+            found.push_back({&thread, &Wait::interrupted});
+        else if (thread.wait->deadline.time <= now())
+            found.push_back({&thread, &Wait::expired});
+    }
+    return found;
+}
+
+inline void jump_wall_clock(Node& node, Time wall_origin) {
+    Time step = wall_origin - std::exchange(node.wall_origin, wall_origin);
+    auto move = [step](Deadline& deadline) {
+        if (deadline.by_wall_clock && deadline.time != never) deadline.time -= step;
+    };
+    for (Thread& thread : node.threads)
+        if (thread.wait) move(thread.wait->deadline);
+    for (Process& process : node.processes)
+        for (auto& [descriptor, timer] : process.timers) move(timer.due);
+}
+
+// Runs the node from `time` on, for one slice at most. Returns the time at which it wants to go on.
+inline Time advance(Node& node, Time time, Time wall_origin) {
+    jump_wall_clock(node, wall_origin);
+    set_clocks(std::max(node.time, time), wall_origin);
+    for (Time end = now() + time_slice;;) {
+        node.time = now();
+        feed_input(node);
+        Time next = ring_timers(node);
+        std::vector<Candidate> able = candidates(node);
+        if (!able.empty()) {
+            if (now() > end) return now();
+            resume(able[able.size() == 1 ? 0 : node.schedule.next() % able.size()]);
+            continue;
+        }
+        for (const Thread& thread : node.threads) next = std::min(next, thread.wait->deadline.time);
+        if (next > end) return next;
+        page->now = next;
+    }
+}
+
+// Whether a descriptor has become ready for a thread of the node, as when another node has written to its socket.
+inline bool is_woken(const Node& node) {
+    std::vector<pollfd> polled = poll_watches(node);
+    return std::any_of(polled.begin(), polled.end(), [](pollfd each) { return each.revents; });
+}
+
+}  // namespace tracer

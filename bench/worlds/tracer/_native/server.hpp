@@ -1,0 +1,127 @@
+// Answers the requests of the bench, which come on standard input. ../tracer.py is the other side.
+#pragma once
+#include "launch.hpp"
+#include "scheduler.hpp"
+
+namespace tracer {
+
+enum class Command : int64_t { start, advance, kill, woken };
+
+// It is followed by `size` bytes: the words of a launch, each with a zero after it, or the input of the node.
+struct Request {
+    Command command;
+    int64_t node;
+    Time time, wall_origin;
+    Word seed, size;
+};
+
+// It is followed by the output, or by the numbers of the woken nodes, and then by the remarks, one in each line.
+struct Reply {
+    Time time = 0, next = never;
+    int64_t status = -1;
+    int32_t is_closed = false, was_forced = false;
+    Word output_size = 0, remarks_size = 0;
+};
+
+class Server {
+public:
+    // Returns false when the bench has gone.
+    bool answer_next() {
+        Request request;
+        if (!receive(&request, sizeof request)) return false;
+        std::string data(request.size, 0);
+        return receive(data.data(), data.size()) && write_all(STDOUT_FILENO, reply_to(request, data));
+    }
+
+    // Reaps all processes, so that their processor time is counted for the bench.
+    void close() {
+        for (auto& [number, node] : nodes_) stop(node);
+    }
+
+private:
+    std::map<int64_t, Node> nodes_;
+
+    static bool receive(void* into, size_t size) {
+        for (char* rest = static_cast<char*>(into); size;) {
+            ssize_t count = uninterrupted([&] { return read(STDIN_FILENO, rest, size); });
+            if (count <= 0) return false;
+            rest += count;
+            size -= count;
+        }
+        return true;
+    }
+
+    static std::string encoded(Reply reply, const std::string& output = "", const std::string& remarks = "") {
+        reply.output_size = output.size();
+        reply.remarks_size = remarks.size();
+        return std::string(reinterpret_cast<char*>(&reply), sizeof reply) + output + remarks;
+    }
+
+    static Launch launch_of(const std::string& data) {
+        std::istringstream words(data);
+        Launch launch;
+        std::getline(words, launch.directory, '\0');
+        std::getline(words, launch.log, '\0');
+        for (std::string word; std::getline(words, word, '\0');) launch.command.push_back(word);
+        return launch;
+    }
+
+    static std::string advanced(Node& node, const Request& request, const std::string& input) {
+        node.unwritten += input;
+        Time next = advance(node, request.time, request.wall_origin);
+        std::string remarks;
+        for (const std::string& remark : std::exchange(node.remarks, {})) remarks += remark + "\n";
+        Reply reply{node.time, next, node.status.value_or(-1), !node.output, node.was_forced};
+        return encoded(reply, std::exchange(node.printed, {}), remarks);
+    }
+
+    std::string reply_to(const Request& request, const std::string& data) {
+        switch (request.command) {
+            case Command::start:
+                set_clocks(request.time, request.wall_origin);
+                start(nodes_[request.node], launch_of(data), request.seed);
+                return encoded({});
+            case Command::advance:
+                return advanced(nodes_.at(request.node), request, data);
+            case Command::kill:
+                stop(nodes_.at(request.node));
+                nodes_.erase(request.node);
+                return encoded({});
+            case Command::woken:
+                std::string numbers;
+                for (auto& [number, node] : nodes_)
+                    if (is_woken(node)) numbers += std::to_string(number) + " ";
+                return encoded({}, numbers);
+        }
+        throw Failure("the tracer got a request that it does not know");
+    }
+};
+
+// Only one thread runs at a time, and a switch is several times quicker if it stays on one processor.
+inline void stay_on_this_processor() {
+    cpu_set_t one;
+    CPU_ZERO(&one);
+    CPU_SET(std::max(0, sched_getcpu()), &one);
+    sched_setaffinity(0, sizeof one, &one);
+}
+
+// Returns the exit code. After a failure, standard error has its reason in one line.
+inline int serve() {
+    try {
+        signal(SIGPIPE, SIG_IGN);
+        signal(SIGCHLD, SIG_DFL);
+        isolate();
+        stay_on_this_processor();
+        make_vdso();
+        start_watchdog();
+        Server server;
+        while (server.answer_next()) continue;
+        server.close();
+        return 0;
+    } catch (const std::exception& failure) {
+        write_all(STDERR_FILENO, std::string(failure.what()) + "\n");
+        return 1;
+    }
+}
+
+}  // namespace tracer

@@ -1,0 +1,174 @@
+// Acts on a stopped thread: reads and writes its memory, and answers, changes or repeats its system call.
+#pragma once
+#include <sys/ptrace.h>
+#include <sys/syscall.h>
+#include <sys/uio.h>
+#include <sys/wait.h>
+
+#include <csignal>
+#include <initializer_list>
+
+#include "node.hpp"
+
+// Calls that are younger than the headers with which wheels are built.
+#ifndef SYS_pidfd_open
+#define SYS_pidfd_send_signal 424
+#define SYS_io_uring_setup 425
+#define SYS_pidfd_open 434
+#define SYS_clone3 435
+#endif
+#ifndef SYS_pidfd_getfd
+#define SYS_openat2 437
+#define SYS_pidfd_getfd 438
+#endif
+#ifndef SYS_epoll_pwait2
+#define SYS_epoll_pwait2 441
+#endif
+#ifndef SYS_futex_waitv
+#define SYS_futex_waitv 449
+#endif
+
+namespace tracer {
+
+// A call has an argument that the kernel would refuse with this error.
+struct Refusal {
+    int error;
+};
+
+// The thread's process has been killed while the tracer was working on it.
+struct Killed {};
+
+constexpr int call_stop = SIGTRAP | 0x80;  // the signal of a stop at the entry or exit of a call
+constexpr Word no_call = -1;
+constexpr Word call_length = 2;  // bytes of the instruction `syscall`
+
+template <class Address = Word, class Data = Word>
+long trace(decltype(PTRACE_CONT) request, pid_t thread, Address address = 0, Data data = 0) {
+    long result = ptrace(request, thread, Word(address), Word(data));
+    if (result < 0 && errno == ESRCH) throw Killed{};
+    return check(result, "ptrace has failed");
+}
+
+inline int event_of(int status) { return status >> 16; }
+inline bool is_ending(int status) { return !WIFSTOPPED(status) || event_of(status) == PTRACE_EVENT_EXIT; }
+
+inline int next_status(pid_t thread) {
+    int status;
+    check(uninterrupted([&] { return waitpid(thread, &status, __WALL); }), "a thread is lost");
+    return status;
+}
+
+// Memory. An address that is not mapped is refused with EFAULT.
+
+inline void copy_memory(decltype(process_vm_readv) copy, const Thread& thread, Word address, void* ours, size_t size) {
+    iovec local{ours, size}, remote{reinterpret_cast<void*>(address), size};
+    ssize_t count = copy(thread.id, &local, 1, &remote, 1, 0);
+    if (count < 0 && errno == ESRCH) throw Killed{};
+    if (count < 0 && errno != EFAULT) check(count, "this machine forbids to read the memory of a child");
+    if (count != ssize_t(size)) throw Refusal{EFAULT};
+}
+
+template <class Value>
+Value load(const Thread& thread, Word address) {
+    Value value;
+    copy_memory(process_vm_readv, thread, address, &value, sizeof value);
+    return value;
+}
+
+template <class Value>
+std::vector<Value> load_array(const Thread& thread, Word address, size_t count) {
+    if (count > INT32_MAX / sizeof(Value)) throw Refusal{EINVAL};
+    std::vector<Value> values(count);
+    copy_memory(process_vm_readv, thread, address, values.data(), count * sizeof(Value));
+    return values;
+}
+
+// A text that ends with a zero, or its first bytes if it is long.
+inline std::string load_text(const Thread& thread, Word address) {
+    char text[128];
+    iovec local{text, sizeof text}, remote{reinterpret_cast<void*>(address), sizeof text};
+    ssize_t count = process_vm_readv(thread.id, &local, 1, &remote, 1, 0);
+    return {text, strnlen(text, std::max<ssize_t>(0, count))};
+}
+
+// A timeout in a `timespec` or `timeval`; `never` for a null pointer.
+template <class Value = timespec>
+Time load_time(const Thread& thread, Word address) {
+    Time time = address ? nanoseconds(load<Value>(thread, address)) : never;
+    if (time < 0) throw Refusal{EINVAL};
+    return time;
+}
+
+inline void store_bytes(const Thread& thread, Word address, std::string_view bytes) {
+    copy_memory(process_vm_writev, thread, address, const_cast<char*>(bytes.data()), bytes.size());
+}
+
+// Stores nothing at a null pointer, with which programs decline a result.
+template <class Value>
+void store(const Thread& thread, Word address, const Value& value) {
+    if (address) store_bytes(thread, address, {reinterpret_cast<const char*>(&value), sizeof value});
+}
+
+// The tracer's own descriptor for the same open file.
+inline Descriptor copy_of(const Thread& thread, int descriptor) {
+    int copy = syscall(SYS_pidfd_getfd, *thread.process.handle, descriptor, 0);
+    if (copy < 0 && errno == EBADF) throw Refusal{EBADF};
+    if (copy < 0 && errno == ESRCH) throw Killed{};
+    return Descriptor(check(copy, "a descriptor of the program cannot be copied with pidfd_getfd"));
+}
+
+// Calls
+
+inline void read_registers(Thread& thread) { trace(PTRACE_GETREGS, thread.id, 0, &thread.registers); }
+inline void set_registers(Thread& thread, const user_regs_struct& to) { trace(PTRACE_SETREGS, thread.id, 0, &to); }
+
+// Ends the call with this result. The kernel does not carry it out, unless it has already.
+inline void answer(Thread& thread, int64_t result) {
+    user_regs_struct registers = thread.registers;
+    registers.orig_rax = no_call;
+    registers.rax = result;
+    set_registers(thread, registers);
+}
+
+// Has the thread make the same call again when it goes on.
+inline void repeat(Thread& thread) {
+    thread.registers.rip -= call_length;
+    answer(thread, thread.call());
+}
+
+// Lets the thread run to the next entry or exit of a call.
+inline void run_to_call_stop(Thread& thread) {
+    for (;;) {
+        trace(PTRACE_SYSCALL, thread.id);
+        int status = next_status(thread.id);
+        if (is_ending(status)) throw Killed{};
+        if (WSTOPSIG(status) == call_stop) return;
+    }
+}
+
+struct Argument {
+    int place;
+    Word value;
+};
+
+// Has the kernel carry out `call` in place of the thread's own, with some other arguments. It must not block.
+// Its result becomes that of the thread's call.
+inline int64_t execute(Thread& thread, Word call, std::initializer_list<Argument> arguments = {}) {
+    user_regs_struct registers = thread.registers;
+    bool differs = call != thread.call() || arguments.size();
+    registers.orig_rax = call;
+    for (auto [place, value] : arguments) registers.*argument_registers[place] = value;
+    if (differs) set_registers(thread, registers);
+    run_to_call_stop(thread);
+    thread.is_entering = false;
+    trace(PTRACE_GETREGS, thread.id, 0, &registers);
+    if (differs) answer(thread, registers.rax);
+    return registers.rax;
+}
+
+inline void refuse_as_absent(Thread& thread, const std::string& name) {
+    thread.node().remarks.insert("called " + name + ", which is not simulated, and got the error ENOSYS");
+    answer(thread, -ENOSYS);
+}
+
+}  // namespace tracer

@@ -1,0 +1,163 @@
+// A library that takes the place of the kernel's vDSO. Through it, all programs read virtual time without a stop,
+// static ones too. It lies in a segment of shared memory, before the page of the clock.
+#pragma once
+#include <elf.h>
+#include <sys/shm.h>
+
+#include <cstddef>
+
+#include "clock.hpp"
+#include "descriptor.hpp"
+
+// The code is copied into the library, so it must not refer to anything outside itself.
+asm(R"(
+    .pushsection .rodata
+vdso_code:
+vdso_look:                          # takes a clock in edi, and gives its time in rax
+    lea vdso_code + 2048(%rip), %r8 # the page
+    decq 8(%r8)
+    jns 1f
+    mov $24, %eax                   # sched_yield, because the thread waits by watching the clock
+    syscall
+1:  addq $100, (%r8)                # a look takes 100 ns
+    mov (%r8), %rax
+    cmp $16, %edi
+    jae 2f
+    mov %edi, %edi
+    add 16(%r8, %rdi, 8), %rax
+2:  ret
+vdso_seconds:                       # the same, as seconds in rax and nanoseconds in rdx
+    call vdso_look
+    mov $1000000000, %ecx
+    xor %edx, %edx
+    div %rcx
+    ret
+vdso_clock_gettime:
+    call vdso_seconds
+    mov %rax, (%rsi)
+    mov %rdx, 8(%rsi)
+    xor %eax, %eax
+    ret
+vdso_gettimeofday:
+    test %rsi, %rsi
+    jz 1f
+    movq $0, (%rsi)
+1:  mov %rdi, %rsi
+    test %rsi, %rsi
+    jz 2f
+    xor %edi, %edi
+    call vdso_seconds
+    mov %rax, (%rsi)
+    mov %edx, %eax
+    mov $1000, %ecx
+    xor %edx, %edx
+    div %rcx
+    mov %rax, 8(%rsi)
+2:  xor %eax, %eax
+    ret
+vdso_time:
+    mov %rdi, %rsi
+    xor %edi, %edi
+    call vdso_seconds
+    test %rsi, %rsi
+    jz 1f
+    mov %rax, (%rsi)
+1:  ret
+vdso_getcpu:
+    test %rdi, %rdi
+    jz 1f
+    movl $0, (%rdi)
+1:  test %rsi, %rsi
+    jz 2f
+    movl $0, (%rsi)
+2:  xor %eax, %eax
+    ret
+vdso_end:
+    .popsection
+)");
+
+#pragma GCC visibility push(hidden)
+extern "C" const char vdso_code[], vdso_clock_gettime[], vdso_gettimeofday[], vdso_time[], vdso_getcpu[], vdso_end[];
+#pragma GCC visibility pop
+
+namespace tracer {
+
+constexpr Word vdso_address = 0x7e00'0000'0000;  // in each program
+constexpr unsigned symbol_count = 5;             // ELF leaves the first one empty
+
+struct Vdso {
+    Elf64_Ehdr header;
+    Elf64_Phdr segments[2];
+    Elf64_Dyn dynamic[7];
+    Elf64_Sym symbols[symbol_count];
+    struct {
+        Elf64_Word buckets, chains, first, next[symbol_count];
+    } hash;
+    char names[128];
+    alignas(2048) char code[2048];
+    Page page;
+};
+
+static_assert(offsetof(Vdso, page) == 4096 && offsetof(Vdso, page) - offsetof(Vdso, code) == 2048);
+static_assert(offsetof(Page, looks_left) == 8 && offsetof(Page, origins) == 16 && clock_count == 16);
+
+inline int vdso_segment;
+
+// The address at which programs see a field of the page.
+inline Word shared_address(const void* field) {
+    return vdso_address + offsetof(Vdso, page) + (static_cast<const char*>(field) - reinterpret_cast<char*>(page));
+}
+
+inline void write_headers(Vdso& vdso) {
+    Elf64_Ehdr& header = vdso.header;
+    header = {{ELFMAG0, ELFMAG1, ELFMAG2, ELFMAG3, ELFCLASS64, ELFDATA2LSB, EV_CURRENT}, ET_DYN, EM_X86_64, EV_CURRENT};
+    header.e_ehsize = sizeof header;
+    header.e_phoff = offsetof(Vdso, segments);
+    header.e_phentsize = sizeof(Elf64_Phdr);
+    header.e_phnum = std::size(vdso.segments);
+    header.e_shentsize = sizeof(Elf64_Shdr);
+    constexpr Word size = offsetof(Vdso, page), dynamic = offsetof(Vdso, dynamic);
+    vdso.segments[0] = {PT_LOAD, PF_R | PF_X, 0, 0, 0, size, size, 4096};
+    vdso.segments[1] = {PT_DYNAMIC, PF_R, dynamic, dynamic, dynamic, sizeof vdso.dynamic, sizeof vdso.dynamic, 8};
+}
+
+inline void write_symbols(Vdso& vdso) {
+    Elf64_Word used = 1, count = 0;
+    auto name = [&](std::string_view text) {
+        text.copy(vdso.names + used, text.size());
+        return std::exchange(used, used + text.size() + 1);
+    };
+    auto define = [&](std::string_view symbol, const char* code) {
+        Word address = offsetof(Vdso, code) + (code - vdso_code);
+        vdso.symbols[++count] = {name(symbol), ELF64_ST_INFO(STB_GLOBAL, STT_FUNC), STV_DEFAULT, 1, address, 0};
+        vdso.hash.next[count] = std::exchange(vdso.hash.first, count);  // one bucket holds all symbols
+    };
+    define("__vdso_clock_gettime", vdso_clock_gettime);
+    define("__vdso_gettimeofday", vdso_gettimeofday);
+    define("__vdso_time", vdso_time);
+    define("__vdso_getcpu", vdso_getcpu);
+    vdso.hash.buckets = 1;
+    vdso.hash.chains = symbol_count;
+    vdso.dynamic[0] = {DT_SONAME, {name("linux-vdso.so.1")}};
+    vdso.dynamic[1] = {DT_HASH, {offsetof(Vdso, hash)}};
+    vdso.dynamic[2] = {DT_STRTAB, {offsetof(Vdso, names)}};
+    vdso.dynamic[3] = {DT_STRSZ, {used}};
+    vdso.dynamic[4] = {DT_SYMTAB, {offsetof(Vdso, symbols)}};
+    vdso.dynamic[5] = {DT_SYMENT, {sizeof(Elf64_Sym)}};
+}
+
+// Makes the segment, which the kernel removes when the last process that has it ends.
+inline void make_vdso() {
+    constexpr auto problem = "this machine forbids shared memory";
+    vdso_segment = check(shmget(IPC_PRIVATE, sizeof(Vdso), 0700), problem);
+    void* memory = shmat(vdso_segment, nullptr, 0);
+    check(reinterpret_cast<intptr_t>(memory), problem);
+    check(shmctl(vdso_segment, IPC_RMID, nullptr), problem);
+    Vdso& vdso = *static_cast<Vdso*>(memory);
+    write_headers(vdso);
+    write_symbols(vdso);
+    std::memcpy(vdso.code, vdso_code, vdso_end - vdso_code);
+    page = &vdso.page;
+}
+
+}  // namespace tracer

@@ -1,0 +1,65 @@
+// Takes control back from a thread that makes no traced call, because it spins on memory or blocks in the kernel.
+// Real time decides where it is interrupted, so such a run cannot be repeated exactly.
+#pragma once
+#include "tracee.hpp"
+
+namespace tracer {
+
+constexpr Time watchdog_period = 20 * millisecond;  // of real time
+constexpr Time patience = 2 * second;               // until a node is interrupted for the first time
+
+// The signal does nothing but interrupt `waitpid`.
+inline void start_watchdog() {
+    struct sigaction action {};
+    action.sa_handler = [](int) {};
+    itimerval period{to_timeval(watchdog_period), to_timeval(watchdog_period)};
+    sigset_t alarm;
+    sigemptyset(&alarm);
+    sigaddset(&alarm, SIGALRM);
+    sigprocmask(SIG_UNBLOCK, &alarm, nullptr);
+    check(std::min(sigaction(SIGALRM, &action, nullptr), setitimer(ITIMER_REAL, &period, nullptr)), "there is no timer");
+}
+
+inline Time processor_time(const Process& process) {
+    clockid_t clock;
+    timespec used{};
+    if (clock_getcpuclockid(process.id, &clock) == 0) clock_gettime(clock, &used);
+    return nanoseconds(used);
+}
+
+// R for a thread that runs or could, S for one that sleeps, Z for one that has ended.
+inline char kernel_state(const Thread& thread) {
+    std::string stat = read_file("/proc/" + std::to_string(thread.id) + "/stat");
+    return stat.empty() ? 'Z' : stat[stat.rfind(')') + 2];
+}
+
+inline void force(Thread& thread, const std::string& reason) {
+    thread.node().remarks.insert(reason + ", and was interrupted by force, so this run cannot be repeated exactly");
+    thread.node().was_forced = true;
+    ptrace(PTRACE_INTERRUPT, thread.id, 0, 0);
+}
+
+// Waits until the thread stops, and returns its status. A busy machine uses up no patience: only the time counts in
+// which the thread computes or sleeps. If it has to be interrupted, as much virtual time has passed.
+inline int watch(Thread& thread) {
+    Time limit = thread.node().was_forced ? watchdog_period : patience, began = -1, slept = 0;
+    bool is_forced = false;
+    int status;
+    while (waitpid(thread.id, &status, __WALL) < 0) {
+        if (errno != EINTR) check(-1, "a thread is lost");
+        char state = kernel_state(thread);
+        if (state == 'Z') throw Killed{};
+        Time used = processor_time(thread.process);
+        if (began < 0) began = used;
+        if (state == 'S') slept += watchdog_period;
+        if (is_forced || used - began + slept < limit) continue;
+        std::string call = read_file("/proc/" + std::to_string(thread.id) + "/syscall");
+        force(thread, state == 'S' ? "blocked in system call " + call.substr(0, call.find(' ')) + ", which is not simulated"
+                                   : "computed for 2 s without a system call");
+        is_forced = true;
+        page->now += limit + watchdog_period;
+    }
+    return status;
+}
+
+}  // namespace tracer

@@ -1,0 +1,29 @@
+"""Finds out whether this machine can run the tracer, by running a small program in it."""
+
+import tempfile
+from contextlib import closing
+from functools import cache
+from pathlib import Path
+from typing import Final
+
+from ....errors import UsageError, WorldError
+from .tracer import Tracer
+
+_ECHO: Final = ("/bin/sh", "-c", 'read -r line; echo "$line"')
+_LINE: Final = b"traced\n"
+
+
+@cache
+def obstacle() -> str:
+    """The reason why this machine cannot run the tracer, as a clause; "" if it can."""
+    try:
+        with tempfile.TemporaryDirectory() as folder, closing(Tracer(Path(folder))) as tracer:
+            tracer.start(0, _ECHO, ".", Path(folder, "log"), seed=0)
+            last = tracer.advance(0, 0, 0, _LINE)
+            output = last.output
+            while last.next is not None:
+                last = tracer.advance(0, last.next, 0)
+                output += last.output
+    except (UsageError, WorldError) as error:
+        return str(error)
+    return "" if output == _LINE else f"a shell that was traced as a test has ended with code {last.code}"

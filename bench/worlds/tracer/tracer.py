@@ -1,0 +1,137 @@
+"""The bench's side of the tracer: starts its process, and sends it requests (_native/server.hpp)."""
+
+import os
+import platform
+import subprocess
+import sys
+from collections.abc import Sequence
+from contextlib import suppress
+from enum import IntEnum
+from importlib.util import find_spec
+from pathlib import Path
+from struct import Struct
+from typing import Final, NamedTuple
+
+from ....errors import UsageError, WorldError
+from .environment import environment
+
+ENDING: Final = 5.0
+"""Seconds that the tracer has to end its programs, before it is killed with them."""
+
+_REQUEST: Final = Struct("=qqqqQQ")
+_REPLY: Final = Struct("=qqqiiQQ")
+_NEVER: Final = (1 << 63) - 1
+
+
+class _Command(IntEnum):
+    START = 0
+    ADVANCE = 1
+    KILL = 2
+    WOKEN = 3
+
+
+class Slice(NamedTuple):
+    """The things that a node did until all its threads waited. Times are nanoseconds of the node's own clock."""
+
+    time: int
+    """When the slice ended."""
+    next: int | None
+    """When the node wants to go on; None if only input can wake it."""
+    output: bytes
+    closed: bool
+    """Whether its standard output has ended."""
+    code: int | None
+    """The exit code of its first process, once that has ended."""
+    forced: bool
+    """Whether a thread of the node has ever been interrupted at a moment that real time chose."""
+    remarks: Sequence[str]
+    """Sentences without a subject about things that were not simulated."""
+
+
+class Tracer:
+    """A process that runs programs in virtual time. Nodes are known by numbers, and stand still between requests.
+
+    Programs see the directory `workspace` under one fixed name. They end with the tracer, and the tracer ends with this
+    process. Raises UsageError if there is no tracer for this platform. Requests raise WorldError if the tracer fails.
+    """
+
+    def __init__(self, workspace: Path) -> None:
+        self._process = subprocess.Popen(
+            [sys.executable, "-I", "-S", str(Path(__file__).with_name("program.py")), _native_module()],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            cwd=workspace,
+            env=environment(os.environ),
+            start_new_session=True,  # Ctrl-C is for the bench
+        )
+        assert self._process.stdin is not None
+        assert self._process.stdout is not None
+        assert self._process.stderr is not None
+        self._requests, self._replies, self._errors = self._process.stdin, self._process.stdout, self._process.stderr
+
+    def start(self, node: int, command: Sequence[str], directory: str, log: Path, seed: int, wall: int = 0) -> None:
+        """Prepare a node that is not up. `directory` is in the workspace, and standard error is added to `log`.
+
+        `wall` is the time that the node's wall clock shows at time 0.
+        """
+        words = b"".join(os.fsencode(word) + b"\0" for word in (directory, log.absolute(), *command))
+        self._ask(_Command.START, node, 0, wall, seed % (1 << 64), words)
+
+    def advance(self, node: int, time: int, wall: int, data: bytes = b"") -> Slice:
+        """Add `data` to the node's standard input, and run the node from `time` on, or from the end of its last slice."""
+        return self._ask(_Command.ADVANCE, node, time, wall, 0, data)
+
+    def kill(self, node: int) -> None:
+        """End all processes of a node that is up."""
+        self._ask(_Command.KILL, node)
+
+    def woken(self) -> list[int]:
+        """The nodes that can go on because another node has written to their sockets, or has closed its own."""
+        return [int(number) for number in self._ask(_Command.WOKEN).output.split()]
+
+    def close(self) -> None:
+        """End all programs and the tracer. Nothing happens the second time."""
+        for pipe in (self._requests, self._replies, self._errors):
+            with suppress(OSError):
+                pipe.close()
+        try:
+            self._process.wait(ENDING)
+        except subprocess.TimeoutExpired:
+            self._process.kill()
+            self._process.wait()
+
+    def _ask(
+        self, command: _Command, node: int = 0, time: int = 0, wall: int = 0, seed: int = 0, data: bytes = b""
+    ) -> Slice:
+        with suppress(BrokenPipeError):
+            self._requests.write(_REQUEST.pack(command, node, time, wall, seed, len(data)) + data)
+            self._requests.flush()
+        head = self._replies.read(_REPLY.size)
+        if len(head) < _REPLY.size:
+            said = self._errors.read().decode(errors="replace").strip().splitlines()
+            raise WorldError(said[-1] if said else "the tracer was killed")
+        time, next_, status, closed, forced, output, remarks = _REPLY.unpack(head)
+        return Slice(
+            time,
+            None if next_ == _NEVER else next_,
+            self._replies.read(output),
+            bool(closed),
+            None if status < 0 else os.waitstatus_to_exitcode(status),
+            bool(forced),
+            self._replies.read(remarks).decode().splitlines() if remarks else (),
+        )
+
+
+def is_supported() -> bool:
+    """Whether there is a tracer for this operating system and processor."""
+    return sys.platform == "linux" and platform.machine() == "x86_64"
+
+
+def _native_module() -> str:
+    if not is_supported():
+        raise UsageError(f"the tracer needs Linux on x86-64, and this is {sys.platform} on {platform.machine()}")
+    found = find_spec("._native._tracer", __package__)
+    if found is None or found.origin is None:
+        raise UsageError("the tracer was not built, because Splitbrain was installed without a C++ compiler")
+    return found.origin
