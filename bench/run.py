@@ -376,6 +376,8 @@ class _Analysis:
                 from .inquiry.messages import story_of  # A valid run does without its many modules.
 
                 story = story_of(played, self._driven.events, verdicts)
+                if prepared.kind.repeatable and not trace.forced:
+                    self._repeat()
             story = story or outline(played.history, verdicts, servers)
         except KeyboardInterrupt:
             self.result = replace_data(self.result, interrupted=True)
@@ -391,10 +393,19 @@ class _Analysis:
         history, verdicts = self._driven.played.history, self.judged.verdicts
         inquiry = Inquiry(self._prepared, self.result.record, history, verdicts, seconds)
         story = inquiry.story(tried=tried, minimal=self._recording is not None and self._recording.minimal)
-        promise = again(self._prepared.test, self._driven.played.world.trace.unseeded, inquiry.equal)
+        promise = again(self._prepared.test, self._driven.played.world.trace, inquiry.equal)
         with PRESSES.held():
             self._keep(msgspec.structs.replace(self.result.record, again=promise), self.judged)
         return story, inquiry.steps
+
+    def _repeat(self) -> None:
+        """Repeat a failed run of programs, before anybody is told that it replays exactly."""
+        from .inquiry.rerun import hash_of_repeat  # A valid run does without it.
+
+        trace = self._driven.played.world.trace
+        promise = again(self._prepared.test, trace, hash_of_repeat(self._prepared) == trace.hash)
+        with PRESSES.held():
+            self._keep(msgspec.structs.replace(self.result.record, again=promise), self.judged)
 
     def _keep(self, record: RunRecord, judged: Verdicts) -> None:
         """Write what is known by now."""

@@ -11,6 +11,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
 import splitbrain
@@ -50,18 +51,19 @@ def speeds(command: str, world: str, length: str) -> tuple[float, float]:
     return seconds / (processor_time() - used), seconds / (time.monotonic() - began)
 
 
-def main(languages: list[str]) -> None:
-    print("| language | virtual s per CPU s | virtual s per s | in real time: s per CPU s | s per s |")
-    print("|---|--:|--:|--:|--:|")
+def table(languages: list[str]) -> Iterator[str]:
+    yield ("| language | virtual s per CPU s | virtual s per s | in real time: s per CPU s | s per s |")
+    yield ("|---|--:|--:|--:|--:|")
     for language in languages:
         if shutil.which(TOOLS[language]) is None:
-            print(f"| {language} | {TOOLS[language]} is not installed | | | |")
+            yield (f"| {language} | {TOOLS[language]} is not installed | | | |")
             continue
         with tempfile.TemporaryDirectory() as folder:
             command = build(language, Path(folder))
             figures = (*speeds(command, "simulated", "60s"), *speeds(command, "local", "10s"))
-        print(f"| {language} |", *(f"{figure:.1f} |" for figure in figures), flush=True)
+        yield f"| {language} | {' | '.join(f'{figure:.1f}' for figure in figures)} |"
 
 
 if __name__ == "__main__":
-    main(sys.argv[1:] or list(TOOLS))
+    for row in table(sys.argv[1:] or list(TOOLS)):
+        print(row, flush=True)  # noqa: T201

@@ -30,7 +30,7 @@ INSTALLED: Final = ("site-packages", "dist-packages")
 
 def require_traceable(test: Test) -> None:
     """Raises UsageError unless the servers of the test are Python code that runs in this process."""
-    if not kind_of_test(test).repeatable or catalogue.is_solution(test.system):
+    if kind_of_test(test).inspect is None or catalogue.is_solution(test.system):
         raise UsageError(
             f"--coverage is for Python systems in the simulated world, but the servers of {test.system} run in other "
             "processes here: leave it out"

@@ -24,7 +24,7 @@ from ..worlds.choice import kind_of_test
 from .common_options import runs_dir, shrinking
 from .help import Command
 from .json_output import Output, json_option, run_document
-from .run_output import brief, explain_hint, shrunk
+from .run_output import brief, explain_hint, shrunk, simulator_hint
 from .terminal import reporter, show, shown_path
 from .verbosity import verbosity, verbosity_options
 
@@ -64,6 +64,7 @@ def explain_run(directory: Path, shrink_seconds: float, *, events: bool, spare: 
         remarks = _shrink(path, test, results, shrink_seconds)
     smallest = read_results(path / SMALLEST)
     files = [] if events else explain_hint((smallest or results).record, path)
+    files += simulator_hint(test, results.record)
     files += [Line(f"Report: {path / REPORT}", "dim")] if (path / REPORT).exists() else []
     if verbosity() == "verbose" or (events and verbosity() == "normal"):
         show([*_lines(results, smallest, events), *files, *remarks])

@@ -14,6 +14,7 @@ from ...reports.summary import Line, details, headline
 from ..definition.test import Test
 from ..directories.directory import DATA, LOGS, Results
 from ..directories.names import HISTORY, REPORT
+from ..exits import INVALID, of_grade
 from ..keeper import results_of
 from ..run import Recording, RunResult, run
 from ..worlds.choice import kind_of_test
@@ -135,6 +136,13 @@ def explain_hint(record: RunRecord, directory: Path) -> list[Line]:
     return [Line(f"Events and state changes: {_command('explain', directory)}", "dim")] if has_events else []
 
 
+def simulator_hint(test: Test, record: RunRecord) -> list[Line]:
+    """The line that suggests the simulator after a failure in real time, if the system can run there."""
+    if of_grade(record.grade) != INVALID or not kind_of_test(test).can_be_simulated:
+        return []
+    return [Line("For a failure that replays and shrinks, add: --world simulated --until-failure", "dim")]
+
+
 def _command(name: str, directory: Path) -> str:
     return shlex.join(["splitbrain", name, shown_path(directory)])
 
@@ -158,5 +166,5 @@ def _files(result: RunResult) -> list[Line]:
     if kind_of_test(result.test).inspect is None and (result.exit_code or verbosity() == "verbose"):
         beside.append(("Logs", LOGS))
     more = (Line(f"{what}: {shown_path(result.directory / name)}", "dim") for what, name in beside)
-    events = explain_hint(result.record, result.directory)
+    events = [*explain_hint(result.record, result.directory), *simulator_hint(result.test, result.record)]
     return [*events, Line(f"Report: {shown_path(result.directory / REPORT)}", "dim"), *more]

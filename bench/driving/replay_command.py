@@ -2,7 +2,6 @@
 
 import shlex
 import sys
-from collections.abc import Sequence
 from typing import Any, Final
 
 from ...nemesis.handwritten import is_plan
@@ -17,9 +16,11 @@ from ..definition.hosts import PYTHON, Remote
 from ..definition.project import ISOLATED, changes_tests
 from ..definition.test import OPTIONS, Test
 from ..worlds.choice import kind_of_test
+from ..worlds.world import Trace
 
 FIRST: Final = ("bug", "workload", "faults", "world", "seed")
 """The options that a reader looks for first in a command."""
+NO_TRACE: Final = Trace()
 
 
 def command(test: Test) -> str:
@@ -88,16 +89,18 @@ def _reached(remote: Remote) -> list[str]:
     return words + (["--remote-python", remote.python] if remote.python != PYTHON else [])
 
 
-def again(test: Test, unseeded: Sequence[str] = (), equal: bool | None = None) -> str:
+def again(test: Test, trace: Trace = NO_TRACE, equal: bool | None = None) -> str:
     """The promise of the command, as words that follow "this". `equal`: whether a repeat was equal, if one ran.
 
     The command line fixes Python's hashes. A run from Python may have had others, and with them another order of sets,
-    on which no bundled system depends. `unseeded` names libraries whose random numbers the seed does not control.
+    on which no bundled system depends.
     """
     if not kind_of_test(test).repeatable:
         return "runs the same test again"
-    if unseeded:
-        return f"replays it, except for random numbers that native code draws (in {', '.join(unseeded)})"
+    if trace.forced:
+        return "runs it again with the same seed, but not exactly, because a program was interrupted by force"
+    if trace.unseeded:
+        return f"replays it, except for random numbers that native code draws (in {', '.join(trace.unseeded)})"
     if equal is None:
         return "runs it again with the same seed"
     if not equal:

@@ -57,7 +57,7 @@ def record_of(
         sentence=sentence,
         facts=(*facts(test), *played.world.facts),
         command=command(test),
-        again="runs the same test again" if played.interrupted else again(test, played.world.trace.unseeded),
+        again="runs the same test again" if played.interrupted else again(test, played.world.trace),
         healed_at=summary.healed_at,
         ended_at=summary.ended_at,
         effects=effects,

@@ -5,13 +5,13 @@ import shutil
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
-from time import process_time
 from typing import Final
 
 from ...reports.cause import cause
 from ...reports.judged_run import JudgedRun
 from ...reports.page import render
 from ...support import output_file
+from ...support.processor_time import processor_time
 from ..directories.directory import explained, read_plan, read_servers
 from ..directories.names import REPORT, SMALLEST
 from ..driving.driver import Progress
@@ -38,13 +38,13 @@ def keep_smallest(
         progress(Progress(f"shrinking (at most {seconds:g} s of CPU time)", 0, len(smaller.history)))
 
     tell(result)
-    plan, end = read_plan(directory), process_time() + seconds
+    plan, end = read_plan(directory), processor_time() + seconds
     plan = plan_of(result.test) if plan is None else plan
     soon = end - seconds / 5
     shrunk = shrink(
-        result, plan, cause, over=lambda: process_time() > end, hurry=lambda: process_time() > soon, tell=tell
+        result, plan, cause, over=lambda: processor_time() > end, hurry=lambda: processor_time() > soon, tell=tell
     )
-    finished = process_time() <= soon and not shrunk.interrupted
+    finished = processor_time() <= soon and not shrunk.interrupted
     if shrunk.result is None or (not finished and _size(shrunk.result) == _size(result)):
         return None, finished
     test, where = shrunk.result.test, directory / SMALLEST

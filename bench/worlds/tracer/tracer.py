@@ -79,7 +79,7 @@ class Tracer:
         self._ask(_Command.START, node, 0, wall, seed % (1 << 64), words)
 
     def advance(self, node: int, time: int, wall: int, data: bytes = b"") -> Slice:
-        """Add `data` to the node's standard input, and run the node from `time` on, or from the end of its last slice."""
+        """Add `data` to the node's standard input, and run it from `time` on, or from the end of its last slice."""
         return self._ask(_Command.ADVANCE, node, time, wall, 0, data)
 
     def kill(self, node: int) -> None:

@@ -88,11 +88,16 @@ constexpr unsigned symbol_count = 5;             // ELF leaves the first one emp
 struct Vdso {
     Elf64_Ehdr header;
     Elf64_Phdr segments[2];
-    Elf64_Dyn dynamic[7];
+    Elf64_Dyn dynamic[10];
     Elf64_Sym symbols[symbol_count];
     struct {
         Elf64_Word buckets, chains, first, next[symbol_count];
     } hash;
+    Elf64_Versym version_of[symbol_count];
+    struct {
+        Elf64_Verdef definition;
+        Elf64_Verdaux name;
+    } versions[2];
     char names[128];
     alignas(2048) char code[2048];
     Page page;
@@ -131,6 +136,7 @@ inline void write_symbols(Vdso& vdso) {
         Word address = offsetof(Vdso, code) + (code - vdso_code);
         vdso.symbols[++count] = {name(symbol), ELF64_ST_INFO(STB_GLOBAL, STT_FUNC), STV_DEFAULT, 1, address, 0};
         vdso.hash.next[count] = std::exchange(vdso.hash.first, count);  // one bucket holds all symbols
+        vdso.version_of[count] = 2;
     };
     define("__vdso_clock_gettime", vdso_clock_gettime);
     define("__vdso_gettimeofday", vdso_gettimeofday);
@@ -138,12 +144,19 @@ inline void write_symbols(Vdso& vdso) {
     define("__vdso_getcpu", vdso_getcpu);
     vdso.hash.buckets = 1;
     vdso.hash.chains = symbol_count;
-    vdso.dynamic[0] = {DT_SONAME, {name("linux-vdso.so.1")}};
+    // Go reads the versions without asking whether there are any. The numbers are the ELF hashes of the names.
+    Elf64_Word library = name("linux-vdso.so.1"), aux = sizeof(Elf64_Verdef), next = sizeof vdso.versions[0];
+    vdso.versions[0] = {{VER_DEF_CURRENT, VER_FLG_BASE, 1, 1, 0xdeebfa1, aux, next}, {library, 0}};
+    vdso.versions[1] = {{VER_DEF_CURRENT, 0, 2, 1, 0x3ae75f6, aux, 0}, {name("LINUX_2.6"), 0}};
+    vdso.dynamic[0] = {DT_SONAME, {library}};
     vdso.dynamic[1] = {DT_HASH, {offsetof(Vdso, hash)}};
     vdso.dynamic[2] = {DT_STRTAB, {offsetof(Vdso, names)}};
     vdso.dynamic[3] = {DT_STRSZ, {used}};
     vdso.dynamic[4] = {DT_SYMTAB, {offsetof(Vdso, symbols)}};
     vdso.dynamic[5] = {DT_SYMENT, {sizeof(Elf64_Sym)}};
+    vdso.dynamic[6] = {DT_VERSYM, {offsetof(Vdso, version_of)}};
+    vdso.dynamic[7] = {DT_VERDEF, {offsetof(Vdso, versions)}};
+    vdso.dynamic[8] = {DT_VERDEFNUM, {std::size(vdso.versions)}};
 }
 
 // Makes the segment, which the kernel removes when the last process that has it ends.

@@ -14,7 +14,7 @@ inline Wait::Step answering(int64_t result) {
 
 // Begins the wait of a call that blocks. The caller fills in what ends it.
 inline Wait& block(Thread& thread, Deadline deadline = {}) {
-    thread.spins = 0;
+    thread.spins = thread.naps = 0;
     Wait& wait = thread.wait.emplace();
     if (deadline.time != never) {
         wait.deadline = {deadline.time + timer_slack, deadline.by_wall_clock};

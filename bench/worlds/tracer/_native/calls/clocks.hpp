@@ -4,13 +4,24 @@
 
 namespace tracer {
 
+constexpr Time longest_nap = 2 * timer_slack;
+constexpr int free_naps = 2;
+
+// A thread that takes one nap after another polls, as the monitor of Go's runtime does 50 times after each message.
+inline Deadline lengthened(Deadline deadline, int naps) {
+    if (naps <= free_naps) return deadline;
+    return after(std::min(millisecond << 2 * std::min(naps - free_naps - 1, 8), longest_pause));
+}
+
 // `remainder` is the address at which the program wants the time that is left after a signal.
 inline void sleep_until(Thread& thread, Deadline deadline, Word remainder) {
-    Wait& wait = block(thread, deadline);
+    int naps = deadline.time > now() && deadline.left() < longest_nap ? thread.naps + 1 : 0;
+    Wait& wait = block(thread, lengthened(deadline, naps));
+    thread.naps = naps;
     wait.restart = Restart::with_time_left;
     wait.expired = answering(0);
-    wait.interrupted = [remainder](Thread& thread, Wait& wait) {
-        store(thread, remainder, to_timespec(wait.deadline.left()));
+    wait.interrupted = [=](Thread& thread, Wait& wait) {
+        store(thread, remainder, to_timespec(deadline.left()));
         interrupt(thread, wait);
     };
 }
