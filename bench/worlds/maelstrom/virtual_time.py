@@ -4,7 +4,7 @@ from datetime import UTC, datetime
 
 from msgspec.structs import replace
 
-from ....errors import UsageError
+from ....errors import ContractError, UsageError
 from ....nemesis.levers import Levers
 from ....support.interrupts import PRESSES
 from ....support.units import SECOND
@@ -43,14 +43,19 @@ class VirtualTimeWorld(MaelstromWorld):
         """The warnings name what was not simulated. The hash is of all that the nodes have written, and when."""
         seen, traced = super().record(), self._traced
         trace = replace(seen.trace, count=self._router.sent, hash=traced.digest.hexdigest(), forced=traced.forced)
-        remarks = (f"{node} {remark}" for remark, node in traced.remarks.items())
-        return replace(seen, trace=trace, warnings=(*seen.warnings, *remarks))
+        return replace(seen, trace=trace, warnings=(*seen.warnings, *self._remarks()))
 
     def _start(self) -> None:
         for name in self._traced.seen:
             self._directory(name)
             self._traced.start(name)
-        self._wait_until_ready()
+        try:
+            self._wait_until_ready()
+        except ContractError as error:
+            raise ContractError("; ".join((str(error), *self._remarks()))) from None
+
+    def _remarks(self) -> list[str]:
+        return [f"{node} {remark}" for remark, node in self._traced.remarks.items()]
 
     def _step(self, until: int | None) -> bool:
         due = self._timers.due

@@ -1,4 +1,4 @@
-"""The contract of all five worlds: each family of faults has an effect there, or is refused with exit code 254."""
+"""The contract of all worlds: each family of faults has an effect there, or is refused with exit code 254."""
 
 import os
 import shlex
@@ -24,6 +24,7 @@ from splitbrain.bench.driving.preparation import plan_of
 from splitbrain.bench.worlds.choice import KINDS, kind_of_test
 from splitbrain.bench.worlds.machine.networks import network
 from splitbrain.bench.worlds.machine.shims import library
+from splitbrain.bench.worlds.tracer.self_test import obstacle
 from splitbrain.nemesis.family import CLOCKS, DISKS, FAMILIES, STORAGE
 from splitbrain.nemesis.fault import Fault, Trigger
 from splitbrain.support.loading import resolve
@@ -80,6 +81,11 @@ CASES = {
         f"maelstrom --workload broadcast --servers 3 -o settle=0s --bin {shlex.quote(NODE)}",
         EVERYWHERE | OF_MESSAGES | OF_PROCESSES,
     ),
+    "traced": Case(
+        "traced",
+        f"maelstrom --world simulated --workload broadcast --servers 3 -o settle=0s --bin {shlex.quote(NODE)}",
+        EVERYWHERE | OF_MESSAGES | set(CLOCKS),
+    ),
     "running": Case("running", "cluster.toml", {"kill", "pause"}, lasts=2 * SECOND),
 }
 
@@ -129,6 +135,8 @@ def case(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.Mon
     chosen = CASES[request.param]
     if chosen.kind != "simulated" and sys.platform != "linux":
         pytest.skip("processes are started on Linux only")
+    if chosen.kind == "traced" and obstacle():
+        pytest.skip(obstacle())
     monkeypatch.chdir(tmp_path)
     (tmp_path / "contract_store.py").write_text(STORE)
     monkeypatch.delitem(sys.modules, "contract_store", raising=False)
@@ -230,6 +238,7 @@ def test_the_swarm_beyond_tolerance_draws_only_what_a_database_can_have(name: st
         ({"system": "raft", "remote": ["127.0.0.1"]}, "local"),
         ({"system": "etcd", "network": "loopback"}, "databases"),
         ({"system": "maelstrom"}, "maelstrom"),
+        ({"system": "maelstrom", "world": "simulated"}, "traced"),
         ({"system": "gone:system", "workload": "register"}, "simulated"),
         ({"system": "gone.toml", "workload": "register", "world": "running"}, "running"),
     ],

@@ -1,7 +1,6 @@
 // Runs the threads of a node, one at a time. The seed chooses among those that can go on.
 #pragma once
 #include "calls/table.hpp"
-#include "watchdog.hpp"
 
 namespace tracer {
 

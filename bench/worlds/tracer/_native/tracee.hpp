@@ -8,7 +8,7 @@
 #include <csignal>
 #include <initializer_list>
 
-#include "node.hpp"
+#include "watchdog.hpp"
 
 // Calls that are younger than the headers with which wheels are built.
 #ifndef SYS_pidfd_open
@@ -34,9 +34,6 @@ namespace tracer {
 struct Refusal {
     int error;
 };
-
-// The thread's process has been killed while the tracer was working on it.
-struct Killed {};
 
 constexpr int call_stop = SIGTRAP | 0x80;  // the signal of a stop at the entry or exit of a call
 constexpr Word no_call = -1;
@@ -140,7 +137,7 @@ inline void repeat(Thread& thread) {
 inline void run_to_call_stop(Thread& thread) {
     for (;;) {
         trace(PTRACE_SYSCALL, thread.id);
-        int status = next_status(thread.id);
+        int status = watch(thread);
         if (is_ending(status)) throw Killed{};
         if (WSTOPSIG(status) == call_stop) return;
     }

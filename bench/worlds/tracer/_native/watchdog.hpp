@@ -1,12 +1,20 @@
 // Takes control back from a thread that makes no traced call, because it spins on memory or blocks in the kernel.
 // Real time decides where it is interrupted, so such a run cannot be repeated exactly.
 #pragma once
-#include "tracee.hpp"
+#include <sys/ptrace.h>
+#include <sys/wait.h>
+
+#include <csignal>
+
+#include "node.hpp"
 
 namespace tracer {
 
 constexpr Time watchdog_period = 20 * millisecond;  // of real time
 constexpr Time patience = 2 * second;               // until a node is interrupted for the first time
+
+// The thread's process has been killed while the tracer was working on it.
+struct Killed {};
 
 // The signal does nothing but interrupt `waitpid`.
 inline void start_watchdog() {
@@ -17,7 +25,8 @@ inline void start_watchdog() {
     sigemptyset(&alarm);
     sigaddset(&alarm, SIGALRM);
     sigprocmask(SIG_UNBLOCK, &alarm, nullptr);
-    check(std::min(sigaction(SIGALRM, &action, nullptr), setitimer(ITIMER_REAL, &period, nullptr)), "there is no timer");
+    check(sigaction(SIGALRM, &action, nullptr), "the watchdog cannot be started");
+    check(setitimer(ITIMER_REAL, &period, nullptr), "the watchdog cannot be started");
 }
 
 inline Time processor_time(const Process& process) {
@@ -31,6 +40,12 @@ inline Time processor_time(const Process& process) {
 inline char kernel_state(const Thread& thread) {
     std::string stat = read_file("/proc/" + std::to_string(thread.id) + "/stat");
     return stat.empty() ? 'Z' : stat[stat.rfind(')') + 2];
+}
+
+// The number of the call in which the thread sleeps.
+inline std::string kernel_call(const Thread& thread) {
+    std::string call = read_file("/proc/" + std::to_string(thread.id) + "/syscall");
+    return call.substr(0, call.find(' '));
 }
 
 inline void force(Thread& thread, const std::string& reason) {
@@ -53,8 +68,7 @@ inline int watch(Thread& thread) {
         if (began < 0) began = used;
         if (state == 'S') slept += watchdog_period;
         if (is_forced || used - began + slept < limit) continue;
-        std::string call = read_file("/proc/" + std::to_string(thread.id) + "/syscall");
-        force(thread, state == 'S' ? "blocked in system call " + call.substr(0, call.find(' ')) + ", which is not simulated"
+        force(thread, state == 'S' ? "blocked in system call " + kernel_call(thread) + ", which is not simulated"
                                    : "computed for 2 s without a system call");
         is_forced = true;
         page->now += limit + watchdog_period;

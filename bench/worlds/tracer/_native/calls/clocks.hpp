@@ -5,18 +5,13 @@
 namespace tracer {
 
 constexpr Time longest_nap = 2 * timer_slack;
-constexpr int free_naps = 2;
-
-// A thread that takes one nap after another polls, as the monitor of Go's runtime does 50 times after each message.
-inline Deadline lengthened(Deadline deadline, int naps) {
-    if (naps <= free_naps) return deadline;
-    return after(std::min(millisecond << 2 * std::min(naps - free_naps - 1, 8), longest_pause));
-}
+constexpr int free_naps = 3;
 
 // `remainder` is the address at which the program wants the time that is left after a signal.
 inline void sleep_until(Thread& thread, Deadline deadline, Word remainder) {
     int naps = deadline.time > now() && deadline.left() < longest_nap ? thread.naps + 1 : 0;
-    Wait& wait = block(thread, lengthened(deadline, naps));
+    // A thread that takes one nap after another polls, as the monitor of Go's runtime does 50 times after each message.
+    Wait& wait = block(thread, naps > free_naps ? after(longest_pause) : deadline);
     thread.naps = naps;
     wait.restart = Restart::with_time_left;
     wait.expired = answering(0);

@@ -1,0 +1,195 @@
+"""Maelstrom programs in the simulator: equal runs in five languages, faults, honesty, and a failure from end to end."""
+
+import json
+import re
+import runpy
+import shlex
+import sys
+from itertools import pairwise
+from pathlib import Path
+from typing import Any
+
+import languages
+import pytest
+from traced import PROGRAMS, needs_tracer, require
+
+import splitbrain
+from splitbrain import Fault
+from splitbrain.bench.cli.main import run as command
+from splitbrain.bench.directories.directory import read_record, read_results
+from splitbrain.bench.run import RunResult
+from splitbrain.bench.worlds.maelstrom import virtual_time
+from splitbrain.errors import ContractError
+from splitbrain.support.units import MILLISECOND, SECOND
+
+pytestmark = needs_tracer
+
+NODES = Path(__file__).parent / "maelstrom_nodes"
+HEARTBEAT = shlex.join([sys.executable, "-S", str(languages.PROGRAMS / "heartbeat.py")])
+ECHO = """
+import json, os, sys
+for line in sys.stdin:
+    message = json.loads(line)
+    body = message["body"]
+    reply = {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
+    if "echo" in body:
+        reply["echo"] = %s
+    print(json.dumps({"src": message["dest"], "dest": message["src"], "body": reply}), flush=True)
+"""
+
+
+@pytest.fixture(autouse=True)
+def _in_own_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+
+
+def simulated(program: str, directory: str | None = None, **options: Any) -> RunResult:
+    options = {"seed": 1, "servers": 2, "time": "1s", "faults": "none", **options}
+    return splitbrain.run("maelstrom", directory, binaries={"node": program}, world="simulated", **options)
+
+
+def echoing(expression: str) -> str:
+    Path("echo.py").write_text(ECHO % expression)
+    return shlex.join([sys.executable, "-S", "echo.py"])
+
+
+def beats(result: RunResult, node: str) -> list[tuple[int, list[str]]]:
+    """When the node sent each heartbeat that arrived, and the words of its note."""
+    assert result.directory is not None
+    lines = map(json.loads, (result.directory / "messages.jsonl").read_text().splitlines())
+    sent = (line for line in lines if (line["src"], line["type"], line["kind"]) == (node, "beat", "deliver"))
+    return [(line["sent"] - result.record.started_at, line["fields"]["note"].split()) for line in sent]
+
+
+def under(family: str, **amounts: Any) -> RunResult:
+    fault = Fault(unit=0, family=family, at=SECOND, lasts=SECOND, on="n0", **amounts)
+    return simulated(HEARTBEAT, family, schedule=[fault], time="3s", beyond_tolerance=True)
+
+
+@pytest.mark.servers
+@pytest.mark.slow
+@pytest.mark.parametrize("language", languages.TOOLS)
+def test_twenty_runs_of_a_seed_are_equal_to_the_byte(language: str, request: pytest.FixtureRequest) -> None:
+    if "servers" not in request.config.option.markexpr:
+        pytest.skip(f"{language}: `pytest -m servers` runs it")
+    require(languages.TOOLS[language])
+    program = languages.build(language, Path.cwd())
+    results = [simulated(program, faults="partition") for _ in range(20)]
+    assert {(result.grade, result.record.warnings) for result in results} == {("valid", ())}
+    assert len({result.record.event_log for result in results}) == 1
+    assert simulated(program, faults="partition", seed=2).record.event_log != results[0].record.event_log
+
+
+def test_a_run_is_replayed_and_a_changed_program_is_noticed(capsys: pytest.CaptureFixture[str]) -> None:
+    program = echoing("os.urandom(4).hex()")
+    given = ("--world", "simulated", "--servers", "1", "--time", "1s", "--faults", "none", "--no-shrink")
+    assert command(["run", "maelstrom", "--bin", program, "--seed", "1", *given]) == 1
+    assert "This replays it exactly" in capsys.readouterr().out
+    assert command(["replay", "latest"]) == 1
+    assert "Same as recorded" in capsys.readouterr().out
+    echoing("body['echo']")
+    assert command(["replay", "latest", "--exact"]) == 254
+    assert re.search(r"echo.py \(\w{12}\), now ", capsys.readouterr().err)
+
+
+def test_a_failure_that_the_seed_does_not_decide_is_not_said_to_replay(tmp_path: Path) -> None:
+    counter = f"open({str(tmp_path / 'outside')!r}, 'ab', 0)"
+    result = simulated(echoing(f"-(file := {counter}).write(b'x') - file.tell()"), "run", servers=1)
+    assert result.grade == "invalid"
+    assert "a repeat differed" in result.record.again
+
+
+@pytest.mark.slow
+def test_a_forced_interruption_is_named_and_no_replay_is_promised() -> None:
+    result = simulated(echoing("any(iter(int, 1))"), "run", servers=1, time="200ms", timeout="100ms")
+    assert any(warning.startswith("n0 computed for 2 s without a system call") for warning in result.record.warnings)
+    assert "not exactly" in result.record.again
+
+
+def test_a_call_that_is_not_simulated_is_named_when_a_program_does_not_start() -> None:
+    program = shlex.join([sys.executable, "-c", "import signal; signal.setitimer(signal.ITIMER_PROF, 1)"])
+    with pytest.raises(ContractError, match=r"ended by itself with code 1 .*; n\d called setitimer for processor time"):
+        simulated(program)
+
+
+def test_a_program_that_ends_has_crashed() -> None:
+    result = simulated(echoing("os._exit(3)"), servers=1)
+    assert result.grade == "crashed"
+    assert "n0 ended by itself with code 3" in result.record.sentence
+
+
+def test_a_paused_node_is_silent_and_other_nodes_draw_the_same_numbers() -> None:
+    paused, plain = under("pause"), simulated(HEARTBEAT, "plain", time="3s")
+    times = [time for time, _ in beats(paused, "n0")]
+    assert not [time for time in times if SECOND + MILLISECOND < time < 2 * SECOND]
+    assert max(times) > 2 * SECOND
+    for node in ("n0", "n1"):
+        assert [note[1] for _, note in beats(paused, node)][:15] == [note[1] for _, note in beats(plain, node)][:15]
+
+
+def test_a_killed_node_starts_as_a_new_process() -> None:
+    notes = beats(under("kill"), "n0")
+    assert len({note[2] for _, note in notes}) == 2
+    assert len({note[1] for _, note in notes}) == len(notes)
+
+
+def test_a_jump_moves_the_wall_clock_and_no_timer() -> None:
+    notes = beats(under("clock.jump", delay=100 * SECOND), "n0")
+    offsets = [int(note[0]) - time for time, note in notes]
+    assert {abs(offset - offsets[0]) > 10 * MILLISECOND for offset in offsets[10:19]} == {True}
+    assert abs(offsets[-1] - offsets[0]) < MILLISECOND
+    assert [round((time - notes[0][0]) / SECOND, 1) for time, _ in notes[:25]] == [beat / 10 for beat in range(25)]
+
+
+def test_a_drift_changes_the_pace_of_timers() -> None:
+    times = [time for time, _ in beats(under("clock.drift", rate=0.5), "n0")]
+    gaps = [round((later - time) / MILLISECOND) for time, later in pairwise(times)]
+    assert gaps[0] == gaps[-1] == 100
+    assert gaps[12] != 100
+
+
+def test_services_answer_in_virtual_time() -> None:
+    result = simulated(shlex.join([sys.executable, str(NODES / "proxy.py")]), workload="lin_kv", time="3s")
+    assert result.grade == "valid"
+
+
+def test_a_machine_without_the_tracer_is_told_why(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(virtual_time, "obstacle", lambda: "this machine or container forbids ptrace")
+    assert command(["run", "maelstrom", "--bin", "cat", "--world", "simulated"]) == 254
+    assert capsys.readouterr().err.endswith(
+        "programs cannot be simulated here, because this machine or container forbids ptrace: use --world local\n"
+    )
+
+
+@pytest.mark.slow
+def test_a_failure_in_real_time_suggests_the_simulator(capsys: pytest.CaptureFixture[str]) -> None:
+    given = ("--servers", "1", "--operations", "3", "--timeout", "60s", "--faults", "none")
+    assert command(["run", "maelstrom", "--bin", echoing("-1"), *given]) == 1
+    assert "add: --world simulated --until-failure" in capsys.readouterr().out
+
+
+@pytest.mark.servers
+@pytest.mark.slow
+def test_a_bug_in_a_raft_in_go_is_found_shrunk_explained_and_emitted(request: pytest.FixtureRequest) -> None:
+    if "servers" not in request.config.option.markexpr:
+        pytest.skip("go: `pytest -m servers` runs it")
+    require("go")
+    program = languages.build_go(PROGRAMS / "raft.go", Path("raft").absolute(), "-ldflags=-X main.bug=reads-locally")
+    given = ("--workload", "lin_kv", "--world", "simulated", "--servers", "3", "--time", "10s", "--seed", "1")
+    assert command(["run", "maelstrom", "--bin", program, *given, "--until-failure", "--no-shrink"]) == 1
+    assert command(["shrink", "latest", "--emit-test", "test_raft.py"]) == 1
+    record, results = read_record(Path("runs/latest")), read_results(Path("runs/latest"))
+    assert record is not None
+    assert results is not None
+    assert record.again == "replays it exactly"
+    assert results.size.operations <= 10
+    assert len(record.effects) <= 3
+    assert record.story is not None
+    assert record.story.sentences
+    (emitted,) = (value for name, value in runpy.run_path("test_raft.py").items() if name.startswith("test_"))
+    with pytest.raises(AssertionError, match="not linearizable"):
+        emitted()
+    languages.build_go(PROGRAMS / "raft.go", Path("raft").absolute())
+    emitted()

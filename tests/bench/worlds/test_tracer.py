@@ -1,0 +1,167 @@
+"""The tracer: programs see Linux behave as usual, in virtual time and equally in every run."""
+
+import os
+import shutil
+import subprocess
+import sys
+from collections.abc import Sequence
+from contextlib import closing
+from pathlib import Path
+from typing import NamedTuple
+
+import pytest
+from traced import PROGRAMS, needs_tracer
+
+from splitbrain.bench.worlds.tracer import self_test, tracer
+from splitbrain.bench.worlds.tracer.tracer import Tracer
+from splitbrain.errors import WorldError
+from splitbrain.support.units import SECOND
+
+pytestmark = needs_tracer
+
+WALL = 2_000_000_000 * SECOND
+
+AS_ON_LINUX = {
+    "large write": "wrote 1048576 at 1.0\nread 1048576 at 1.0\n",
+    "alarm": "signal 14 at 2.0\npause Interrupted system call at 2.0\n",
+    "setitimer": "signal 14 at 1.0\nsignal 14 at 1.5\n",
+    "interrupted read": "signal 14 at 1.0\nread Interrupted system call at 1.0\n",
+    "restarted read": "signal 14 at 1.0\nread 1 at 3.0\n",
+    "interrupted sleep": "signal 14 at 1.0\nslept Interrupted system call at 1.0\nleft 2 at 1.0\n",
+    "ignored signal": "polled 0 at 2.0\n",
+    "masked signal": "slept 0 at 2.0\nsignal 14 at 2.0\npolled Interrupted system call at 2.0\ntook 14 at 3.0\n",
+    "select": "ready 1 at 3.0\nleft 2 at 3.0\nready 0 at 5.5\nset 0 at 5.5\n",
+    "timerfd": "rang 1 at 2.0\nrang 2 at 4.5\n",
+    "socket timeout": "received Resource temporarily unavailable at 1.0\nsent a part 1 at 2.0\n",
+    "children": "code 3 at 1.0\nsignal 9 at 2.0\npiped\nsystem 0 at 3.0\n",
+    "first thread ends": "alone 0 at 1.0\n",
+    "exec in a thread": "replaced\n",
+    "lock": "locked 0 at 1.0\n",
+    "file times": "age 2 at 3.2\n",
+    "watches the clock": "done 0 at 1.0\n",
+    "yields": "done 0 at 0.1\n",
+    "polls": "done 0 at 3.0\n",
+}
+"""The output of the cases of probe.cpp. An idle machine prints the same without the tracer."""
+
+
+class Ended(NamedTuple):
+    output: str
+    code: int | None
+    remarks: Sequence[str]
+    forced: bool
+
+
+@pytest.fixture(scope="module")
+def probe(tmp_path_factory: pytest.TempPathFactory) -> str:
+    if shutil.which("c++") is None:
+        pytest.skip("there is no C++ compiler")
+    binary = tmp_path_factory.mktemp("probe") / "probe"
+    subprocess.run(["c++", "-std=c++17", "-w", "-pthread", "-o", binary, PROGRAMS / "probe.cpp"], check=True)
+    return str(binary)
+
+
+def traced(folder: Path, *command: str, seed: int = 1, data: bytes = b"") -> Ended:
+    """Run a program until all its threads have ended or wait for ever."""
+    with closing(Tracer(folder)) as running:
+        running.start(0, command, ".", folder / "log", seed, WALL)
+        slices = [running.advance(0, 0, WALL, data)]
+        while (time := slices[-1].next) is not None:
+            slices.append(running.advance(0, time, WALL))
+    output = b"".join(each.output for each in slices).decode()
+    return Ended(output, slices[-1].code, [remark for each in slices for remark in each.remarks], slices[-1].forced)
+
+
+@pytest.mark.parametrize("case", AS_ON_LINUX)
+def test_programs_see_what_they_see_on_linux(case: str, probe: str, tmp_path: Path) -> None:
+    assert traced(tmp_path, probe, case) == (AS_ON_LINUX[case], 0, [], False)
+
+
+def test_a_signal_without_a_handler_ends_the_program(probe: str, tmp_path: Path) -> None:
+    assert traced(tmp_path, probe, "alarm without handler").code == -14
+
+
+def test_each_source_of_chance_comes_from_the_seed(probe: str, tmp_path: Path) -> None:
+    first, same, other = (traced(tmp_path, probe, "chance", seed=seed).output.split() for seed in (1, 1, 2))
+    assert first == same
+    assert len({*first, *other}) == 10
+
+
+def test_the_machine_looks_the_same_in_each_run(probe: str, tmp_path_factory: pytest.TempPathFactory) -> None:
+    first, second = (traced(tmp_path_factory.mktemp(name), probe, "machine") for name in ("a", "longer"))
+    assert first == second
+    assert "MemTotal: 4194304 kB" in first.output
+
+
+def test_a_call_that_is_not_simulated_is_named(probe: str, tmp_path: Path) -> None:
+    ended = traced(tmp_path, probe, "signalfd")
+    assert ended.output == "signalfd Function not implemented at 0.0\n"
+    assert ended.remarks == ["called signalfd, which is not simulated, and got the error ENOSYS"]
+
+
+@pytest.mark.slow
+def test_a_thread_that_spins_on_memory_is_interrupted_and_named(probe: str, tmp_path: Path) -> None:
+    ended = traced(tmp_path, probe, "spins on memory")
+    assert (ended.output, ended.forced) == ("done\n", True)
+    assert "without a system call, and was interrupted by force" in ended.remarks[0]
+
+
+@pytest.mark.slow
+def test_a_thread_that_blocks_in_the_kernel_is_interrupted_and_named(probe: str, tmp_path: Path) -> None:
+    ended = traced(tmp_path, probe, "record lock")
+    assert (ended.output, ended.forced) == ("locked\n", True)
+    assert ended.remarks[0].startswith("blocked in system call 72, which is not simulated")
+
+
+def test_input_and_output_may_be_larger_than_a_pipe(tmp_path: Path) -> None:
+    text = "".join(f"{number}\n" for number in range(100_000))
+    assert traced(tmp_path, "cat", data=text.encode()).output == text
+
+
+def test_a_wait_by_the_wall_clock_ends_when_that_clock_jumps_past_it(tmp_path: Path) -> None:
+    deadline = f"(ctypes.c_long * 2)({WALL // SECOND + 100}, 0)"
+    program = f"import ctypes; ctypes.CDLL(None).clock_nanosleep(0, 1, {deadline}, None); print('woke')"
+    with closing(Tracer(tmp_path)) as running:
+        running.start(0, (sys.executable, "-S", "-c", program), ".", tmp_path / "log", 1, WALL)
+        time = 0
+        while time < SECOND:
+            time = running.advance(0, time, WALL).next or 0
+        assert time // SECOND == 100
+        assert running.advance(0, SECOND, WALL + 100 * SECOND).output == b"woke\n"
+
+
+def test_a_program_that_cannot_be_loaded_says_why(tmp_path: Path) -> None:
+    assert traced(tmp_path, "./absent").code == 127
+    assert (tmp_path / "log").read_text() == "./absent cannot be started (No such file or directory)\n"
+
+
+def test_a_failure_of_the_tracer_is_one_sentence(tmp_path: Path) -> None:
+    with closing(Tracer(tmp_path)) as running, pytest.raises(WorldError, match=r"^absent cannot be entered \(No such"):
+        running.start(0, ("true",), "absent", tmp_path / "log", 1)
+
+
+def test_the_self_test_names_a_platform_without_a_tracer(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(tracer.platform, "machine", lambda: "aarch64")
+    assert self_test.obstacle.__wrapped__() == "the tracer needs Linux on x86-64, and this is linux on aarch64"
+
+
+def test_programs_see_only_the_processes_of_the_tracer(tmp_path: Path) -> None:
+    assert traced(tmp_path, "sh", "-c", "cd /proc; for p in [0-9]*; do [ $p = $$ ] || echo $p; done").output == "1\n"
+
+
+def test_no_program_outlives_a_bench_that_is_killed(tmp_path: Path) -> None:
+    bench = """
+import os, pathlib, sys
+from splitbrain.bench.worlds.tracer.tracer import Tracer
+tracer = Tracer(pathlib.Path(sys.argv[1]))
+tracer.start(0, ("sh", "-c", "exec 3> pipe; setsid sleep 1000 & echo up >&3; wait"), ".", pathlib.Path(os.devnull), 1)
+time = 0
+while time < 10**9:
+    time = tracer.advance(0, time, 0).next
+os.kill(os.getpid(), 9)
+"""
+    os.mkfifo(tmp_path / "pipe")
+    with open(os.open(tmp_path / "pipe", os.O_RDONLY | os.O_NONBLOCK)) as pipe:
+        assert subprocess.run([sys.executable, "-c", bench, tmp_path], check=False).returncode == -9
+        os.set_blocking(pipe.fileno(), True)
+        assert pipe.read() == "up\n"  # It returns when no process has the pipe any more.

@@ -1,0 +1,186 @@
+// Each case uses one part of Linux, and prints what it has seen. Times are whole tenths of a second since its start.
+#include <arpa/inet.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <pthread.h>
+#include <sys/auxv.h>
+#include <sys/file.h>
+#include <sys/select.h>
+#include <sys/signalfd.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/time.h>
+#include <sys/timerfd.h>
+#include <sys/wait.h>
+#include <unistd.h>
+#include <x86intrin.h>
+
+#include <atomic>
+#include <csignal>
+#include <cstdio>
+#include <cstring>
+#include <map>
+#include <string>
+
+static double seconds(clockid_t clock = CLOCK_MONOTONIC) {
+    timespec time;
+    clock_gettime(clock, &time);
+    return time.tv_sec + time.tv_nsec / 1e9;
+}
+
+static const double start = seconds();
+static int ends[2];
+static std::atomic<bool> flag;
+static char block[1 << 20];
+
+static void say(const char* what, long result = 0) {
+    std::string outcome = result < 0 ? strerror(errno) : std::to_string(result);
+    printf("%s %s at %.1f\n", what, outcome.c_str(), seconds() - start);
+}
+
+static pthread_t in_thread(void (*function)()) {
+    pthread_t thread;
+    pthread_create(&thread, nullptr, [](void* function) -> void* { return ((void (*)())function)(), nullptr; },
+                   (void*)function);
+    return thread;
+}
+
+static void handle(int signal, int flags = 0) {
+    struct sigaction action {};
+    action.sa_handler = [](int signal) { say("signal", signal); };
+    action.sa_flags = flags;
+    sigaction(signal, &action, nullptr);
+}
+
+static void write_later() { sleep(3), write(ends[1], "x", 1); }
+static void raise_flag_later() { usleep(100'000), flag = true; }
+
+static void show(const char* path) {
+    int count = read(open(path, O_RDONLY), block, sizeof block);
+    printf("%.*s", count, block);
+}
+
+static std::map<std::string, void (*)()> cases = {
+    {"large write", [] {
+        in_thread([] { say("wrote", write(ends[1], block, sizeof block)), close(ends[1]); });
+        sleep(1);
+        long total = 0;
+        for (char part[5000]; long count = read(ends[0], part, sizeof part);) total += count;
+        say("read", total);
+    }},
+    {"alarm", [] { handle(SIGALRM), alarm(2), say("pause", pause()); }},
+    {"alarm without handler", [] { alarm(1), pause(); }},
+    {"setitimer", [] {
+        itimerval timer{{0, 500'000}, {1, 0}};
+        handle(SIGALRM), setitimer(ITIMER_REAL, &timer, nullptr), pause(), pause();
+    }},
+    {"interrupted read", [] { handle(SIGALRM), alarm(1), say("read", read(ends[0], block, 1)); }},
+    {"restarted read", [] {
+        handle(SIGALRM, SA_RESTART), alarm(1), in_thread(write_later);
+        say("read", read(ends[0], block, 1));
+    }},
+    {"interrupted sleep", [] {
+        timespec time{3, 200'000'000}, left;
+        handle(SIGALRM), alarm(1), say("slept", nanosleep(&time, &left)), say("left", left.tv_sec);
+    }},
+    {"ignored signal", [] { signal(SIGALRM, SIG_IGN), alarm(1), say("polled", poll(nullptr, 0, 2000)); }},
+    {"masked signal", [] {
+        sigset_t none, alarms;
+        sigemptyset(&none), sigemptyset(&alarms), sigaddset(&alarms, SIGALRM), sigprocmask(SIG_BLOCK, &alarms, nullptr);
+        handle(SIGALRM), alarm(1), say("slept", sleep(2)), say("polled", ppoll(nullptr, 0, nullptr, &none));
+        alarm(1), say("took", sigwaitinfo(&alarms, nullptr));
+    }},
+    {"select", [] {
+        fd_set set{};
+        timeval timeout{5, 500'000};
+        in_thread(write_later), FD_SET(ends[0], &set);
+        say("ready", select(ends[0] + 1, &set, nullptr, nullptr, &timeout)), say("left", timeout.tv_sec);
+        read(ends[0], block, 1);
+        say("ready", select(ends[0] + 1, &set, nullptr, nullptr, &timeout)), say("set", FD_ISSET(ends[0], &set));
+    }},
+    {"timerfd", [] {
+        int timer = timerfd_create(CLOCK_MONOTONIC, 0);
+        itimerspec times{{1, 0}, {2, 0}};
+        long count;
+        timerfd_settime(timer, 0, &times, nullptr);
+        read(timer, &count, 8), say("rang", count), usleep(2'500'000), read(timer, &count, 8), say("rang", count);
+    }},
+    {"socket timeout", [] {
+        timeval timeout{1, 0};
+        socketpair(AF_UNIX, SOCK_STREAM, 0, ends);
+        setsockopt(ends[0], SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
+        setsockopt(ends[0], SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
+        say("received", recv(ends[0], block, 1, 0));
+        say("sent a part", send(ends[0], block, sizeof block, 0) < long(sizeof block));
+    }},
+    {"children", [] {
+        int status;
+        if (!fork()) sleep(1), _exit(3);
+        wait(&status), say("code", WEXITSTATUS(status));
+        pid_t child = fork();
+        if (!child) in_thread(write_later), pause();
+        sleep(1), kill(child, SIGKILL), wait(&status), say("signal", WTERMSIG(status));
+        say("system", system("sleep 1; echo piped | cat"));
+    }},
+    {"first thread ends", [] { in_thread([] { sleep(1), say("alone"); }), pthread_exit(nullptr); }},
+    {"exec in a thread", [] { in_thread([] { sleep(1), execlp("echo", "echo", "replaced", nullptr); }), pause(); }},
+    {"lock", [] {
+        flock(open("lock", O_CREAT | O_RDWR, 0600), LOCK_EX);
+        if (fork()) sleep(1), _exit(0);
+        close(ends[1] + 1), say("locked", flock(open("lock", O_RDWR), LOCK_EX));
+    }},
+    {"record lock", [] {
+        int file = open("lock", O_CREAT | O_RDWR, 0600);
+        lockf(file, F_LOCK, 0);
+        if (fork()) sleep(1), _exit(0);
+        lockf(file, F_LOCK, 0), puts("locked");
+    }},
+    {"file times", [] {
+        struct stat file;
+        int descriptor = open("file", O_CREAT | O_WRONLY, 0600);
+        sleep(1), write(descriptor, "x", 1), usleep(2'200'000), stat("file", &file);
+        say("age", seconds(CLOCK_REALTIME) - file.st_mtim.tv_sec - file.st_mtim.tv_nsec / 1e9);
+    }},
+    {"watches the clock", [] {
+        while (seconds() - start < 1) continue;
+        say("done");
+    }},
+    {"yields", [] {
+        for (in_thread(raise_flag_later); !flag;) sched_yield();
+        say("done");
+    }},
+    {"polls", [] {
+        in_thread(write_later);
+        for (pollfd input{ends[0], POLLIN, 0}; !poll(&input, 1, 0);) continue;
+        say("done");
+    }},
+    {"spins on memory", [] {
+        for (in_thread(raise_flag_later); !flag;) continue;
+        puts("done");
+    }},
+    {"signalfd", [] {
+        sigset_t none{};
+        say("signalfd", signalfd(-1, &none, 0));
+    }},
+    {"chance", [] {
+        long drawn[2];
+        syscall(SYS_getrandom, drawn, 8, 0), read(open("/dev/urandom", O_RDONLY), drawn + 1, 8);
+        printf("%ld\n%ld\n%ld\n%d\n", drawn[0], drawn[1], *(long*)getauxval(AT_RANDOM), getpid());
+        show("/proc/sys/kernel/random/uuid");
+    }},
+    {"machine", [] {
+        sockaddr_in address{AF_INET};
+        socklen_t size = sizeof address;
+        int listener = socket(AF_INET, SOCK_STREAM, 0);
+        bind(listener, (sockaddr*)&address, size), getsockname(listener, (sockaddr*)&address, &size);
+        printf("%p %p %llu %ld %d %s\n", &size, new int, __rdtsc(), clock(), address.sin_port, getcwd(block, 999));
+        for (std::string name : {"uptime", "loadavg", "meminfo", "stat", "cpuinfo", "self/stat", "self/status"})
+            show(("/proc/" + name).c_str());
+    }},
+};
+
+int main(int, char** arguments) {
+    setvbuf(stdout, nullptr, _IOLBF, 0);
+    pipe(ends);
+    cases.at(arguments[1])();
+}
