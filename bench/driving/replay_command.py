@@ -95,7 +95,8 @@ def again(test: Test, trace: Trace = NO_TRACE, equal: bool | None = None) -> str
     The command line fixes Python's hashes. A run from Python may have had others, and with them another order of sets,
     on which no bundled system depends.
     """
-    if not kind_of_test(test).repeatable:
+    kind = kind_of_test(test)
+    if not kind.repeatable:
         return "runs the same test again"
     if trace.forced:
         return "runs it again with the same seed, but not exactly, because a program was interrupted by force"
@@ -105,7 +106,7 @@ def again(test: Test, trace: Trace = NO_TRACE, equal: bool | None = None) -> str
         return "runs it again with the same seed"
     if not equal:
         return "runs it again, but a repeat differed, so the system depends on something that the seed does not decide"
-    exact = test.system in SYSTEMS or not sys.flags.hash_randomization
+    exact = test.system in SYSTEMS or kind.inspect is None or not sys.flags.hash_randomization
     return "replays it exactly" if exact else "replays it, exactly if no node depends on the order of a set"
 
 

@@ -19,6 +19,8 @@ class Told(NamedTuple):
     message: object
     fate: Step | None
     reply: Step | None
+    heard: bool = False
+    """Whether anything came back from that server. Without `in_reply_to` it may be an answer, or not."""
 
 
 def messages_about(trace: Trace, key: Value, it: Value, begun: Step, last: Step) -> Iterator[Told]:
@@ -29,7 +31,9 @@ def messages_about(trace: Trace, key: Value, it: Value, begun: Step, last: Step)
                 fate = next(iter(trace.fates(step, dst, message)), None)
                 reply = None if fate is None else trace.reply(fate)
                 came = reply is not None and reply.kind == "deliver" and reply.position < last.position
-                yield Told(dst, message, fate, reply if came else None)
+                later = () if fate is None else trace.of(last.node, fate.position, last.position)
+                heard = any(each.kind == "deliver" and each.src == dst for each in later)
+                yield Told(dst, message, fate, reply if came else None, heard)
 
 
 def in_words(messages: Sequence[Told]) -> tuple[str, str]:
@@ -49,6 +53,8 @@ def in_words(messages: Sequence[Told]) -> tuple[str, str]:
     said: dict[str, list[str]] = {}
     for server, reply in sorted({each.server: each.reply for each in messages if each.reply is not None}.items()):
         said.setdefault(_shown(reply), []).append(server)
+    if not said and (heard := sorted({each.server for each in messages if each.heard})):
+        said["hearing"] = heard
     after = listed([f"{what} from {listed(servers)}" for what, servers in said.items()]) if said else "any answer"
     sent = " and ".join(dict.fromkeys(kind(each.message) for each in messages))
     return f"sends {sent} {', and '.join(to)}{',' if lost else ''} and ", f" {'after' if said else 'before'} {after}"

@@ -15,6 +15,8 @@ FIXED: Final[Mapping[str, str]] = {
     "TZ": "UTC",
     # A first run would compile modules that later runs only load.
     "PYTHONDONTWRITEBYTECODE": "1",
+    # With more, Go's collector sometimes spins on memory until a thread goes on that the tracer has stopped.
+    "GOMAXPROCS": "1",
     # Java would keep a file in /tmp under its process id, which runs at the same time have in common.
     "JAVA_TOOL_OPTIONS": "-XX:-UsePerfData",
 }

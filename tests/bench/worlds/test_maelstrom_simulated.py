@@ -149,7 +149,7 @@ def test_a_drift_changes_the_pace_of_timers() -> None:
 
 
 def test_services_answer_in_virtual_time() -> None:
-    result = simulated(shlex.join([sys.executable, str(NODES / "proxy.py")]), workload="lin_kv", time="3s")
+    result = simulated(shlex.join([sys.executable, str(NODES / "proxy.py"), "lin-kv"]), workload="lin_kv", time="3s")
     assert result.grade == "valid"
 
 
