@@ -3,7 +3,8 @@
 from ..histories.operation import Value
 from .models.values import show
 
-READ = "r"
+ANSWERED = ("r", "s", "d")
+"""The first letters of the steps whose values are answers: reads, scans and deletes."""
 
 
 def invented(request: Value, answer: Value) -> str:
@@ -26,4 +27,4 @@ def _plain(step: Value) -> tuple[str, str, str] | None:
     if not isinstance(step, tuple) or len(step) < 2:
         return None
     f = str(step[0]).lstrip(":")[:1]
-    return f, str(step[1]), str(None if f == READ or len(step) == 2 else step[2])
+    return f, str(step[1]), str(None if f in ANSWERED or len(step) == 2 else step[2])

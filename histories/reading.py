@@ -162,9 +162,9 @@ def parse(fields: Spelled = "", answers: Spelled = "") -> Options:
         from .formats.field_names import RANKS  # slow to load
 
         name, equals, names = map(str.strip, entry.partition("="))
-        meaning = name if name in (*RANKS, "none") else next((each for each in RANKS if name in RANKS[each]), None)
+        meaning = name if name in (*RANKS, *_OTHERS) else next((each for each in RANKS if name in RANKS[each]), None)
         if not equals or meaning is None:
-            known = ", ".join((*RANKS, "none"))
+            known = ", ".join((*RANKS, *_OTHERS))
             raise UsageError(f"{entry!r} does not say what a field means: write MEANING=NAME, of {known}")
         found |= field_option(meaning, *names.split("+"))
     for entry in _entries(answers):
@@ -176,6 +176,8 @@ def parse(fields: Spelled = "", answers: Spelled = "") -> Options:
     return found
 
 
+_OTHERS: Final = ("txn", "low", "high", "where", "rows", "table", "none")
+"""The meanings of fields that only logs of statements have, and that of fields without one."""
 _FIRST: Final = ("client", "type", "f", "key", "input", "value", "output", "outcome", "error", "time", "call", "return")
 _LITERAL: Final = r"null|true|false|\[\]|-?(?:0|[1-9][0-9]*)"
 

@@ -180,6 +180,18 @@ OF_TRANSACTIONS: Final[Mapping[str, tuple[str, str]]] = {
         "Two transactions in a row missed a write of the next one: each decided by what another was changing.",
         "snapshot isolation, which allows it; under serializability, a conflict that was not detected",
     ),
+    "G2": (
+        "As G2-item, but a scan missed a row that the next transaction inserted, or changed so that it matches.",
+        "snapshot isolation, which allows it; under serializability, locks or checks of rows without the gaps",
+    ),
+    "PMP": (
+        "A scan did not return a row that its transaction found at another time: predicate-many-preceders.",
+        "scans that are not from one snapshot, or an index that has no versions",
+    ),
+    "OTV": (
+        "A transaction saw a write of another one, and then missed one: the observed transaction vanishes.",
+        "commits that become visible key by key, or reads that see uncommitted data",
+    ),
     "internal": (
         "A transaction did not find what it had itself written or read before.",
         "reads that take no notice of the transaction's own writes, or see those of others in between",

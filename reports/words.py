@@ -78,6 +78,10 @@ def printable_json(text: str) -> str:
     return "".join(c if c.isprintable() and c.isascii() else dumps(c)[1:-1] for c in text)
 
 
+_ASKED = {"read": "read {1}", "scan": "scan {1}", "delete": "delete {1}", "w-if-empty": "if empty write {2} to {1}"}
+"""The words for a step of a transaction, given its name, its key and its value."""
+
+
 def name(key: Value) -> str:
     """A key as it reads in a sentence: a plain string without quotes."""
     return key if isinstance(key, str) and key.isprintable() and 0 < len(key) <= 40 else show(key, 40)
@@ -87,8 +91,7 @@ def request(operation: Operation, limit: int = 60) -> str:
     """What was asked, without the key: `write 7`, `compare-and-set 3 → 4`, `read`, `transfer 1 from 4 to 3`."""
     given = operation.input
     if operation.f == "txn" and (done := _steps(given)):
-        asked = (f"read {key}" if f[0] == "r" else f"{f} {value} to {key}" for f, key, value in done)
-        return plain(", ".join(asked), limit)
+        return plain(", ".join(_ASKED.get(f, "{0} {2} to {1}").format(f, *rest) for f, *rest in done), limit)
     if operation.f == "transfer" and isinstance(given, tuple) and len(given) == 3:
         source, target, amount = (show(each, limit) for each in given)
         return f"transfer {amount} from {source} to {target}"
@@ -112,9 +115,18 @@ def _steps(given: Value) -> Sequence[tuple[str, str, str]]:
     steps = [each for each in given if isinstance(each, tuple)] if isinstance(given, tuple) else []
     if not isinstance(given, tuple) or len(steps) < len(given) or not all(2 <= len(each) <= 4 for each in steps):
         return ()
-    verbs = {"w": "write", "r": "read"}
+    verbs = {"w": "write", "r": "read", "d": "delete", "del": "delete", "range": "scan"}
+    steps = [(s[0], s[1:3], s[3]) if len(s) == 4 and str(s[0]).endswith(("scan", "range")) else s for s in steps]
     named = ((str(f).removeprefix(":"), rest) for f, *rest in steps)  # keywords of EDN may keep their colon in JSON
-    return [(verbs.get(f, f), name(key), _elements(rest[0] if rest else None)) for f, (key, *rest) in named]
+    parts = ((verbs.get(f, f), key, rest[0] if rest else None) for f, (key, *rest) in named)
+    return [(f, _range(key) if f == "scan" else name(key), _elements(value)) for f, key, value in parts]
+
+
+def _range(bounds: Value) -> str:
+    """The bounds and the predicate of a scan: `2..4`, `all`, `all where value = 3`."""
+    low, high, where = (*bounds, None, None, None)[:3] if isinstance(bounds, tuple) else (None, None, bounds)
+    span = "all" if low is high is None else "..".join("" if each is None else name(each) for each in (low, high))
+    return f"{span} where {where}" if where else span
 
 
 def _elements(value: Value) -> str:
@@ -137,7 +149,7 @@ def answer(operation: Operation, limit: int = 60) -> str:
     if operation.outcome == "fail":
         return "refused"
     if operation.f == "txn" and _steps(operation.output):
-        found = (f"{key} = {value}" for f, key, value in _steps(operation.output) if f[0] == "r")
+        found = (f"{key} = {value}" for f, key, value in _steps(operation.output) if f in ("read", "scan"))
         return plain(", ".join(found) or "done", limit)
     if operation.f == "cas" and isinstance(operation.output, bool):
         return "done" if operation.output else "found another value"

@@ -73,6 +73,7 @@ WORKLOADS: Final[Mapping[str, str]] = {
     "rw": "splitbrain.bench.workloads.isolation:RW",
     "write_skew": "splitbrain.bench.workloads.isolation:WRITE_SKEW",
     "long_fork": "splitbrain.bench.workloads.isolation:LONG_FORK",
+    "ranges": "splitbrain.bench.workloads.isolation:RANGES",
     "mapreduce": "splitbrain.bench.workloads.mapreduce:WORKLOAD",
     "broadcast": "splitbrain.bench.workloads.gossip:BROADCAST",
     "counter": "splitbrain.bench.workloads.gossip:COUNTER",

@@ -14,7 +14,7 @@ WRITES: Final = frozenset({
     "multi_put", "swap", "transfer", "enqueue", "push", "send", "acquire", "move", "join", "leave",
 })  # fmt: skip
 """The operations that are taken for writes where no model says which are."""
-READS: Final = ("r", "read")
+READS: Final = ("r", "read", "scan")
 """The steps of a transaction that change nothing."""
 
 

@@ -14,6 +14,8 @@ from ...histories.history import History
 from ...histories.initial import as_json
 from ...histories.jepsen_store import Store
 from ...histories.operation import Value
+from ...histories.transactions.columns import READS
+from ...histories.transactions.open_reads import recorded
 from .checker_choice import CheckerChoice
 from .readings import Alternative
 
@@ -70,8 +72,8 @@ def doubted(by: CheckerChoice, verdict: Verdict, store: Store) -> Assumption | N
 def _unwritten(history: History) -> Iterator[Value]:
     """The values that transactions read from a register to which nobody wrote them."""
     given = transactions.transactions_of(history)
-    steps = [step for t in range(len(given)) for step in given.steps_of(t)]
-    written = {canonical((key, value)) for f, key, value, *_ in steps if f not in ("r", "read")}
-    for _, key, value, *_ in steps:
+    steps = [(f, key, recorded(value)) for t in range(len(given)) for f, key, value, *_ in given.steps_of(t)]
+    written = {canonical((key, value)) for f, key, value in steps if f not in READS}
+    for _, key, value in steps:
         if value is not None and not isinstance(value, tuple) and canonical((key, value)) not in written:
             yield value

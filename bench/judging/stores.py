@@ -26,7 +26,7 @@ from ...histories.operation import Operation
 from .checker_choice import CheckerChoice
 
 _LEVELS: Final = {"repeatable-read": "serializable", "causal-cerone": "causal"}
-"""Our names for Elle's. Its repeatable read differs from serializable only by predicates, which histories lack."""
+"""Our names for Elle's. Its repeatable read differs from serializable only by predicates, which Maelstrom lacks."""
 
 
 def judges_of_store(history: History, workload: str, store: Store, engine: str | None) -> CheckerChoice:

@@ -1,4 +1,4 @@
-"""Workloads that test an isolation level with transactions of reads, writes and appends (docs/how-to/transactions.md).
+"""Workloads that test an isolation level with transactions (docs/how-to/transactions.md).
 
 Keys are integers from 0 and values are integers from 1. Each value is written only once to its key, so that a read
 identifies the transaction that wrote it.
@@ -22,8 +22,10 @@ WRITES: Final = 16
 """After this number of writes a new key replaces the old one, so that lists stay short."""
 FINAL_KEYS: Final = 8
 """The number of keys in each final read."""
+RANGE: Final = 8
+"""The number of keys in a range. A final scan covers as many ranges."""
 
-Steps: TypeAlias = tuple[tuple[str, int, int | None], ...]
+Steps: TypeAlias = tuple[tuple[str, int | tuple[int, int], int | None], ...]
 Pattern: TypeAlias = Callable[[int, Random], Iterator[Steps]]
 """Yields transactions without end, given the number of keys to use at a time."""
 
@@ -63,6 +65,45 @@ def long_forks(keys: int, random: Random) -> Iterator[Steps]:
                 yield tuple(("r", each, None) for each in random.sample(group, size))
 
 
+def range_steps(random: Random) -> Iterator[Steps]:
+    """Transactions that fill one range after the other, empty it again, and scan it in between.
+
+    Each key is inserted only once. To a database a row that is inserted again is a new row, which conflicts with no
+    earlier one. Only an insert depends on a scan, so that each write skew is one through a range.
+    """
+    for low in count(0, RANGE):
+        scan = "scan", (low, low + RANGE), None
+        before = "scan", (max(0, low - RANGE), low + RANGE), None
+        free = random.sample(range(low, low + RANGE), RANGE)
+        for _ in range(2):
+            first, second, third, fourth = (free.pop() for _ in range(4))
+            yield scan, ("w-if-empty", first, 1)
+            yield scan, ("w-if-empty", second, 1)
+            yield before, ("r", first, None), scan
+            yield ("w", third, 1), ("w", fourth, 1)
+            for key in random.sample((first, second, third, fourth), random.randint(3, 4)):
+                yield ("r", key, None), ("delete", key, None)
+            yield before, scan
+
+
+def range_calls(test: Test, random: Random) -> Calls:
+    """The transactions on ranges. Final scans show lost inserts and deletes."""
+    transactions = range_steps(random)
+    end = 0
+
+    def transaction() -> Request:
+        nonlocal end
+        steps = next(transactions)
+        end = max([end, *(key[1] for _, key, _ in steps if isinstance(key, tuple))])
+        return Request("txn", input=steps)
+
+    def final() -> Iterator[Request]:
+        for low in range(0, end, RANGE * RANGE):
+            yield Request("txn", input=(("scan", (low, low + RANGE * RANGE), None),))
+
+    return Calls(faults=Repeat(transaction), probes=(transaction,), final=Each(final()))
+
+
 def calls(pattern: Pattern, test: Test, random: Random) -> Calls:
     """The transactions of a pattern. Final reads of all keys show lost writes and the order of the last appends."""
     transactions = pattern(test.keys, random)
@@ -70,7 +111,7 @@ def calls(pattern: Pattern, test: Test, random: Random) -> Calls:
 
     def transaction() -> Request:
         steps = next(transactions)
-        written.update(key for f, key, _ in steps if f != "r")
+        written.update(key for f, key, _ in steps if f != "r" and isinstance(key, int))
         return Request("txn", input=steps)
 
     def final() -> Iterator[Request]:
@@ -81,12 +122,19 @@ def calls(pattern: Pattern, test: Test, random: Random) -> Calls:
     return Calls(faults=Repeat(transaction), probes=(transaction,), final=Each(final()))
 
 
-def _workload(name: str, summary: str, pattern: Pattern) -> Workload:
+def _workload(name: str, summary: str, requests: Callable[[Test, Random], Calls]) -> Workload:
     by_level = {level: (Isolation(level, echoed=True),) for level in EVERY}
-    return Workload(name, summary, partial(calls, pattern), (Isolation(echoed=True),), weaker=by_level)
+    return Workload(name, summary, requests, (Isolation(echoed=True),), weaker=by_level)
 
 
-APPEND = _workload("append", "transactions that read lists and append to them", partial(random_steps, "append"))
-RW = _workload("rw", "transactions that read and write registers", partial(random_steps, "w"))
-WRITE_SKEW = _workload("write_skew", "pairs of transactions that read two registers and write one each", write_skews)
-LONG_FORK = _workload("long_fork", "single writes, and transactions that must see them in one order", long_forks)
+APPEND = _workload(
+    "append", "transactions that read lists and append to them", partial(calls, partial(random_steps, "append"))
+)
+RW = _workload("rw", "transactions that read and write registers", partial(calls, partial(random_steps, "w")))
+WRITE_SKEW = _workload(
+    "write_skew", "pairs of transactions that read two registers and write one each", partial(calls, write_skews)
+)
+LONG_FORK = _workload(
+    "long_fork", "single writes, and transactions that must see them in one order", partial(calls, long_forks)
+)
+RANGES = _workload("ranges", "scans, deletes, and inserts that need an empty range", range_calls)

@@ -5,6 +5,8 @@ An operation `txn` has steps as its input, and the same steps with what the read
     ["r", "x", [1, 2]]     read the list x, or a register
     ["append", "x", 3]     append to a list; every element once
     ["w", "y", 4]          write a register; every value once
+    ["delete", "y"]        delete a register
+    ["scan", [0, 9], rows] read a range of keys, the absent ones too
 
 From Python:
 
@@ -20,10 +22,10 @@ From Python:
 
     isolation("snapshot-isolation")               # a checker, for a workload: .check(history, budget) -> Verdict
 
-`steps` puts a history into the columns of `histories.transactions`. `dependencies` finds the edges, and `judgement`
-decides each of the `levels` with a graph. For `registers`, `polygraph` searches for an order of writes, and `inference`
-finds a cycle if there is none. `anomalies` names a violation, `verification` confirms it from the recorded steps, and
-`sentences` explains it.
+`steps` puts a history into the columns of `histories.transactions`, after `expansion` has turned deletes and `scans`
+into reads and writes. `dependencies` finds the edges, and `analysis` decides each of the `levels` with a graph. For
+`registers`, `polygraph` searches for an order of writes, and `inference` finds a cycle if there is none. `anomalies`
+names a violation, `verification` confirms it from the recorded steps, and `sentences` explains it.
 """
 
 from importlib import import_module

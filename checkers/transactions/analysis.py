@@ -12,16 +12,29 @@ from typing import TYPE_CHECKING, Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ...histories.transactions.columns import UNORDERED, Transactions
+from ...histories.transactions.columns import OK, UNORDERED, Transactions
+from ...histories.transactions.open_reads import INITIAL
 from ...histories.transactions.problems import OF_LEVEL, Problem
 from ..graphs import shortest_path
 from .dependencies import Dependencies, Edges
 from .kernel import chronological, dependencies, missed, overtaking, schedule, short_cycle
-from .levels import EVERY, LEVELS, STRICT, VISIBILITY, keeps_sessions, keeps_time, stronger, weaker
+from .levels import (
+    EVERY,
+    LEVELS,
+    MONOTONIC,
+    STRICT,
+    UNCOMMITTED,
+    VISIBILITY,
+    keeps_sessions,
+    keeps_time,
+    stronger,
+    weaker,
+)
 from .precedence import Graph
 from .visibility import TooLongError
 
 if TYPE_CHECKING:
+    from .anomalies import Anomaly
     from .registers import Implied, Registers
 
 STEPS: Final = 200
@@ -54,6 +67,8 @@ class Violation(Struct, frozen=True):
     tangle: tuple[int, ...] = ()
     level: str = ""
     """A tangle is a set of transactions that violates this level in every order of its writes."""
+    anomaly: "Anomaly | None" = None
+    """The anomaly, if the search has named it itself."""
 
 
 class IsolationAnalysis:
@@ -71,6 +86,9 @@ class IsolationAnalysis:
         self.tangles: dict[str, tuple[int, ...]] = {}
         """For registers, transactions that have no order, whatever the order of their writes."""
         self.implied: dict[str, Implied] = {}
+        self.anomalies: dict[str, Anomaly] = {}
+        self.ordered: set[str] = set()
+        """The levels that follow from an order of all writes which was found. Such an order explains open reads."""
 
     def judge(self, wanted: Sequence[str] = LEVELS, needed: str = "") -> None:
         """Decide these levels, and perhaps others. The search for the `needed` one may take longer."""
@@ -83,18 +101,26 @@ class IsolationAnalysis:
             self.steps *= EFFORT
             self._decide(needed)
 
+    def ignores_open_reads(self, level: str) -> bool:
+        """Whether a level that holds was decided without the open reads, although they could violate it."""
+        if level in self.ordered or level == UNCOMMITTED:
+            return False
+        return any("committed" not in level or INITIAL not in read.writers for _, _, read in self.given.open)
+
     def causes(self, level: str) -> list[str]:
         """The levels up to this one against which a violation was found, the weakest first."""
         own = {level, *weaker(level)}
         return [each for each in EVERY if each in own and self._speaks_against(each)]
 
     def _speaks_against(self, level: str) -> bool:
-        return any(level in found for found in (self.forbidden, self.paths, self.graphs, self.tangles))
+        return any(level in found for found in (self.forbidden, self.paths, self.graphs, self.tangles, self.anomalies))
 
     def against(self, level: str) -> Violation:
         """What speaks against a level that is violated, though no weaker one need be."""
         if level in self.forbidden:
             return Violation(self.forbidden[level])
+        if level in self.anomalies:
+            return Violation(anomaly=self.anomalies[level])
         if level in self.paths:
             return _unseen(self.paths[level])
         if level in self.tangles:
@@ -105,7 +131,14 @@ class IsolationAnalysis:
     @cached_property
     def found(self) -> Dependencies:
         """What comes before what."""
-        return dependencies(self.given)
+        if not self.given.open:
+            return dependencies(self.given)
+        # An open read may have seen a transaction of unknown outcome. If none did, that one can come last of all.
+        outcome = array("B", self.given.outcome)
+        for read in {read for _, _, read in self.given.open}:
+            for writer in read.writers.keys() - {INITIAL}:
+                outcome[writer] = OK
+        return dependencies(replace(self.given, outcome=outcome))
 
     def further(self, level: str) -> Iterator[tuple[str, Violation]]:
         """If single steps violate a level: one step of each kind, and the cycles that these would hide, by level."""
@@ -144,6 +177,8 @@ class IsolationAnalysis:
         try:
             if level in VISIBILITY:
                 self._decide_visibility(level)
+            elif level == MONOTONIC:
+                self._decide_monotonic()
             else:
                 self._decide_graph(level)
         except TooLongError:
@@ -169,6 +204,7 @@ class IsolationAnalysis:
             self.tangles[level] = tuple(sorted({t for path in paths for t in self._shortened(level, path)}))
             self._violated(level)
         else:
+            self.ordered |= {level, *weaker(level)}
             self._holds(level)
 
     def _shortened(self, level: str, path: Sequence[int]) -> Iterator[int]:
@@ -192,6 +228,18 @@ class IsolationAnalysis:
         from .registers import Registers  # which histories of lists do not need
 
         return Registers(self.given, self.found)
+
+    def _decide_monotonic(self) -> None:
+        from .monotonic_view import vanished
+
+        self._decide("read-committed")
+        if not self.holds["read-committed"]:
+            self._violated("read-committed")
+        elif anomaly := vanished(self.given, self.graph("read-committed")):
+            self.anomalies[MONOTONIC] = anomaly
+            self._violated(MONOTONIC)
+        else:
+            self._holds(MONOTONIC)
 
     def _decide_visibility(self, level: str) -> None:
         """Decide whether each transaction sees all writes of the transactions that it sees."""

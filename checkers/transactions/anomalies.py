@@ -1,8 +1,8 @@
 """Names a violation, and gives the reason for each of its edges.
 
 The names are Adya's, as Elle uses them: G0 (only writes), G1c (writes and reads), G-single (one missed write),
-G-nonadjacent (several, but never two in a row), G2-item (two in a row). The suffixes `-process` and `-realtime` mean
-that the cycle needs the order of a process, or of real time.
+G-nonadjacent (several, but never two in a row), G2-item (two in a row), G2 (two in a row, and a scan missed one).
+The suffixes `-process` and `-realtime` mean that the cycle needs the order of a process, or of real time.
 """
 
 from collections.abc import Iterator, Mapping, Sequence, Set
@@ -13,7 +13,18 @@ from typing import Final
 from msgspec import Struct
 
 from ...histories.operation import Value
-from ...histories.transactions.columns import FAIL, LIST, OK, READ, READS, UNORDERED, UNWRITTEN, WRITE, Transactions
+from ...histories.transactions.columns import (
+    FAIL,
+    LEFT_OUT,
+    LIST,
+    OK,
+    READ,
+    READS,
+    UNORDERED,
+    UNWRITTEN,
+    WRITE,
+    Transactions,
+)
 from ...histories.transactions.problems import COMMON_NAMES, NAMES, Problem
 from ..models.values import canonical, same
 from .analysis import Violation
@@ -28,6 +39,9 @@ REALTIME: Final = "realtime"
 NO_ORDER: Final = "no order"
 """The name of what transactions on registers have that contradict each other in no simple cycle."""
 
+_OF_SCANS: Final = {"write skew": "write skew through a range", "fractured read": "phantom", "": "phantom"}
+"""The common names of cycles with a predicate anti-dependency, by the names that they have without one."""
+
 
 class Reason(Struct, frozen=True):
     """Why transaction `before` comes before `after`.
@@ -39,6 +53,9 @@ class Reason(Struct, frozen=True):
     `via` has more reasons where nobody has recorded in which order a register was written. With `rw` they lead from the
     writer of `value` to `after`; with `ww` from `before` to the `witness`, who has read `later` all the same, or
     without a witness to `after`. `versions` are those of `value` and `later`, if the database ordered them.
+
+    If the read of an `rw` is open, `rivals` has reasons for each write that would explain it. They lead from its
+    transaction to `after`, or from `before` to its transaction.
     """
 
     before: int
@@ -50,6 +67,7 @@ class Reason(Struct, frozen=True):
     witness: int = -1
     via: "tuple[Reason, ...]" = ()
     versions: tuple[Value, ...] = ()
+    rivals: "tuple[tuple[Reason, ...], ...]" = ()
 
 
 class Anomaly(Struct, frozen=True):
@@ -58,7 +76,8 @@ class Anomaly(Struct, frozen=True):
     `also` is what people call such a cycle, "" if they have no word for it. `seen` has, for each transaction of
     unknown outcome, one that has read from it. A `tangle` are transactions that have no order at this `level`, whatever
     was written first. A problem is about the `value` that transaction `reader` has read from `key`; `others` are those
-    that wrote it, or have read the key otherwise.
+    that wrote it, or have read the key otherwise. If there are several `cases` of whom open reads saw, the anomaly is
+    that of the likeliest one, and each of the others has an anomaly too.
     """
 
     name: str
@@ -72,6 +91,7 @@ class Anomaly(Struct, frozen=True):
     others: tuple[int, ...] = ()
     tangle: tuple[int, ...] = ()
     level: str = ""
+    cases: int = 1
 
     @property
     def title(self) -> str:
@@ -107,8 +127,18 @@ def anomaly_in(given: Transactions, cycle: Sequence[Reason]) -> Anomaly:
     """The anomaly of a cycle, which then ends with a missed write if it has one."""
     end = max((at for at, each in enumerate(cycle, 1) if each.kind == RW), default=0)
     reasons = _without_detours((*cycle[end:], *cycle[:end]))
-    involved = dict.fromkeys(t for each in flattened(reasons) for t in (each.before, each.after))
-    return Anomaly(*name_of(reasons), reasons, tuple((t, _seen(given, t)) for t in involved if given.outcome[t] != OK))
+    involved = dict.fromkeys(each.before for each in flattened(reasons))
+    name, also = name_of(reasons)
+    if any(each.kind == RW and is_left_out(given, each.before, each.key) for each in reasons):
+        name, also = name.replace("G2-item", "G2"), _OF_SCANS.get(also, also)
+    return Anomaly(name, also, reasons, tuple((t, _seen(given, t)) for t in involved if given.outcome[t] != OK))
+
+
+def is_left_out(given: Transactions, t: int, key: Value) -> bool:
+    """Whether a transaction read a key only by scans that did not return it. Missing a write so is a phantom."""
+    if given.items is None:
+        return False
+    return {f for f, on, *_ in given.steps_of(t) if f in READS and same(on, key)} == {LEFT_OUT}
 
 
 def _as_seen(reasons: Sequence[Reason]) -> tuple[Reason, ...]:
@@ -128,7 +158,8 @@ def _without_detours(reasons: Sequence[Reason]) -> tuple[Reason, ...]:
 def flattened(reasons: Sequence[Reason]) -> Iterator[Reason]:
     """The reasons, each after the ones that it rests on."""
     for each in reasons:
-        yield from flattened(each.via)
+        for proof in (each.via, *each.rivals):
+            yield from flattened(proof)
         yield each
 
 
@@ -136,7 +167,8 @@ def shapes(cycle: Sequence[Reason]) -> list[list[str]]:
     """The kinds of edges in the cycle, and in each cycle that reversing an inferred order of writes would close."""
     inferred = (each for each in flattened(cycle) if each.via)
     others = ([*(part.kind for part in each.via), RW if each.witness >= 0 else WW] for each in inferred)
-    return [[each.kind for each in cycle], *others]
+    rivals = ([*(part.kind for part in path), WW] for each in flattened(cycle) for path in each.rivals)
+    return [[each.kind for each in cycle], *others, *rivals]
 
 
 def has_adjacent_misses(kinds: Sequence[str]) -> bool:
@@ -341,4 +373,6 @@ def _problem(given: Transactions, problem: Problem, t: int, step: int) -> Anomal
         given.kind[s] == READ for s in range(given.first[t], step) if given.key[s] == k
     ):
         also = "non-repeatable read"
+        if any(f == LEFT_OUT and same(on, key) for f, on, *_ in given.steps_of(t)):
+            return Anomaly("PMP", "phantom", problem=problem, reader=t, key=key, value=value)
     return Anomaly(NAMES[problem], also, problem=problem, reader=t, key=key, value=value, others=others)

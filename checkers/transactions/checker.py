@@ -13,8 +13,8 @@ from ..echoes import invented
 from ..linearizability.remaining_budget import Deadline
 from ..signatures import Signature, Signatures
 from ..verdict import Validity, Verdict
-from .levels import LEVELS, STRICT, in_words, level_named
-from .steps import operations_at, signatures_in, transactions_of
+from .levels import LEVELS, OF_ITEMS, STRICT, in_words, level_named
+from .steps import operations_at, signatures_in, transactions_of, with_open_reads
 from .verdict import IsolationVerdict, judge
 
 
@@ -49,6 +49,11 @@ class Isolation:
             verdict = verdict_of(found, self.level)
         if verdict.validity is Validity.UNKNOWN and OK in given.outcome and not found.anomalies and not clock.spent():
             verdict = _by_linearizability(history, given, verdict, clock.left())
+        if verdict.validity is Validity.UNKNOWN and given.omitted and not given.expanded and not clock.spent():
+            with without_collector():
+                opened = judge(with_open_reads(history), (*LEVELS, self.level), self.level, clock.spent)
+            if opened.levels[self.level].validity is not Validity.UNKNOWN:
+                found, verdict = opened, verdict_of(opened, self.level)
         yield verdict
         if found.levels[self.level].anomaly:
             from .evidence import evidence_of
@@ -72,7 +77,7 @@ def verdict_of(found: IsolationVerdict, level: str) -> Verdict:
             reason += f", and so does {in_words(found.strongest)}"
         if found.weakest_violated:
             reason += f"; {found.levels[found.weakest_violated].clause}, but is not required"
-    elif validity is Validity.UNKNOWN:
+    elif validity is Validity.UNKNOWN or level in OF_ITEMS:
         reason = own.clause + (f"; {in_words(found.strongest)} holds" if found.strongest else "")
     if not count:
         validity, reason = Validity.UNKNOWN, "no transaction was ok"
@@ -86,6 +91,8 @@ def _by_linearizability(history: History, given: Transactions, unknown: Verdict,
     from ..linearizability import linearizable
     from ..models.multi_register import multi_register
 
+    if given.expanded:  # the model knows neither deletes nor scans
+        return unknown
     operations = []
     for t, operation in enumerate(operations_at(history, given.rows)):
         steps = tuple(step[:3] for step in given.steps_of(t))

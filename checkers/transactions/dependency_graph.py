@@ -10,10 +10,11 @@ import networkx as nx
 from ...histories.argument_errors import as_history, mistaken
 from ...histories.history import History
 from ...histories.transactions.columns import LIST, OK, READ, Transactions
+from ...histories.transactions.open_reads import INITIAL
 from .anomalies import RW, WR, WW
 from .dependencies import Dependencies
 from .kernel import dependencies
-from .registers import INITIAL, Registers
+from .registers import Registers
 from .steps import transactions_of
 
 _Edge: TypeAlias = tuple[int, int, str, int]

@@ -7,8 +7,8 @@ from msgspec.structs import replace
 
 from ...histories.history import History
 from ...histories.operation import Operation
-from ...histories.transactions.columns import Transactions
-from ...histories.transactions.step_lists import are_steps
+from ...histories.transactions.columns import SCAN, Transactions
+from ...histories.transactions.step_lists import STEPS, are_steps
 from ..models.values import canonical
 from ..verdict import Dependency, Evidence
 from .anomalies import RW, Anomaly, flattened
@@ -55,9 +55,11 @@ def _evidence(given: Transactions, anomaly: Anomaly, history: History) -> Eviden
 
 
 def _on_keys(operation: Operation, keys: Set[Hashable]) -> Operation:
-    """The transaction with only its steps on these keys, or whole if it has none."""
+    """The transaction with only its scans and its steps on these keys, or whole if it has none."""
 
     def kept(steps: Any) -> Any:
-        return tuple(step for step in steps if canonical(step[1]) in keys) or steps if are_steps(steps) else steps
+        if not are_steps(steps):
+            return steps
+        return tuple(step for step in steps if canonical(step[1]) in keys or STEPS[step[0]] == SCAN) or steps
 
     return replace(operation, input=kept(operation.input), output=kept(operation.output))

@@ -1,16 +1,18 @@
 """Explains why a few transactions have no order of writes, as one cycle whose inferred edges carry their own proofs.
 
 Two rules put the write of A to a key before that of B: A started before B committed, or A committed before a reader
-of B's value started. They are applied until the graph has a cycle.
+of B's value started. A third puts an open read before a write that does not explain it, if each write that does is
+older than that one or too late for the read. The rules are applied until the graph has a cycle.
 """
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from itertools import pairwise, permutations
 from typing import TypeAlias
 
 from msgspec import Struct
 
-from .anomalies import RW, WW, Reason, last_written, reason_between
+from ...histories.transactions.open_reads import INITIAL
+from .anomalies import REALTIME, RW, WW, Reason, last_written, reason_between
 from .precedence import Graph, successors
 from .registers import Registers, WriteOrder
 
@@ -29,7 +31,7 @@ def inferred_cycle(
         if cycles:
             return min(map(inference.reasons, cycles), key=_size)
         rules = list(inference.by_writers(trees)) or list(inference.by_readers(trees))
-        if not rules:
+        if not inference.by_open_reads(trees) and not rules:
             return ()
         for rule in sorted(rules, key=lambda each: len(each.path)):
             inference.apply(rule)
@@ -44,13 +46,24 @@ class _Rule(Struct, frozen=True):
     reader: int = -1
 
 
+class _Miss(Struct, frozen=True):
+    """An open read of a key missed a write. Each rival has a path to that writer, or from the reader."""
+
+    key: int
+    paths: list[list[int]]
+    by_time: list[tuple[int, int]]
+    """The same for rivals that real time alone rules out."""
+
+
 _Trees: TypeAlias = dict[int, dict[int, int]]
 
 
 class _Inference:
     def __init__(self, registers: Registers, graph: Graph, some: Sequence[int], *, sessions: bool) -> None:
         self.registers, self.graph, self.commit = registers, graph, graph.commit
-        self.after: dict[int, dict[int, _Rule | None]] = {node: {} for t in some for node in (t, t + self.commit)}
+        self.after: dict[int, dict[int, _Rule | _Miss | None]] = {
+            node: {} for t in some for node in (t, t + self.commit)
+        }
         """The successors of each node, with the rule behind the edge; None for a certain edge."""
         certain, given = successors(graph), registers.given
         for node, edges in self.after.items():
@@ -63,6 +76,14 @@ class _Inference:
         keys = sorted({k for t in some for k in registers.keys[t]})
         writers = {k: [t for t in registers.writers.get(k, ()) if t in self.after] for k in keys}
         self.open = dict.fromkeys((k, a, b) for k in keys for a, b in permutations(writers[k], 2))
+        self.reads = [
+            (k, reader, writer, rivals)
+            for k in keys
+            for reader, rivals in registers.open.get(k, ())
+            for writer in (writers[k] if reader in self.after else ())
+            if writer != reader and writer not in rivals
+        ]
+        """Open reads, each with a writer that does not explain it and those that do."""
         self.explained: dict[tuple[int, int], Reason] = {}
 
     def tree(self, root: int) -> dict[int, int]:
@@ -85,6 +106,27 @@ class _Inference:
                 if reader in trees[a + self.commit]:
                     yield _Rule((k, a, b), _path(trees[a + self.commit], a + self.commit, reader), reader)
 
+    def by_open_reads(self, trees: _Trees) -> bool:
+        """Add the edges from open reads to the writes that they missed. Returns whether there were new ones."""
+        found = False
+        for k, reader, writer, rivals in self.reads:
+            edges = self.after[reader]
+            if writer + self.commit not in edges and (miss := self._miss(trees, k, reader, writer, rivals)):
+                edges[writer + self.commit], found = miss, True
+        return found
+
+    def _miss(self, trees: _Trees, k: int, reader: int, writer: int, rivals: Collection[int]) -> _Miss | None:
+        miss = _Miss(k, [], [])
+        for rival in (each for each in rivals if each not in (INITIAL, reader)):
+            pairs = (rival, writer), (reader, rival)
+            if paths := [_path(trees[a], a, b + self.commit) for a, b in pairs if b + self.commit in trees.get(a, ())]:
+                miss.paths.append(min(paths, key=len))
+            elif self.graph.call and (timed := [pair for pair in pairs if self.registers.given.precedes(*pair)]):
+                miss.by_time.append(timed[0])
+            else:
+                return None
+        return miss
+
     def apply(self, rule: _Rule) -> None:
         self.open.pop(rule.order, None)
         for source, target in self.registers.edges(rule.order, self.commit):
@@ -103,6 +145,10 @@ class _Inference:
         before, after = self.graph.transaction(source), self.graph.transaction(target)
         if rule is None:
             return reason_between(given, before, after, source == before if self.commit else None)
+        if isinstance(rule, _Miss):
+            key = given.key_named(rule.key)
+            rivals = (*map(self.reasons, rule.paths), *((Reason(*pair, REALTIME),) for pair in rule.by_time))
+            return Reason(before, after, RW, key, later=last_written(given, after, key), rivals=rivals)
         k, first, _ = rule.order
         key, via = given.key_named(k), self.reasons(rule.path)
         old, new = last_written(given, first, key), last_written(given, after, key)
@@ -120,4 +166,4 @@ def _path(parents: dict[int, int], root: int, end: int) -> list[int]:
 
 
 def _size(reasons: Sequence[Reason]) -> int:
-    return sum(1 + _size(each.via) for each in reasons)
+    return sum(1 + _size(each.via) + sum(map(_size, each.rivals)) for each in reasons)

@@ -1,7 +1,7 @@
 """Levels of isolation by name, and which of them imply which others.
 
-Definitions: read uncommitted and read committed after Adya, Liskov & O'Neil, "Generalized isolation level
-definitions" (ICDE 2000), PL-1 and PL-2; read atomic, causal and snapshot isolation after Cerone, Bernardi & Gotsman,
+Definitions: read uncommitted, read committed and repeatable read after Adya, Liskov & O'Neil, "Generalized isolation
+level definitions" (ICDE 2000); read atomic, causal and snapshot isolation after Cerone, Bernardi & Gotsman,
 "A framework for transactional consistency models with atomic visibility" (CONCUR 2015). A `strong-session-` level
 also keeps the order of each process, a `strong-` one that of real time.
 """
@@ -13,19 +13,25 @@ from ...errors import UsageError
 
 STRICT: Final = "strict-serializable"
 UNCOMMITTED: Final = "read-uncommitted"
+MONOTONIC: Final = "monotonic-atomic-view"
+REPEATABLE: Final = "adya-repeatable-read"
+OF_ITEMS: Final = frozenset((MONOTONIC, REPEATABLE))
+"""The levels that ask no more than read committed of the keys that a scan did not return."""
 
 IMPLIES: Final[Mapping[str, tuple[str, ...]]] = {
     "read-uncommitted": (),
     "read-committed": ("read-uncommitted",),
     "strong-session-read-committed": ("read-committed",),
     "strong-read-committed": ("strong-session-read-committed",),
-    "read-atomic": ("read-committed",),
+    MONOTONIC: ("read-committed",),
+    "read-atomic": (MONOTONIC,),
     "strong-session-read-atomic": ("read-atomic", "strong-session-read-committed"),
     "causal": ("strong-session-read-atomic",),
     "snapshot-isolation": ("read-atomic",),
     "strong-session-snapshot-isolation": ("snapshot-isolation", "causal"),
     "strong-snapshot-isolation": ("strong-session-snapshot-isolation", "strong-read-committed"),
-    "serializable": ("snapshot-isolation",),
+    REPEATABLE: ("read-committed",),
+    "serializable": ("snapshot-isolation", REPEATABLE),
     "strong-session-serializable": ("serializable", "strong-session-snapshot-isolation"),
     STRICT: ("strong-session-serializable", "strong-snapshot-isolation"),
 }
@@ -33,8 +39,9 @@ IMPLIES: Final[Mapping[str, tuple[str, ...]]] = {
 
 EVERY: Final = tuple(IMPLIES)
 
-LEVELS: Final = EVERY[1:]
-"""Those that are judged if none is named. (Hardly a database promises no more than read uncommitted.)"""
+LEVELS: Final = tuple(level for level in EVERY if level not in (UNCOMMITTED, *OF_ITEMS))
+"""The levels that are judged if none is named. Hardly a database promises no more than read uncommitted, and only
+scans tell repeatable read from serializable."""
 
 VISIBILITY: Final = ("read-atomic", "strong-session-read-atomic", "causal")
 """The levels that are defined by the writes that a transaction must see."""
@@ -44,12 +51,14 @@ MEANINGS: Final[Mapping[str, str]] = {
     "read-committed": "reads find only the final writes of committed transactions",
     "strong-session-read-committed": "read committed, in the order of each process",
     "strong-read-committed": "read committed, in the order of real time",
+    MONOTONIC: "after a transaction has seen one write of another transaction, its later reads see all of them",
     "read-atomic": "a transaction that sees one write of another transaction sees all of them",
     "strong-session-read-atomic": "read atomic, and a transaction sees the earlier ones of its process",
     "causal": "strong session read atomic, and seeing a transaction includes everything that it saw",
     "snapshot-isolation": "a transaction reads one snapshot, and of two concurrent writers of a key one fails",
     "strong-session-snapshot-isolation": "snapshot isolation, and a snapshot has the earlier commits of its process",
     "strong-snapshot-isolation": "snapshot isolation, and a snapshot has all commits that returned before the call",
+    REPEATABLE: "PL-2.99: read committed, and serializable but for the keys that scans did not return",
     "serializable": "transactions appear to run one at a time, in any order",
     "strong-session-serializable": "serializable, in the order of each process",
     STRICT: "serializable, in the order of real time",
@@ -59,14 +68,15 @@ MEANINGS: Final[Mapping[str, str]] = {
 ALIASES: Final = {
     "strong-serializable": STRICT,
     "strict": STRICT,
+    "pl-2.99": REPEATABLE,
     "snapshot": "snapshot-isolation",
     "session-serializable": "strong-session-serializable",
 }
 """Other names."""
 
 _REPEATABLE: Final = (
-    "repeatable read means two things: say snapshot-isolation for that of PostgreSQL, and serializable for PL-2.99, "
-    "which differs from it by predicates alone"
+    "repeatable read means two things: say snapshot-isolation for that of PostgreSQL, and adya-repeatable-read for "
+    "PL-2.99, which is serializable but for phantoms"
 )
 
 
@@ -83,7 +93,7 @@ def level_named(name: str) -> str:
 
 def in_words(level: str) -> str:
     """The level as a sentence has it."""
-    return level.replace("-", " ")
+    return "repeatable read (PL-2.99)" if level == REPEATABLE else level.replace("-", " ")
 
 
 def keeps_sessions(level: str) -> bool:

@@ -1,11 +1,12 @@
 """Proves by cases that a small polygraph has no order. It shares no code with `polygraph`, whose results it checks."""
 
 from collections.abc import Callable, Iterable, Sequence
+from itertools import islice
 from typing import Final, TypeAlias
 
 Edges: TypeAlias = Sequence[tuple[int, int]]
-Choice: TypeAlias = tuple[Edges, Edges]
-"""All edges of one side or of the other must hold."""
+Choice: TypeAlias = tuple[Edges, ...]
+"""All edges of one of the sides must hold."""
 
 STEPS: Final = 300_000
 """The number of choices that may be examined before the proof is given up."""
@@ -26,12 +27,12 @@ def is_refuted(
             known = reach
             left = [each for each in left if not any(all(known[a] >> b & 1 for a, b in side) for side in each)]
             steps += len(left) + 1
-            for one, other in left:
-                for assumed, forced in ((one, other), (other, one)):
-                    if refutes(_closed(reach, assumed), left, depth - 1):
-                        reach = _closed(reach, forced)
-                        if reach is None:
-                            return True
+            for sides in left:
+                possible = [*islice((each for each in sides if not refutes(_closed(reach, each), left, depth - 1)), 2)]
+                if len(possible) < 2:
+                    reach = _closed(reach, possible[0]) if possible else None
+                    if reach is None:
+                        return True
             if reach == known:
                 break
         return False

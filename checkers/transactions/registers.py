@@ -1,7 +1,7 @@
 """Readers and writers of registers, and the dependencies that follow although the order of writes is not recorded."""
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import cached_property
 from itertools import pairwise, product
 from typing import Final, TypeAlias
@@ -10,6 +10,7 @@ from msgspec import Struct
 
 from ...histories.columns import NEVER
 from ...histories.transactions.columns import READ, UNORDERED, Transactions
+from ...histories.transactions.open_reads import INITIAL
 from .dependencies import Dependencies, Edges
 from .versions import rank
 from .visibility import TooLongError
@@ -17,10 +18,6 @@ from .visibility import TooLongError
 Edge: TypeAlias = tuple[int, int]
 WriteOrder: TypeAlias = tuple[int, int, int]
 """A key, a transaction that wrote it, and another that wrote it later."""
-
-INITIAL: Final = -1
-"""Who wrote what a register held at first."""
-
 
 BLOCK: Final = 4096
 """How many transactions are followed at a time."""
@@ -49,6 +46,11 @@ class Registers:
         """The readers of a key, by key and writer."""
         self.keys: dict[int, list[int]] = defaultdict(list)
         """The keys that each transaction used."""
+        self.open: dict[int, list[tuple[int, Collection[int]]]] = defaultdict(list)
+        """The open reads of each key: the reader, and the writers that it may have seen."""
+        for t, step, read in given.open:
+            self.open[given.key[step]].append((t, read.writers))
+            self.keys[t].append(given.key[step])
         rivals = sorted({t for group in found.unread for t in group})
         for t in range(len(given)) if UNORDERED in given.ordered else rivals:
             if found.happened[t]:
@@ -62,13 +64,15 @@ class Registers:
                 continue
             if given.kind[step] != READ:
                 self.writers[k][t] = at
+            elif at < 0:
+                continue
             elif k not in used:
                 writer = given.writers[given.versions[k] + at - 1] if at else INITIAL
                 if writer >= 0 or not at:
                     self.reads.append(Read(t, k, writer))
                     self.readers[k, writer].append(t)
             used.add(k)
-        self.keys[t] = sorted(used)
+        self.keys[t] += sorted(used)
 
     def edges(self, order: WriteOrder, commit: int) -> Iterator[Edge]:
         """The edges that follow from an order of two writes, in a graph where t commits at node `t + commit`."""

@@ -1,6 +1,7 @@
 """Converts the steps of `txn` operations in a history to columns."""
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from msgspec.structs import replace
@@ -10,8 +11,9 @@ from ...histories.columns import NEVER, OUTCOMES, Columns
 from ...histories.history import History
 from ...histories.initial import of_keys
 from ...histories.operation import Operation, Value
-from ...histories.transactions.columns import APPEND, FAIL, LIST, OK, READS, Step, Transactions
-from ...histories.transactions.step_lists import STEPS, are_steps
+from ...histories.transactions.columns import APPEND, DELETE, FAIL, IF_EMPTY, LIST, OK, READS, SCAN, Step, Transactions
+from ...histories.transactions.open_reads import OpenRead
+from ...histories.transactions.step_lists import QUERIES, STEPS, are_steps
 from ..models.values import canonical, show
 from ..signatures import Shape, Signature, Signatures
 
@@ -20,6 +22,8 @@ if TYPE_CHECKING:
 
 NULL: Final = "<null>"
 """Stands for null where keys start with another value, because None always means the initial value."""
+_PLAIN: Final = frozenset((int, str, type(None), OpenRead))
+"""The types of values that are their own canonical form."""
 
 
 def are_transactions(history: History) -> bool:
@@ -56,11 +60,18 @@ def transactions_of(history: History) -> Transactions:
 
     Raises HistoryError for a transaction that is not a list of steps.
     """
+    known = vars(history).get("transactions")  # of a file, in which they were read at once
+    return known if isinstance(known, Transactions) else _assembled(history, phantoms=True)
+
+
+def with_open_reads(history: History) -> Transactions:
+    """The same, with an open read for each read of a value that was written twice to a register."""
+    return _assembled(history, phantoms=True, expanded=True)
+
+
+def _assembled(history: History, *, phantoms: bool, expanded: bool = False) -> Transactions:
     from ...histories.transactions.assembly import Assembly  # every check loads this module
 
-    known = vars(history).get("transactions")
-    if isinstance(known, Transactions):  # of a file, in which they were read at once
-        return known
     columns = history.columns
     txn = {number for number in set(columns.f) if columns.values[number] == "txn"}
     rows: Sequence[int] = range(len(columns))
@@ -68,7 +79,7 @@ def transactions_of(history: History) -> Transactions:
         rows = [
             row for row, f in enumerate(columns.f) if f in txn or are_steps(columns.values[columns.input[row]])
         ] or rows
-    read = _Reader(columns, rows, history.initial)
+    read = _Reader(columns, rows, history.initial, phantoms=phantoms, expanded=expanded)
     assembly = Assembly(read.registers)
     calls, returns = _by_times(columns) if history.coarse else (columns.call, columns.return_)
     for row in rows:
@@ -80,7 +91,9 @@ def transactions_of(history: History) -> Transactions:
             assembly.give(key, value, version)
     if not history.is_whole:  # the operations of a part keep their numbers
         rows = [each.index for each in history.at(rows)]
-    return replace(assembly.transactions(read.steps.__getitem__, rows), omitted=read.omitted, coarse=history.coarse)
+    given = assembly.transactions(read.steps.__getitem__, rows)
+    items = partial(_assembled, history, phantoms=False) if phantoms and SCAN in read.kinds else None
+    return replace(given, omitted=read.omitted, coarse=history.coarse, expanded=read.expanded, items=items)
 
 
 def operations_at(history: History, rows: Iterable[int]) -> tuple[Operation, ...]:
@@ -104,6 +117,8 @@ def orders_only(given: Transactions) -> Transactions:
 
     def cleaned(steps: Sequence[Sequence[Value]]) -> Iterator[Sequence[Value]]:
         for f, key, value, *rest in steps:
+            if isinstance(value, OpenRead):
+                continue
             if f not in READS or not isinstance(value, tuple) or canonical(key) not in lists:
                 yield f, key, value, *rest
             elif value == longest.get(canonical(key)):
@@ -131,7 +146,7 @@ def history_with(given: Transactions, steps_of: Callable[[int], Any]) -> History
             completed=end,
         )
 
-    return History(tuple(map(operation, range(len(given)))))
+    return History().with_operations(map(operation, range(len(given))))
 
 
 def _by_times(columns: Columns) -> tuple[list[int], list[int]]:
@@ -154,14 +169,26 @@ def _by_answers(assembly: "Assembly") -> list[int]:
 class _Reader:
     """Finds the steps of each transaction: as it answered, or as it was asked if it gave no answer."""
 
-    def __init__(self, columns: Columns, rows: Sequence[int], initial: Value) -> None:
+    def __init__(
+        self, columns: Columns, rows: Sequence[int], initial: Value, *, phantoms: bool, expanded: bool
+    ) -> None:
         self.columns, self.initial = columns, None if initial == () else initial
         self.initial_of = of_keys(initial)
         requests: Any = () if initial is None else filter(are_steps, (columns.values[columns.input[r]] for r in rows))
         self.lists = {canonical(step[1]) for steps in requests for step in steps if STEPS[step[0]] == APPEND}
         """Keys that are appended to. They are only needed with first values."""
         self.omitted = ""
-        self.steps = [*map(self._recorded, rows)]
+        self.steps: list[Any] = [*map(self._recorded, rows)]
+        self.kinds = {step[0] for steps in self.steps for step in steps}
+        self.expanded = expanded or not self.kinds.isdisjoint((DELETE, SCAN, IF_EMPTY))
+        if self.expanded:
+            from .expansion import Expansion
+
+            outcomes = [columns.outcome[row] for row in rows]
+            expansion = Expansion(self.steps, outcomes, rows, self.initial, phantoms=phantoms)
+            self.steps, self.omitted = expansion.steps, self.omitted or expansion.omitted
+        if self.initial is not None:
+            self.steps = [*map(self._from_empty, self.steps)]
         self.registers: set[Hashable] = set()
         self.repeated: dict[tuple[Hashable, Hashable], str] = {}
         """Values of registers that do not identify a writer, each with the reason. Their reads are left out."""
@@ -173,9 +200,7 @@ class _Reader:
         kinds: dict[Hashable, bool] = {}
         written: set[tuple[Hashable, Hashable]] = set()
         for row, steps in zip(rows, self.steps, strict=True):
-            for f, key, value, *_ in steps:
-                if f in READS:
-                    continue
+            for f, key, value, *_ in (step for step in steps if step[0] not in READS):
                 on = canonical(key)
                 if kinds.setdefault(on, f == APPEND) != (f == APPEND):
                     self.opaque.setdefault(on, f"key {show(key)} is both a list and a register (operation {row})")
@@ -192,7 +217,7 @@ class _Reader:
         self.registers = {on for on, is_list in kinds.items() if not is_list}
 
     def _recorded(self, row: int) -> Sequence[Step]:
-        """The steps, with the values that the reads found if these are known. An initial value becomes None."""
+        """The steps, with the values that the reads found if these are known."""
         columns = self.columns
         given, answer = columns.values[columns.input[row]], columns.values[columns.output[row]]
         known = columns.outcome[row] == OK and answer is not None
@@ -207,18 +232,19 @@ class _Reader:
         if columns.outcome[row] != OK or (known and (not are_steps(given) or len(cast("Any", given)) <= len(found))):
             return found
         # The answer lacks steps. If it has all reads, the request has the rest.
-        asked, reads = self._normal(given), [step for step in found if known and step[0] in READS]
-        if [step[1] for step in reads] == [step[1] for step in asked if step[0] in READS]:
+        asked, reads = self._normal(given), [step for step in found if known and step[0] in QUERIES]
+        if [step[1] for step in reads] == [step[1] for step in asked if step[0] in QUERIES]:
             answers = iter(reads)
-            return [next(answers) if step[0] in READS else step for step in asked]
+            return [next(answers) if step[0] in QUERIES else step for step in asked]
         self.omitted = self.omitted or f"operation {row} is ok, but lacks the results of its reads"
-        return [step for step in asked if step[0] not in READS]
+        return [step for step in asked if step[0] not in QUERIES]
 
-    def _normal(self, steps: Any) -> list[Step]:
-        found: list[Any] = [(STEPS[f], key, *(rest or [None])) for f, key, *rest in steps]
-        if self.initial is not None:
-            found = [(f, key, v if f == APPEND else self._since_initial(key, v), *rest) for f, key, v, *rest in found]
-        return found
+    def _normal(self, steps: Any) -> list[Any]:
+        return [(STEPS[f], key, *(rest or [None])) for f, key, *rest in steps]
+
+    def _from_empty(self, steps: Any) -> list[Any]:
+        """The steps with None for each initial value."""
+        return [(f, key, v if f == APPEND else self._since_initial(key, v), *rest) for f, key, v, *rest in steps]
 
     def _since_initial(self, key: Value, value: Value) -> Value:
         """The value as if the key had been empty at first. A list loses its first elements."""
@@ -234,7 +260,12 @@ class _Reader:
 
     def canonical_steps(self, t: int) -> Iterator[Sequence[object]]:
         """The steps that identify their writers, with keys and values in canonical form."""
-        for f, key, value, *_ in self.steps[t]:
+        is_unique = not self.opaque and not self.repeated
+        for step in self.steps[t]:
+            f, key, value = step = step[:3]
+            if is_unique and type(key) in _PLAIN and type(value) in _PLAIN and key in self.registers:
+                yield step
+                continue
             on, found = canonical(key), None if value == () else value
             if on in self.opaque:
                 self.omitted = self.omitted or self.opaque[on]
@@ -245,12 +276,12 @@ class _Reader:
             elif why := self.repeated.get((on, canonical(found))):
                 self.omitted = self.omitted or why
             else:
-                yield f, on, canonical(found)
+                yield f, on, found if type(found) is OpenRead else canonical(found)
 
     def versions(self, t: int) -> Iterator[tuple[Hashable, Hashable, Value]]:
         """Registers and their values, with the versions that the database gave them."""
-        for _, key, *rest in self.steps[t]:
-            if len(rest) > 1 and None not in rest:
+        for _, key, *rest in (step for step in self.steps[t] if len(step) > 3):
+            if None not in rest:
                 on, value = canonical(key), canonical(rest[0])
                 if on in self.registers and on not in self.opaque and (on, value) not in self.repeated:
                     yield on, value, rest[1]

@@ -2,19 +2,34 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from functools import cache, cached_property
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ...histories.transactions.columns import Transactions
 from ...histories.transactions.problems import Problem
 from ..verdict import Validity
 from .analysis import IsolationAnalysis, Violation
-from .levels import EVERY, LEVELS, UNCOMMITTED, in_words, keeps_sessions, level_named, strongest, weakest
+from .levels import (
+    EVERY,
+    LEVELS,
+    OF_ITEMS,
+    REPEATABLE,
+    UNCOMMITTED,
+    in_words,
+    keeps_sessions,
+    level_named,
+    strongest,
+    weaker,
+    weakest,
+)
 from .steps import orders_only
 
 if TYPE_CHECKING:
     from .anomalies import Anomaly, Reason
+
+OPEN: Final = "several writes would explain some reads, and there are too many cases to try"
 
 
 class LevelVerdict(Struct, frozen=True):
@@ -46,18 +61,25 @@ class IsolationVerdict(Struct, frozen=True, dict=True):
 
     @property
     def strongest(self) -> str | None:
-        """The strongest level that holds."""
-        return strongest([name for name, each in self.levels.items() if each.validity is Validity.VALID])
+        """The strongest level that holds. Those of items stand beside the others, and do not count."""
+        return strongest(self._with(Validity.VALID) - OF_ITEMS)
 
     @property
     def weakest_violated(self) -> str | None:
         """The weakest level that is violated."""
-        return weakest([name for name, each in self.levels.items() if each.validity is Validity.INVALID])
+        return weakest(self._with(Validity.INVALID) - OF_ITEMS)
+
+    def _with(self, validity: Validity) -> set[str]:
+        return {name for name, each in self.levels.items() if each.validity is validity}
 
     @property
     def headline(self) -> str:
         """Both in one sentence, as in "snapshot isolation holds; serializable is violated (write skew)"."""
-        return "; ".join((*([f"{in_words(self.strongest)} holds"] if self.strongest else []), *self.limits))
+        holding = [self.strongest] if self.strongest else []
+        if REPEATABLE in self._with(Validity.VALID) and "serializable" in self._with(Validity.INVALID):
+            holding.append(REPEATABLE)
+        holds = [f"{' and '.join(map(in_words, holding))} hold{'s' * (len(holding) == 1)}"] if holding else []
+        return "; ".join((*holds, *self.limits))
 
     @property
     def limits(self) -> list[str]:
@@ -96,7 +118,12 @@ def judge(
 
     The `needed` level gets a longer search. Searches end as unknown once `spent()` is true.
     """
-    found = _judge(given, sorted({*map(level_named, levels)}, key=EVERY.index), needed, spent)
+    wanted = {*map(level_named, levels)}
+    wanted |= {REPEATABLE} if given.items and "serializable" in wanted else set()
+    others = {*wanted, *(("read-committed", "serializable") if wanted & OF_ITEMS else ())} - OF_ITEMS
+    found = _judge(given, sorted(others, key=EVERY.index), "" if needed in OF_ITEMS else needed, spent)
+    for level in sorted(wanted & OF_ITEMS, key=EVERY.index):
+        found = _with_items(found, level, spent, is_needed=level == needed)
     dirty = found.levels.get(UNCOMMITTED)
     if dirty is None or (dirty.validity is Validity.VALID and Problem.INCOMPATIBLE not in given.odd[::3]):
         return found
@@ -104,6 +131,18 @@ def judge(
     clean = _judge(orders_only(given), (UNCOMMITTED,), "", spent)
     further = clean.further if needed == UNCOMMITTED else found.further
     return IsolationVerdict(given, {**found.levels, **clean.levels}, further)
+
+
+def _with_items(found: IsolationVerdict, level: str, spent: Callable[[], bool], *, is_needed: bool) -> IsolationVerdict:
+    """With the verdict on a level for which scans read only the rows that they returned, beyond read committed."""
+    given, own, further = found.transactions, found.levels["serializable"], found.further
+    if own.validity is not Validity.VALID:
+        judged = "serializable" if level == REPEATABLE else level
+        of_items = _judge(given.items() if given.items else given, (judged,), judged if is_needed else "", spent)
+        own, committed = of_items.levels[judged], found.levels["read-committed"]
+        own = own if own.anomaly or committed.validity is Validity.VALID else committed
+        further = of_items.further if is_needed else further
+    return IsolationVerdict(given, {**found.levels, level: replace(own, level=level)}, further)
 
 
 def _judge(given: Transactions, levels: Sequence[str], needed: str, spent: Callable[[], bool]) -> IsolationVerdict:
@@ -118,6 +157,8 @@ def _judge(given: Transactions, levels: Sequence[str], needed: str, spent: Calla
         holds = judgement.holds.get(level)
         if holds is None:
             return LevelVerdict(level, Validity.UNKNOWN, judgement.unknown[level])
+        if holds and judgement.ignores_open_reads(level):
+            return LevelVerdict(level, Validity.UNKNOWN, OPEN)
         if holds:
             return LevelVerdict(level, Validity.UNKNOWN if given.omitted else Validity.VALID, given.omitted)
         if found := next(filter(None, map(anomaly, judgement.causes(level))), None):
@@ -126,8 +167,36 @@ def _judge(given: Transactions, levels: Sequence[str], needed: str, spent: Calla
         return LevelVerdict(level, Validity.UNKNOWN, f"a second check {how} the violation that was found")
 
     verdicts = {level: verdict(level) for level in levels}
+    if undecided := [level for level in levels if verdicts[level].reason == OPEN]:
+        for level, each in _by_cases(given, undecided, spent).items():
+            implied = [name for name in levels if each.anomaly and level in weaker(name) and not verdicts[name].anomaly]
+            verdicts |= {name: replace(each, level=name) for name in (level, *implied)}
     further = (_confirmed(judgement, *each) for each in judgement.further(needed or levels[-1]) if not spent())
     return IsolationVerdict(given, verdicts, tuple(filter(None, further)))
+
+
+def _by_cases(given: Transactions, levels: Sequence[str], spent: Callable[[], bool]) -> dict[str, LevelVerdict]:
+    """The levels that hold for some choice of writers of the open reads, and those that all choices violate."""
+    from .cases import Cases
+
+    cases, decided = Cases(given), dict[str, LevelVerdict]()
+    violations: dict[str, list[Anomaly | None]] = {level: [] for level in levels}
+    for case in cases:
+        if spent():
+            return decided
+        for level, each in _judge(case, [*violations], "", spent).levels.items():
+            violations[level].append(each.anomaly)
+            if each.validity is Validity.VALID or (given.omitted and each.reason == given.omitted):
+                decided[level] = each
+                del violations[level]
+        if not violations:
+            break
+        if weakest_left := next(iter(violations.values()))[-1]:
+            cases.avoid(weakest_left)
+    for level, (first, *others) in violations.items():
+        if cases.complete and first and all(others):
+            decided[level] = LevelVerdict(level, Validity.INVALID, anomaly=replace(first, cases=1 + len(others)))
+    return decided
 
 
 def _confirmed(judgement: IsolationAnalysis, level: str, violation: Violation) -> "Anomaly | None":
@@ -139,5 +208,5 @@ def _confirmed(judgement: IsolationAnalysis, level: str, violation: Violation) -
     cycle: tuple[Reason, ...] = ()
     if some:
         cycle = inferred_cycle(judgement.registers, judgement.graph(level), some, spent, sessions=keeps_sessions(level))
-    anomaly = anomaly_in(given, cycle) if cycle else anomaly_of(given, violation)
+    anomaly = violation.anomaly or (anomaly_in(given, cycle) if cycle else anomaly_of(given, violation))
     return anomaly if is_confirmed(given, anomaly, level, spent) else None

@@ -7,10 +7,11 @@ from itertools import chain, combinations, permutations
 
 from ...histories.operation import Value
 from ...histories.transactions.columns import FAIL, OK, READS, UNORDERED, Step, Transactions
+from ...histories.transactions.open_reads import INITIAL, OpenRead
 from ...histories.transactions.problems import Problem
-from ..models.values import canonical
+from ..models.values import canonical, same
 from .anomalies import PROCESS, REALTIME, RW, WR, WW, Anomaly, Reason, flattened, has_adjacent_misses, shapes
-from .levels import VISIBILITY, keeps_sessions, keeps_time
+from .levels import MONOTONIC, VISIBILITY, keeps_sessions, keeps_time
 from .refutation import Choice, Edges, is_refuted
 from .versions import rank
 
@@ -31,8 +32,9 @@ def is_confirmed(given: Transactions, anomaly: Anomaly, level: str, spent: Calla
         len(reasons) > 1
         and ends == [each.before for each in reasons]
         and all(_forbids(level, kinds) for kinds in shapes(reasons))
-        and all(steps.happened(t, seen) for each in flattened(reasons) for t in (each.before, each.after))
+        and all(steps.happened(each.before, seen) for each in flattened(reasons))
         and all(map(steps.shows, reasons))
+        and (level != MONOTONIC or steps.saw_first(reasons))
     )
 
 
@@ -41,7 +43,7 @@ def _forbids(level: str, kinds: Sequence[str]) -> bool:
         return False
     if RW not in kinds or level.endswith("serializable"):
         return True
-    if level in VISIBILITY:
+    if level in (*VISIBILITY, MONOTONIC):
         return kinds.count(RW) == 1 and WW not in kinds and (level == "causal" or len(kinds) == 2)
     return level.endswith("snapshot-isolation") and not has_adjacent_misses(kinds)
 
@@ -94,7 +96,12 @@ class _Steps:
         if self.given.outcome[t] != OK:
             return []
         reads = [rest[0] if rest else None for f, _, *rest in self.on(t, key) if f in READS]
-        return [self.elements(key, each) for each in reads]
+        return [self.elements(key, each) for each in reads if not isinstance(each, OpenRead)]
+
+    def open(self, t: int, key: Value) -> list[OpenRead]:
+        """The reads of a key by a transaction that several writes would explain."""
+        values: list[object] = [step[2] for step in self.on(t, key)] if self.given.open else []
+        return [each for each in values if isinstance(each, OpenRead)]
 
     def happened(self, t: int, seen: dict[int, int]) -> bool:
         """Whether a transaction was ok, or else somebody read what it wrote."""
@@ -117,6 +124,8 @@ class _Steps:
             return value in self.written(before, key) and any(value in found for found in self.found(after, key))
         if later not in self.written(after, key):
             return False
+        if reason.rivals:
+            return any(self._rules_out(reason, read) for read in self.open(before, key))
         if reason.versions:
             used = [value] in self.found(before, key) if reason.kind == RW else value in self.written(before, key)
             return used and self.is_older(key, value, later)
@@ -146,6 +155,28 @@ class _Steps:
             and value[0] in self.written(writer, reason.key)
             and self._lead(reason.via, writer, reason.after)
         )
+
+    def saw_first(self, cycle: Sequence[Reason]) -> bool:
+        """Whether each transaction that missed a write had seen its writer in an earlier step."""
+
+        def places(t: int, key: Value) -> list[tuple[int, list[object]]]:
+            steps = enumerate(self.given.steps_of(t))
+            return [(at, self.elements(key, s[2])) for at, s in steps if s[0] in READS and same(s[1], key)]
+
+        for before, each in zip((cycle[-1], *cycle), cycle, strict=False):
+            if each.kind == RW or each.via:
+                seen = each.via[0] if each.via else before
+                first = min(at for at, found in places(seen.after, seen.key) if canonical(seen.value) in found)
+                later = [found for at, found in places(seen.after, each.key) if at > first]
+                if not any((canonical(each.later) in found) == bool(each.via) for found in later):
+                    return False
+        return True
+
+    def _rules_out(self, reason: Reason, read: OpenRead) -> bool:
+        """Whether each write that would explain an open read is older than the missed one, or too late for the read."""
+        older = {path[0].before for path in reason.rivals if self._lead(path, path[0].before, reason.after)}
+        late = {path[-1].after for path in reason.rivals if self._lead(path, reason.before, path[-1].after)}
+        return reason.after not in read.writers and read.writers.keys() <= {INITIAL, reason.before, *older, *late}
 
     def _lead(self, reasons: Sequence[Reason], begin: int, end: int) -> bool:
         """Whether the reasons lead from one transaction to another."""
@@ -182,6 +213,8 @@ class _Steps:
 
     def _contradicts_itself(self, t: int, key: Value) -> bool:
         """Whether a read misses what the same transaction had read or written before, or finds what it wrote later."""
+        if any(each.is_internal for each in self.open(t, key)):
+            return True
         later = Counter(self.written(t, key))
         known: list[object] | None = None
         own: list[object] = []
@@ -192,6 +225,7 @@ class _Steps:
                 own.append(canonical(value))
                 later[own[-1]] -= 1
                 known = known if f == "append" else []
+            if f not in READS or isinstance(value, OpenRead):
                 continue
             found = next(reads)
             if any(later[each] for each in found):
@@ -226,7 +260,7 @@ class _Tangle:
                 self.certain.append((self.commit[a], self.start[b]))
         for key in {canonical(key): key for t in self.start for _, key, *_ in given.steps_of(t)}.values():
             self._constrain(key)
-        choices = dict.fromkeys((tuple(one), tuple(other)) for one, other in self.choices)  # keys often repeat them
+        choices = dict.fromkeys(tuple(map(tuple, sides)) for sides in self.choices)  # keys often repeat them
         return is_refuted(max(self.commit.values()) + 1, self.certain, [*choices], spent)
 
     def _constrain(self, key: Value) -> None:
@@ -257,3 +291,21 @@ class _Tangle:
             ):
                 self.certain += ordered(a, b)
         self.choices += [(ordered(a, b), ordered(b, a)) for a, b in combinations(writes, 2)]
+        for t in start:
+            for read in steps.open(t, key):
+                for writer in sorted({INITIAL, *writes} - {t, *read.writers}):
+                    self._explain(t, read, writer)
+
+    def _explain(self, t: int, read: OpenRead, writer: int) -> None:
+        """An open read comes before a write that does not explain it, or one that does lies between the two."""
+        start, commit, precedes = self.start, self.commit, self.steps.given.precedes
+        rivals = sorted(read.writers.keys() - {INITIAL, t})
+        if keeps_time(self.anomaly.level):
+            rivals = [r for r in rivals if not (precedes(t, r) or (writer != INITIAL and precedes(r, writer)))]
+        if not start.keys() >= {*rivals}:
+            return
+        if writer == INITIAL:
+            self.choices.append(tuple([(commit[r], start[t])] for r in rivals))
+        else:
+            between = ([(commit[writer], start[r]), (commit[r], start[t])] for r in rivals)
+            self.choices.append(([(start[t], commit[writer])], *between))

@@ -20,6 +20,7 @@ from .columns import (
     Step,
     Transactions,
 )
+from .open_reads import OpenRead
 from .problems import Problem
 
 
@@ -48,6 +49,7 @@ class Assembly:
         self.revisions: dict[tuple[int, int], Value] = {}
         self.written: list[tuple[int, int, Hashable]] = []
         """Transaction, step, element: appends."""
+        self.open: list[tuple[int, int, OpenRead]] = []
 
     def begin(self, process: int, call: int) -> int:
         """The number of a transaction that is called then."""
@@ -85,7 +87,9 @@ class Assembly:
             elif ok:
                 k = keys[key] if key in keys else self._new_key(key)
                 place = 0
-                if key in registers:
+                if type(value) is OpenRead:
+                    place = self._open(t, value)
+                elif key in registers:
                     place = 0 if value is None else self._slot(k, value)
                 elif value:
                     place, order = len(value), found[k]
@@ -121,6 +125,12 @@ class Assembly:
         if slot > len(self.found[k]):
             self.found[k].append(value)
         return slot
+
+    def _open(self, t: int, read: OpenRead) -> int:
+        self.open.append((t, len(self.kind), read))
+        if read.is_internal:
+            self.odd.extend((Problem.INTERNAL, t, len(self.kind)))
+        return -1
 
     def _incompatible(self, t: int) -> int:
         self.odd.extend((Problem.INCOMPATIBLE, t, len(self.kind)))
@@ -161,6 +171,7 @@ class Assembly:
             elements_of=lambda k: [*map(original, self.found[k])],
             rows=range(len(self.process)) if rows is None else rows,
             revisions=self.revisions,
+            open=self.open,
         )
 
     def _place_appends(self, versions: "array[int]", writers: "array[int]") -> None:

@@ -14,6 +14,7 @@ from ..columns import NEVER
 from ..operation import Value
 
 if TYPE_CHECKING:
+    from .open_reads import OpenRead
     from .outline import Outline
 
 OK: Final = 0
@@ -25,9 +26,15 @@ READ: Final = 0
 WRITE: Final = 1
 """What a step is. An append is a write to a list."""
 
-READS: Final = frozenset(("r", "read"))
+LEFT_OUT: Final = "<left out>"
+"""The name of the read of a key that a scan did not return. No file has it."""
+
+READS: Final = frozenset(("r", "read", LEFT_OUT))
 WRITES: Final = frozenset(("w", "write"))
 APPEND: Final = "append"
+DELETE: Final = "delete"
+SCAN: Final = "scan"
+IF_EMPTY: Final = "w-if-empty"
 """What recorders call them."""
 
 UNORDERED: Final = 0
@@ -45,7 +52,7 @@ class Transactions(Struct, frozen=True, dict=True):
     from `first[t]` until `last[t]`. `kind` of a step is READ or WRITE, `key` the number of its key, and `place` the
     version: the first is 1, and 0 the one before all writes. In a list that is the length: `place` of a read says how
     many elements were found, and that of an append where its element is, 0 if it was never read. A read whose elements
-    are in another order has -1.
+    are in another order has -1, and so has an open read: `open` lists these, with their transactions and steps.
 
     `writers` has the transaction that wrote each version, key by key: those of key k from `versions[k]` until
     `versions[k + 1]`. Where nobody wrote it, it is UNWRITTEN, and AMBIGUOUS where several may have. `ordered` says of
@@ -57,7 +64,9 @@ class Transactions(Struct, frozen=True, dict=True):
     Problem, of a transaction, and of a step, one after the other. `outline` has times, nodes and errors.
 
     `revisions` has the versions that the database reported, by key and place. `omitted` says why some steps are missing
-    from the columns; then no level can be shown to hold. If `coarse`, equal times count as concurrent.
+    from the columns; then no level can be shown to hold. If `coarse`, equal times count as concurrent. If `expanded`,
+    `steps_of` has writes in place of deletes, and a read for each key that a scan covers. If there are scans, `items()`
+    gives the same transactions with reads of only the rows that they returned.
     """
 
     process: "array[int]"
@@ -82,6 +91,9 @@ class Transactions(Struct, frozen=True, dict=True):
     revisions: Mapping[tuple[int, int], Value] = {}
     omitted: str = ""
     coarse: bool = False
+    expanded: bool = False
+    open: "Sequence[tuple[int, int, OpenRead]]" = ()
+    items: "Callable[[], Transactions] | None" = None
 
     def __len__(self) -> int:
         return len(self.process)

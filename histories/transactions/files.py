@@ -27,6 +27,15 @@ def read(name: str, data: bytes, options: Options) -> History | None:
     begin = data[:BEGINNING]
     if not options and (reader := reader_of_sessions(name, begin)):
         return reader(name, data)
+    if _may_have_statements(begin) or ("fields", "txn") in options:
+        from . import statements
+
+        if (history := statements.read(name, data, options)) is not None:
+            return history
+    if b":insert" in begin and re.search(rb":value\s+\[\d+,?\s+\[(?:nil,?\s+\d+|\d+,?\s+nil)]]", begin):
+        from .adya_inserts import as_transactions
+
+        return as_transactions(general_reader.read(name, data, None, options))
     return _read(name, data, options) if _may_have_transactions(begin) else None
 
 
@@ -48,6 +57,13 @@ def reader_of_sessions(name: str, begin: bytes) -> Callable[[str, bytes], Histor
 
         return read_json if is_json else read_text
     return None
+
+
+def _may_have_statements(begin: bytes) -> bool:
+    """Whether a text has a word for the ends of a transaction or for its id, and is not in our own format."""
+    text = begin.lower().replace(b":f :txn", b"").replace(b'"f":"txn"', b"").replace(b'"f": "txn"', b"")
+    words = (b"begin", b"commit", b"rollback", b"abort", b"tx", b"trx", b"xid", b"xact", b"transaction")
+    return any(map(text.__contains__, words)) and not text.startswith(b'{"format":"splitbrain"')
 
 
 def _may_have_transactions(begin: bytes) -> bool:

@@ -20,8 +20,7 @@ from ..history import History
 from ..labels import Labels
 from ..operation import Operation, Outcome
 from ..value import to_value
-from .columns import READS
-from .step_lists import STEPS, are_steps
+from .step_lists import QUERIES, STEPS, are_steps
 from .step_objects import EVENTS, json_records
 
 _PLUME: Final = re.compile(r"([rw])\((-?\d{1,40}), ?(-?\d{1,40}), ?(\d{1,18}), ?(-?\d{1,40})\)")
@@ -93,7 +92,7 @@ def history_of(transactions: Iterable[Listed]) -> History:
                 index=index,
                 process=processes.setdefault(session, session if session >= 0 else next(fresh)),
                 f="txn",
-                input=tuple((*step[:2], None) if STEPS[step[0]] in READS else step for step in steps),
+                input=request_of(steps),
                 output=steps if outcome == "ok" else None,
                 outcome=outcome,
                 call=2 * index,
@@ -106,6 +105,11 @@ def history_of(transactions: Iterable[Listed]) -> History:
             processes[session] = next(fresh)
             continued += [(processes[session], session)] * (session >= 0)
     return History(operations, warnings=(_NO_TIMES,), coarse=True, labels=Labels("none", clients=tuple(continued)))
+
+
+def request_of(steps: Any) -> Any:
+    """The steps without the results of their reads."""
+    return tuple((*step[:2], None) if STEPS[step[0]] in QUERIES else step for step in steps)
 
 
 def _steps(path: str, text: str) -> Iterator[tuple[str, int, int, int, int]]:

@@ -3,10 +3,19 @@
 from typing import Final
 
 from ..operation import Value
-from .columns import APPEND, READS, WRITES
+from .columns import APPEND, DELETE, IF_EMPTY, READS, SCAN, WRITES
 
-STEPS: Final = {f"{colon}{f}": f for f in (*READS, *WRITES, APPEND) for colon in ("", ":")}
+_NAMES: Final = {
+    **{f: f for f in (*READS, *WRITES, APPEND, DELETE, SCAN, IF_EMPTY)},
+    "insert": "w",
+    **dict.fromkeys(("d", "del"), DELETE),
+    "range": SCAN,
+}
+STEPS: Final = {f"{colon}{name}": f for name, f in _NAMES.items() for colon in ("", ":")}
 """The names of steps. Keywords of EDN may keep their colon in JSON."""
+
+QUERIES: Final = READS | {SCAN}
+"""The steps that change nothing."""
 
 
 def are_steps(given: Value) -> bool:

@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import msgspec
 
-from .columns import APPEND, READS, WRITES
+from .columns import APPEND, DELETE, READS, WRITES
 
 NAMES: Final = {
     "f": ("f", "t", "op", "type", "kind", "action", "operation"),
@@ -73,6 +73,6 @@ def _step(given: Mapping[str, Any]) -> Sequence[Any]:
         return ()
     found = [next((given[name] for name in names if name in given), None) for names in NAMES.values()]
     f = str(found[0]).lower()
-    if f not in READS | WRITES | {APPEND} or found[1] is None:
+    if f not in READS | WRITES | {APPEND, DELETE} or found[1] is None:
         return ()
     return [f, *found[1:]] if found[3] is not None else [f, *found[1:3]]

@@ -1,9 +1,9 @@
 """Chooses the operations of a story: those of the evidence, or those that a checker without evidence names."""
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace as replace_data
-from typing import Final, cast
+from typing import Any, Final, cast
 
 from msgspec.structs import replace
 
@@ -94,7 +94,9 @@ def one_key_of(evidence: Evidence) -> Evidence | None:
         return evidence
     others = [each for each in evidence.operations if each is not culprit]
     found: list[tuple[int, Evidence]] = []
-    for f, key, it in _steps(culprit.output):
+    steps = _steps(culprit.output)
+    written = dict.fromkeys(key for each in others for f, key, _ in _steps(each.input) if f not in ("r", "scan"))
+    for f, key, it in (*steps, *(read for step in steps for read in _scanned(step, written))):
         if f == "r":
             writes = [write for each in others if (write := _write(each, key)) is not None]
             missing = sum(write.input != it and not (isinstance(it, tuple) and write.input in it) for write in writes)
@@ -103,13 +105,20 @@ def one_key_of(evidence: Evidence) -> Evidence | None:
     return max(found, key=lambda each: each[0])[1] if found else None
 
 
+def _scanned(step: Any, keys: Iterable[Value]) -> Iterator[tuple[Value, Value, Value]]:
+    """If the step is a scan of a range of numbers, its reads of these keys."""
+    match step:
+        case ("scan", (int(low), int(high)), tuple(rows)):
+            yield from (("r", key, dict(rows).get(key)) for key in keys if isinstance(key, int) and low <= key < high)
+
+
 def _write(transaction: Operation, key: Value) -> Operation | None:
     """What a transaction did last to a key, by itself."""
     writes = [(f, it) for f, other, it in _steps(transaction.input) if f != "r" and other == key]
     if not writes:
         return None
     f, it = writes[-1]
-    return replace(transaction, f="write" if f == "w" else f, key=key, input=it, output=None)
+    return replace(transaction, f="write" if f in ("w", "w-if-empty") else f, key=key, input=it, output=None)
 
 
 def _steps(transaction: Value) -> list[tuple[Value, Value, Value]]:

@@ -29,4 +29,17 @@ def transaction(ask: Callable[[str], object], failed: type[Exception], words: Ca
 
 def steps_of(steps: Value, step: Callable[[str, Value, Value], Value]) -> Value:
     """Run each step of a `txn` operation by `step(f, key, value)`, and return them with the values that reads found."""
-    return tuple((f, key, step(f, key, value)) for f, key, value in cast("tuple[tuple[str, Value, Value]]", steps))
+    done: list[tuple[str, Value, Value]] = []
+    for f, key, value in cast("tuple[tuple[str, Value, Value]]", steps):
+        if f != "w-if-empty":
+            done.append((f, key, step(f, key, value)))
+            continue
+        if not [rows for name, _, rows in done if name == "scan"][-1]:
+            step("w", key, value)
+        done.append((f, key, value))
+    return tuple(done)
+
+
+def row_name(key: Value) -> str:
+    """The name of the row of a key. Numbers are padded, so that the order of their names is their own."""
+    return f"{key:012}" if type(key) is int else str(key)

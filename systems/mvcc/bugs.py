@@ -1,12 +1,12 @@
 """The planted bugs. Each causes a different anomaly."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Final
 
 from ..node import Context
 from ..system import Bug
 from .client import Client
-from .messages import Commit, Content
+from .messages import Commit, Content, Rows
 from .server import Server
 
 
@@ -61,6 +61,30 @@ class AnswersUnsynced(Server):
         ctx.storage.put(f"log/{self.commits}", commit)
 
 
+class GuardsRowsOnly(Client):
+    """Guards the rows that a scan returned, and not the gaps between them."""
+
+    def covered(self, bounds: tuple[int, int], rows: Rows) -> Iterable[int]:
+        return (key for key, _ in rows)
+
+
+class ScansNewRows(Server):
+    """Adds the rows that were inserted after the snapshot to a scan, as an index without versions does."""
+
+    def rows(self, keys: range, snapshot: int) -> Rows:
+        return tuple(sorted((dict(super().rows(keys, self.commits)) | dict(super().rows(keys, snapshot))).items()))
+
+
+class DeletesAllVersions(Server):
+    """Removes the old versions of a deleted key at once, although snapshots still need them."""
+
+    def apply(self, commit: Commit) -> None:
+        super().apply(commit)
+        for f, key, _ in commit.writes:
+            if f == "delete":
+                del self.versions[key][:-1]
+
+
 PLANTED: Final[Mapping[str, tuple[type[Server] | type[Client], Bug]]] = {
     name: (node, Bug(name, breaks))
     for name, node, breaks in (
@@ -71,5 +95,8 @@ PLANTED: Final[Mapping[str, tuple[type[Server] | type[Client], Bug]]] = {
         ("ignores-own-writes", IgnoresOwnWrites, "Reads miss the buffered writes of their own transaction."),
         ("forgets-commits", ForgetsCommits, "A repeated commit is applied twice, or is reported as aborted."),
         ("answers-unsynced", AnswersUnsynced, "Commits do not wait for the disk, so a kill loses them."),
+        ("guards-rows-only", GuardsRowsOnly, "A commit ignores inserts into a range that it scanned: write skew."),
+        ("scans-new-rows", ScansNewRows, "A scan finds rows that are newer than its snapshot: phantoms."),
+        ("deletes-all-versions", DeletesAllVersions, "A delete takes a row out of older snapshots too."),
     )
 }

@@ -7,7 +7,9 @@ from ..node import Message
 Content: TypeAlias = int | tuple[int, ...] | None
 """The value of a register, or the elements of a list."""
 Write: TypeAlias = tuple[str, int, int]
-"""`w` or `append`, a key, and a value."""
+"""The name of a step that writes, a key, and a value."""
+Rows: TypeAlias = tuple[tuple[int, Content], ...]
+"""Keys with their contents."""
 
 
 class Read(Message):
@@ -25,6 +27,25 @@ class Found(Message):
     transaction: int
     step: int
     content: Content
+    snapshot: int
+
+
+class Scan(Message):
+    """Read the keys from `low` until before `high`, like `Read`."""
+
+    transaction: int
+    step: int
+    low: int
+    high: int
+    snapshot: int | None
+
+
+class Scanned(Message):
+    """The keys of the range that existed after `snapshot` commits."""
+
+    transaction: int
+    step: int
+    rows: Rows
     snapshot: int
 
 
@@ -48,5 +69,5 @@ def applied(content: Content, write: Write) -> Content:
     """The content of a key after a write."""
     f, _, value = write
     if f != "append":
-        return value
+        return None if f == "delete" else value
     return (*content, value) if isinstance(content, tuple) else (value,)

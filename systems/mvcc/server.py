@@ -3,7 +3,7 @@
 from typing import cast
 
 from ..node import Context, Node
-from .messages import Commit, Content, Decided, Found, Read, applied
+from .messages import Commit, Content, Decided, Found, Read, Rows, Scan, Scanned, applied
 
 
 class Server(Node):
@@ -26,6 +26,10 @@ class Server(Node):
         snapshot = self.commits if msg.snapshot is None else msg.snapshot
         ctx.send(src, Found(msg.transaction, msg.step, self.content(msg.key, snapshot), snapshot))
 
+    def on_Scan(self, ctx: Context, src: str, msg: Scan) -> None:
+        snapshot = self.commits if msg.snapshot is None else msg.snapshot
+        ctx.send(src, Scanned(msg.transaction, msg.step, self.rows(range(msg.low, msg.high), snapshot), snapshot))
+
     def on_Commit(self, ctx: Context, src: str, msg: Commit) -> None:
         # An abort needs no record, because a repeated request has the same conflict.
         if msg.transaction not in self.committed and not self.conflicts(msg):
@@ -36,6 +40,10 @@ class Server(Node):
     def content(self, key: int, snapshot: int) -> Content:
         """The content of a key after this number of commits."""
         return next((content for at, content in reversed(self.versions.get(key, [])) if at <= snapshot), None)
+
+    def rows(self, keys: range, snapshot: int) -> Rows:
+        """The keys that existed after this number of commits, with their contents."""
+        return tuple((key, content) for key in keys if (content := self.content(key, snapshot)) is not None)
 
     def conflicts(self, commit: Commit) -> bool:
         """Whether a guarded key has a version that is newer than the snapshot."""

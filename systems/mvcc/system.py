@@ -42,7 +42,7 @@ system = System(
         failover=0,
         note="the server may be killed and paused, but its disk must not be lost",
     ),
-    workloads=TRANSACTIONAL,
+    workloads=(*TRANSACTIONAL, "ranges"),
     servers=1,
     bugs={name: bug for name, (_, bug) in PLANTED.items()},
     options={"isolation": tuple(LEVELS)},

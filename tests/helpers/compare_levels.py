@@ -10,7 +10,7 @@ from typing import Any
 from msgspec.structs import replace
 from oracles.every_order import Txn, history_of, levels_of, tiny
 
-from splitbrain.checkers.transactions import judge, transactions_of
+from splitbrain.checkers.transactions import EVERY, judge, transactions_of
 from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.operation import Value
 
@@ -28,7 +28,7 @@ def compare(seed: int, count: int, kind: str) -> Counter[str]:
         txns = tiny(random, lists=kind.endswith("lists"))
         txns = _wild(random, txns) if kind.startswith("wild") else txns
         versions = _versions(random, txns) if kind == "versions" else {}
-        verdict = judge(transactions_of(history_of([_numbered(txn, versions) for txn in txns])))
+        verdict = judge(transactions_of(history_of([_numbered(txn, versions) for txn in txns])), EVERY[1:])
         for level, holds in levels_of(txns, partial(_is_older, versions)).items():
             judged = verdict.levels[level]
             found[judged.validity] += 1

@@ -101,14 +101,13 @@ LOST_UPDATE = "client,op,key,value,{} 1,write,x,5,{} 2,read,x,5,{} 3,read,x,5,{}
 
 
 @pytest.mark.parametrize("notation", NOTATIONS)
-@pytest.mark.parametrize(
-    "cells", ["txn s A B A B", "zork 7 8 9 8 9", "zork - 8 9 8 9", "txn 1 1 1 1 1", "unit 1 2 1 2 1"]
-)
+@pytest.mark.parametrize("cells", ["zork 7 8 9 8 9", "zork - 8 9 8 9", "my_txn 1 1 1 1 1", "unit 1 2 1 2 1"])
 def test_a_field_that_groups_the_operations_of_a_client_is_a_question(notation, cells, check):
     text = notation(records(LOST_UPDATE.format(*cells.split())))
     code, said = check(text)
     assert (code, "the id of a transaction" in said) == (2, True)
     assert check(text, f"--fields none={cells.split()[0]}")[0] == 0
+    assert check(text, f"--fields txn={cells.split()[0]}")[0] == 1
 
 
 @pytest.mark.parametrize("cells", ["zork 1 2 3 4 5", "zork 1 1 1 1 1", "host a b c b c", "zork 1 1 1 2 2"])
@@ -123,9 +122,9 @@ def test_a_known_name_does_not_hide_groups(notation, check):
 
 
 def test_a_doubt_is_in_the_json_and_in_python(check, tmp_path):
-    found = json.loads(check(records(LOST_UPDATE.format(*["txn", "s", "A", "B", "A", "B"])), "--json")[1])["depends_on"]
+    found = json.loads(check(records(LOST_UPDATE.format(*["job", "s", "A", "B", "A", "B"])), "--json")[1])["depends_on"]
     assert [(each["grade"], each["options"], bool(each["advice"])) for each in found] == [
-        ("valid", "--fields none=txn", False),
+        ("valid", "--fields none=job", False),
         ("unknown", "", True),
     ]
     assert "if it is the id of a transaction" in splitbrain.load(tmp_path / "h").warnings[0]

@@ -27,7 +27,8 @@ def test_every_name_that_engines_and_models_give_has_a_meaning() -> None:
 @pytest.mark.parametrize("name", MEANINGS)
 def test_the_manual_says_the_same(name: str) -> None:
     meaning, causes = MEANINGS[name]
-    assert f"| {name} | {meaning} | {causes} |" in (ROOT / "docs/reference/anomalies.md").read_text()
+    assert f"| {name} | {meaning} |" in (ROOT / "docs/reference/anomalies.md").read_text()
+    assert causes[1:] in about(name)
 
 
 def test_names_of_somebody_elses_model_are_left_alone() -> None:
@@ -37,9 +38,10 @@ def test_names_of_somebody_elses_model_are_left_alone() -> None:
 def test_the_manual_says_the_same_of_transactions() -> None:
     text = (ROOT / "docs/reference/anomalies.md").read_text()
     for name, (meaning, causes) in OF_TRANSACTIONS.items():
-        assert f"| {name} | {meaning} | {causes} |" in text
+        assert f"| {name} | {meaning} |" in text
+        assert causes[1:] in about(name)
     for level, promise in LEVELS.items():
         assert f"| `{level}` | {promise} |" in text
-    names = {*NAMES.values(), *re.findall(r'"(G[\w-]+|cyclic versions|no order)', inspect.getsource(anomalies))}
+    names = {*NAMES.values(), *re.findall(r'"(G[\w-]+|PMP|cyclic versions|no order)', inspect.getsource(anomalies))}
     assert all(about(name) for name in names if name != "value written twice")
     assert about("G-single-realtime (stale read)") == about("G-single")

@@ -10,7 +10,7 @@ from ..vocabulary import CHANGING, known_meaning, words
 from .sample import Field, Sample
 
 CONDITION: Final = Doubt("a condition of writes", "record each write that has a condition as a cas")
-TRANSACTION: Final = Doubt("the id of a transaction", "record each transaction as one txn with its steps")
+TRANSACTION: Final = Doubt("the id of a transaction", "name it with --fields txn=FIELD")
 
 _LOCKING: Final = words("acquire release")
 

@@ -21,7 +21,7 @@ system = external(
     "lock what they read lose updates, and with innodb_flush_log_at_trx_commit=0 a crash of all nodes loses "
     "transactions",
     tolerance=Tolerance(pause=one_or_minority, cut=True),
-    workloads=("register", "bank", "set", *TRANSACTIONAL),
+    workloads=("register", "bank", "set", *TRANSACTIONAL, "ranges"),
     isolation=LEVELS,
     options={
         "wsrep_sync_wait": ("7", "0"),

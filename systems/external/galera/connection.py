@@ -10,7 +10,7 @@ from ....histories.operation import Value
 from ....histories.value import to_value
 from ...database import Refused, Site, Unknown
 from ..drivers import is_strict
-from ..sql import steps_of, transaction
+from ..sql import row_name, steps_of, transaction
 from .session import Session
 
 DATABASE = "splitbrain"
@@ -63,10 +63,10 @@ class Client:
                     return steps_of(steps, self._step)
             case "cas", (None, new):
                 insert = f"insert ignore into {tables}registers values (%s, %s)"
-                return self._changes(insert, str(op.key), json.dumps(new))
+                return self._changes(insert, row_name(op.key), json.dumps(new))
             case "cas", (old, new):
                 update = f"update {tables}registers set value = %s where name = %s and value = %s"
-                return self._changes(update, json.dumps(new), str(op.key), json.dumps(old))
+                return self._changes(update, json.dumps(new), row_name(op.key), json.dumps(old))
             case "add", int() as element:
                 ask(f"insert into {tables}elements values (%s)", element)
                 return None
@@ -79,13 +79,19 @@ class Client:
                 raise Refused(f"Galera is not asked to {op.f}")
 
     def _step(self, f: str, key: Value, value: Value) -> Value:
-        """Read a key, write it, or append to it. Returns the value that was read or written."""
+        """Run a step. Returns the value that was read or written, the rows of a scan, or whether it deleted a row."""
+        if f == "scan" and isinstance(key, tuple):
+            scan = f"select name, value from {self._tables}registers where name >= %s and name < %s order by name"
+            return tuple((int(name), json.loads(held)) for name, held in self._session.ask(scan, *map(row_name, key)))
+        if f == "delete":
+            self._session.ask(f"delete from {self._tables}registers where name = %s", row_name(key))
+            return self._session.affected == 1
         if f == "r":
-            rows = self._session.ask(f"select value from {self._tables}registers where name = %s", str(key))
+            rows = self._session.ask(f"select value from {self._tables}registers where name = %s", row_name(key))
             return to_value(json.loads(rows[0][0])) if rows else None
         new = "json_merge_preserve(value, values(value))" if f == "append" else "values(value)"
         insert = f"insert into {self._tables}registers values (%s, %s) on duplicate key update value = {new}"
-        self._session.ask(insert, str(key), json.dumps([value] if f == "append" else value))
+        self._session.ask(insert, row_name(key), json.dumps([value] if f == "append" else value))
         return value
 
     def _changes(self, statement: str, *arguments: str) -> bool:

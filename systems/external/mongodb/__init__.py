@@ -12,7 +12,7 @@ unwatched = external(
     MongoDB(),
     note="a majority of members must be up and connected; a failover may roll back writes with w=1, and only "
     "linearizable reads are never stale, as MongoDB documents",
-    workloads=("register", "set", "append"),
+    workloads=("register", "set", "append", "ranges"),
     options={"w": ("majority", "1"), "reads": ("linearizable", "majority", "local", "secondary"), **DRIVER},
     isolation="snapshot-isolation",
     defaults={"rate": 100},

@@ -2,7 +2,8 @@
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import Any, cast
+from functools import partial
+from typing import Any
 
 from pymongo import ReadPreference, monitoring
 from pymongo.client_session import ClientSession
@@ -14,10 +15,13 @@ from ....histories.operation import Value
 from ....histories.value import to_value
 from ...database import Refused, Site, Unknown
 from ..drivers import is_strict
+from ..sql import steps_of
 from .link import collection, link, reason
 
 ELEMENTS = "elements"
 """The document of the set. A linearizable read holds only for a single document."""
+FILLED = {"value": {"$exists": True}}
+"""A document without a value, such as the one that setting up writes, stands for an absent key."""
 
 
 class Client:
@@ -69,7 +73,7 @@ class Client:
                     self._update(ELEMENTS, "$push", element)
                     return None
                 case "txn", steps:
-                    return self._transact(cast("tuple[tuple[str, Value, Value]]", steps))
+                    return self._transact(steps)
         raise Refused(f"MongoDB is not asked for {op.f}")
 
     @contextmanager
@@ -96,11 +100,11 @@ class Client:
         before = self.documents.find_one_and_update({"_id": key}, change, upsert=True)
         return to_value((before or {}).get("value")) == old
 
-    def _transact(self, steps: tuple[tuple[str, Value, Value], ...]) -> Value:
+    def _transact(self, steps: Value) -> Value:
         with self._link.start_session() as session:
             session.start_transaction(ReadConcern("snapshot"))
             try:
-                done = tuple((f, key, self._step(session, f, key, value)) for f, key, value in steps)
+                done = steps_of(steps, partial(self._step, session))
             except PyMongoError as error:
                 raise (Refused if self.reconnects else Unknown)(f"before commit: {reason(error)}") from None
             try:
@@ -112,6 +116,11 @@ class Client:
     def _step(self, session: ClientSession, f: str, key: Value, value: Value) -> Value:
         if f == "r":
             return self._read(key, session)
+        if f == "scan" and isinstance(key, tuple):
+            found = self.documents.find({"_id": {"$gte": key[0], "$lt": key[1]}, **FILLED}, session=session).sort("_id")
+            return to_value([(each["_id"], each["value"]) for each in found])
+        if f == "delete":
+            return self.documents.delete_one({"_id": key, **FILLED}, session=session).deleted_count == 1
         self._update(key, "$push" if f == "append" else "$set", value, session)
         return value
 

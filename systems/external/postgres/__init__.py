@@ -18,7 +18,7 @@ unwatched = external(
     Postgres(),
     note="one server, down while it restarts; without synchronous commit the last transactions may be lost, and weaker "
     "isolation than serializable allows anomalies, as PostgreSQL documents",
-    workloads=("register", "bank", "set", *TRANSACTIONAL),
+    workloads=("register", "bank", "set", *TRANSACTIONAL, "ranges"),
     isolation=LEVELS,
     options={"synchronous_commit": ("on", "off"), "isolation": tuple(ISOLATION), **DRIVER},
     tempo=1.0,

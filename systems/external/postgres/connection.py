@@ -10,7 +10,7 @@ from ....histories.operation import Value
 from ....histories.value import to_value
 from ...database import Refused, Site, Unknown, closed_on_error
 from ..drivers import is_strict, os_errors, words
-from ..sql import steps_of, transaction
+from ..sql import row_name, steps_of, transaction
 from .session import default_session, primary, session
 
 ISOLATION = {
@@ -58,10 +58,10 @@ class Client:
                     return steps_of(steps, self._step)
             case "cas", (None, new):
                 insert = f"insert into {schema}.registers values (%s, %s) on conflict (key) do nothing"
-                return ask(insert, (str(op.key), json.dumps(new))).rowcount == 1
+                return ask(insert, (row_name(op.key), json.dumps(new))).rowcount == 1
             case "cas", (old, new):
                 update = f"update {schema}.registers set value = %s where key = %s and value = %s"
-                return ask(update, (json.dumps(new), str(op.key), json.dumps(old))).rowcount == 1
+                return ask(update, (json.dumps(new), row_name(op.key), json.dumps(old))).rowcount == 1
             case "add", int() as element:
                 ask(f"insert into {schema}.elements values (%s)", (element,))
                 return None
@@ -74,13 +74,18 @@ class Client:
                 raise Refused(f"PostgreSQL is not asked to {op.f}")
 
     def _step(self, f: str, key: Value, value: Value) -> Value:
-        """Read a key, write it, or append to it. Returns the value that was read or written."""
+        """Run a step. Returns the value that was read or written, the rows of a scan, or whether it deleted a row."""
+        if f == "scan" and isinstance(key, tuple):
+            scan = f"select key, value from {self._schema}.registers where key >= %s and key < %s order by key"
+            return tuple((int(name), json.loads(held)) for name, held in self._ask(scan, [*map(row_name, key)]))
+        if f == "delete":
+            return self._ask(f"delete from {self._schema}.registers where key = %s", (row_name(key),)).rowcount == 1
         if f == "r":
-            row = self._ask(f"select value from {self._schema}.registers where key = %s", (str(key),)).fetchone()
+            row = self._ask(f"select value from {self._schema}.registers where key = %s", (row_name(key),)).fetchone()
             return to_value(json.loads(row[0])) if row else None
         new = "(registers.value::jsonb || excluded.value::jsonb)::text" if f == "append" else "excluded.value"
         insert = f"insert into {self._schema}.registers values (%s, %s) on conflict (key) do update set value = {new}"
-        self._ask(insert, (str(key), json.dumps([value] if f == "append" else value)))
+        self._ask(insert, (row_name(key), json.dumps([value] if f == "append" else value)))
         return value
 
     def _transfer(self, source: int, target: int, amount: int) -> None:

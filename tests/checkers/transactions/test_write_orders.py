@@ -132,6 +132,7 @@ def test_repeated_values_never_give_a_wrong_verdict(lists: bool, share: float) -
             strict, plain = (isolation(each).check(history_of(txns), Budget()) for each in ("strict", "serializable"))
             assert strict.validity == ("valid" if is_serializable(txns, "strong-") else "invalid"), txns
             assert plain.validity != ("invalid" if is_serializable(txns) else "valid"), txns
+            assert lists or plain.validity != "unknown", txns
 
 
 @pytest.mark.parametrize("native", {kernel.NATIVE, False})

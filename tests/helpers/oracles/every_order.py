@@ -7,6 +7,7 @@ A transaction of unknown outcome took effect or not, as it suits, and what it ha
   its own writes. Of two that wrote the same key, one had committed when the other started.
 * Read committed: there is an order in which everybody reads from transactions before, and only what these left in the
   end. A transaction need not find its own writes.
+* Monotonic atomic view: as read atomic, for the reads that follow the one which saw the other transaction.
 * Read atomic: what a transaction reads of a key is not older than the write of anybody whom it has read from. Causal:
   nor than that of anybody whom those have seen, or who came before in its process. It finds its own writes.
 
@@ -77,6 +78,7 @@ def levels_of(txns: Sequence[Txn], versions: Keeps = ORDERS[""]) -> dict[str, bo
         found["strict-serializable" if prefix == "strong-" else f"{prefix}serializable"] = any(
             _runs({}, frozenset(each), keeps) for each in _worlds(txns)
         )
+    found["monotonic-atomic-view"] = any(map(_nothing_vanishes, _orders(txns, versions)))
     inner = all(map(_agrees_with_itself, txns))
     found["read-atomic"] = inner and any(_misses_nothing(order, None) for order in _orders(txns, versions))
     session = ORDERS["strong-session-"]
@@ -184,6 +186,22 @@ def _reads_before(order: Sequence[Txn]) -> Iterator[bool]:
                     else:
                         yield order.index(writer) < place
                         yield last or each != found[-1]
+
+
+def _nothing_vanishes(order: Sequence[Txn]) -> bool:
+    """Whether no read finds something older than a write of a transaction that an earlier read has seen."""
+    if not all(_reads_before(order)):
+        return False
+    _, writers = _versions(order)
+    for txn in (each for each in order if each.outcome == "ok"):
+        seen: set[Txn] = set()
+        for _, key, value in (step for step in txn.steps if step[0] == "r"):
+            found = value if isinstance(value, tuple) else () if value is None else (value,)
+            limit = order.index(writers[key, found[-1]][0]) if found else -1
+            if any(key in other.writes and order.index(other) > limit for other in seen):
+                return False
+            seen |= {writers[key, each][0] for each in found} - {txn}
+    return True
 
 
 def _agrees_with_itself(txn: Txn) -> bool:

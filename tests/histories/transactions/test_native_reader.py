@@ -1,5 +1,6 @@
 """Transactions that are read straight from the text of a file are those of its history."""
 
+from collections.abc import Iterable
 from pathlib import Path
 from random import Random
 
@@ -16,7 +17,7 @@ pytestmark = pytest.mark.skipif(not NATIVE, reason="there is no native code here
 
 def same(one: Transactions, other: Transactions) -> None:
     """Both have the same columns, and the same texts behind them."""
-    names = [name for name in one.__struct_fields__ if not name.endswith(("_of", "_named", "outline", "coarse"))]
+    names = [name for name in one.__struct_fields__ if isinstance(getattr(one, name), Iterable)]
     for name in names:
         assert list(getattr(one, name)) == list(getattr(other, name)), name
     for t in range(len(one)):

@@ -13,7 +13,7 @@ PAGE = Path(__file__).parents[3] / "docs/how-to/own-server.md"
 SHORT = {"faults": "none", "seed": 1, "operations": 100, "rate": 100, "time": 20 * SECOND}
 
 
-@pytest.mark.parametrize("workload", ["append", "watch"])
+@pytest.mark.parametrize("workload", ["append", "ranges", "watch"])
 def test_transactions_and_change_streams_are_valid(workload, installed):
     installed("mongodb")
     record = run(Test(system="mongodb", workload=workload, servers=1, **SHORT)).record

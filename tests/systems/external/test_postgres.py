@@ -27,12 +27,13 @@ def installed() -> None:
 
 
 @pytest.mark.usefixtures("installed")
-def test_a_short_run_is_valid_and_leaves_nothing_behind(tmp_path: Path) -> None:
+@pytest.mark.parametrize("workload", ["bank", pytest.param("ranges", marks=pytest.mark.slow)])
+def test_a_short_run_is_valid_and_leaves_nothing_behind(workload: str, tmp_path: Path) -> None:
     arguments = [
         "run",
         "postgres",
         "--workload",
-        "bank",
+        workload,
         "--faults",
         "none",
         "--time",

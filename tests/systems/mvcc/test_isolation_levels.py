@@ -13,13 +13,14 @@ from splitbrain.systems.mvcc.system import LEVELS
 
 README = (Path(__file__).parents[3] / "systems" / "mvcc" / "README.md").read_text()
 ANOMALIES = re.findall(r"\| `(\S+)` \| .* \| (.*) \|", README.partition("## Planted bugs")[2])
+OF_RANGES = ("guards-rows-only", "scans-new-rows", "deletes-all-versions")
 
 
 def judged(seed: int, system: str = "mvcc", **given: Any) -> IsolationVerdict:
     return judge(transactions_of(run(Test(system=system, seed=seed, **given)).history))
 
 
-@pytest.mark.parametrize("workload", ["append", "rw"])
+@pytest.mark.parametrize("workload", ["append", "rw", "ranges"])
 @pytest.mark.parametrize("isolation", LEVELS)
 def test_each_setting_has_its_level_and_no_stronger_one(isolation: str, workload: str) -> None:
     found = judged(1, workload=workload, options={"isolation": isolation}, faults="none", rate=1000, operations=400)
@@ -29,7 +30,8 @@ def test_each_setting_has_its_level_and_no_stronger_one(isolation: str, workload
 @pytest.mark.slow
 @pytest.mark.parametrize(("bug", "anomaly"), ANOMALIES)
 def test_each_bug_causes_the_anomaly_that_the_readme_names(bug: str, anomaly: str) -> None:
-    assert any(anomaly in each.title for seed in range(40) for each in judged(seed, bug=bug).anomalies.values())
+    runs = (judged(seed, bug=bug, workload="ranges" if bug in OF_RANGES else "append") for seed in range(40))
+    assert any(anomaly in each.title for found in runs for each in found.anomalies.values())
 
 
 def test_replicas_that_answer_alone_show_a_long_fork() -> None:

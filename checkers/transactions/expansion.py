@@ -1,0 +1,172 @@
+"""Rewrites deletes, scans and conditional writes as reads and writes of registers.
+
+A delete writes a value of its own. A read of an absent key may have seen the initial state or any delete, and a key
+that a predicate left out may also hold any value that fails it. If only one write explains a read, the read gets its
+value. Otherwise it is an open read, for which the checker has to choose a writer.
+"""
+
+from collections import Counter, defaultdict
+from collections.abc import Hashable, Iterator, Sequence
+from dataclasses import replace
+from itertools import count
+from typing import Any
+
+from ...errors import OperationError
+from ...histories.initial import of_keys
+from ...histories.operation import Value
+from ...histories.transactions.columns import APPEND, DELETE, FAIL, IF_EMPTY, OK, READS, SCAN, WRITES
+from ...histories.transactions.open_reads import INITIAL, Numbered, OpenRead, recorded
+from ...histories.transactions.predicates import meets
+from ..models.values import canonical, same, show
+from .scans import Scans, Unmatched
+
+
+class Expansion:
+    """The `steps` of each transaction as reads and writes. `omitted` says why some are not judged in full."""
+
+    def __init__(
+        self, steps: Sequence[Any], outcomes: Sequence[int], rows: Sequence[int], initial: Value, *, phantoms: bool
+    ) -> None:
+        """Without `phantoms`, a scan reads only the rows that it returned. Raises OperationError."""
+        self.initial, self.initial_of, self.outcomes = initial, of_keys(initial), outcomes
+        self.omitted = ""
+        plain = [[*_unconditional(*each)] for each in zip(steps, outcomes, rows, strict=True)]
+        self.lists = {step[1] for each in plain for step in each if step[0] == APPEND}
+        self.repeated = self._repeated(plain)
+        self.writes: dict[Value, list[tuple[int, Any]]] = defaultdict(list)
+        """All writes of each register, with their transactions."""
+        self._number_writes(plain)
+        keys = self._keys(plain)
+        self.unclear = {key for key, _ in self.repeated} | {key for key in keys if self._first(key) is not None}
+        """The keys of which a read may not identify its writer."""
+        self.open: dict[tuple[Value, Hashable], OpenRead] = {}
+        scans = Scans(keys, phantoms=phantoms)
+        self.steps = []
+        for t, own in enumerate(plain):
+            found: list[Any] = []
+            for step in own:
+                found += scans.reads(step[1], step[2], rows[t]) if step[0] == SCAN else (step,)
+            self.steps.append(self._identified(t, found) if outcomes[t] == OK else found)
+        self.omitted = scans.omitted or self.omitted
+
+    def _first(self, key: Value) -> Value:
+        first = self.initial if self.initial_of is None else self.initial_of.get(str(key))
+        return None if first == () else first
+
+    def _repeated(self, plain: Sequence[Any]) -> set[tuple[Value, Hashable]]:
+        """Keys with the values that they held more than once. Absence counts as held at first."""
+        written = Counter(
+            (step[1], canonical(step[2]))
+            for steps, outcome in zip(plain, self.outcomes, strict=True)
+            for step in steps
+            if step[0] in WRITES and (outcome != FAIL or step[2] is None)
+        )
+        return {(k, v) for (k, v), times in written.items() if times > 1 or v in (None, canonical(self._first(k)))}
+
+    def _number_writes(self, plain: Sequence[list[Any]]) -> None:
+        numbers = count()
+        for t, steps in enumerate(plain):
+            for at, step in enumerate(steps):
+                if step[0] in WRITES:
+                    if (step[1], canonical(step[2])) in self.repeated:
+                        steps[at] = (*step[:2], Numbered(step[2], next(numbers)), *step[3:])
+                    self.writes[step[1]].append((t, steps[at][2]))
+
+    def _keys(self, plain: Sequence[Any]) -> set[Value]:
+        """The keys that a scan could miss. The keys of first values are texts, also where they stand for numbers."""
+        keys = {*self.writes, *self.lists}
+        if self.initial is None:
+            return keys
+        keys |= {step[1] for steps in plain for step in steps if step[0] != SCAN}
+        has_texts, known = any(isinstance(key, str) for key in keys), {*map(str, keys)}
+        others = (name for name in self.initial_of or () if name not in known)
+        return keys | {int(name) if name.removeprefix("-").isdecimal() and not has_texts else name for name in others}
+
+    def _identified(self, t: int, steps: list[Any]) -> list[Any]:
+        """The steps, in which each read has the value of one write or is open."""
+        unclear = self.unclear
+        doubtful = [
+            at
+            for at, step in enumerate(steps)
+            if (step[1] in unclear or type(step[2]) is Unmatched) and step[0] in READS and self._is_doubtful(step)
+        ]
+        if not doubtful:
+            return steps
+        places: dict[Value, list[int]] = defaultdict(list)
+        for at, step in enumerate(steps):
+            places[step[1]].append(at)
+        given = [*steps]
+        for at in doubtful:
+            f, key, found = given[at][:3]
+            if key in self.lists and found is None:
+                continue
+            if len(places[key]) == 1:
+                steps[at] = f, key, self._chosen(t, key, found)
+                continue
+            own, read = self._known(given, places[key], at)
+            fitting = [each for each in own[::-1] or read if self._explains(each, found)]
+            value = fitting[0] if fitting else self._chosen(t, key, found)
+            steps[at] = f, key, replace(value, is_internal=True) if type(value) is OpenRead and (own or read) else value
+        if self.lists and any(type(given[at][2]) is Unmatched and given[at][1] in self.lists for at in doubtful):
+            self.omitted = self.omitted or "predicates on lists are not judged"
+            return [new for new, old in zip(steps, given, strict=True) if type(old[2]) is not Unmatched]
+        return steps
+
+    def _is_doubtful(self, read: Any) -> bool:
+        _, key, found = read[:3]
+        if found is None:
+            return key in self.unclear
+        return type(found) is Unmatched or (key, canonical(found)) in self.repeated
+
+    def _known(self, steps: Sequence[Any], places: Sequence[int], at: int) -> tuple[list[Any], list[Any]]:
+        """The values that a transaction wrote to a key before this step, and those that it read before any write."""
+        writes = [each for each in places if steps[each][0] not in READS]
+        reads = [steps[each] for each in places if not writes or each < writes[0]]
+        return [steps[each][2] for each in writes if each < at], [s[2] for s in reads if not self._is_doubtful(s)]
+
+    def _explains(self, written: object, found: object) -> bool:
+        """Whether a read of this write gives this result."""
+        value = recorded(written)
+        if not isinstance(found, Unmatched):
+            return same(value, found)
+        result = value is not None and meets(found.comparisons, value)
+        if result is None:
+            self.omitted = self.omitted or f"a predicate is not judged on the value {show(value)[:80]}"
+        return not result
+
+    def _chosen(self, t: int, key: Value, found: Any) -> Any:
+        """The only write of another transaction that explains a read, or an open read if there are several."""
+        read = self.open.get((key, canonical(found)))
+        if read is None:
+            last = {INITIAL: self._first(key)} | {w: v for w, v in self.writes[key] if self.outcomes[w] != FAIL}
+            writers = {writer: value for writer, value in last.items() if self._explains(value, found)}
+            read = self.open[key, canonical(found)] = OpenRead(None if type(found) is Unmatched else found, writers)
+        if len(read.writers) - (t in read.writers) > 1:
+            return read
+        for writer, value in read.writers.items():
+            if writer != t:
+                return value
+        # The read is wrong. An aborted, intermediate or future write tells how.
+        return next((value for _, value in self.writes[key] if self._explains(value, found)), read.value)
+
+
+def _unconditional(steps: Sequence[Any], outcome: int, row: int) -> Iterator[Any]:
+    """The steps with deletes and conditional writes as plain writes, and without reads that have no answer."""
+    rows = None
+    for step in steps:
+        f, key, value = step[:3]
+        if f == SCAN:
+            if len(step) == 4:  # its bounds are not in a list
+                key, value = step[1:3], step[3]
+            rows = value or ()
+            if outcome == OK:
+                yield f, key, value
+        elif f == IF_EMPTY:
+            if rows is None or sum(each[0] != SCAN and each[0] not in READS for each in steps) > 1:
+                raise OperationError(f"operation {row}: {f} must follow a scan, and be the only write", row)
+            if outcome != OK or not rows:
+                yield "w", key, value
+        elif f == DELETE:  # one that removed nothing has only looked
+            yield ("r", key, None) if value in (False, 0) and outcome == OK else ("w", key, None, *step[3:])
+        elif outcome == OK or f not in READS:
+            yield (f, key, None) if value == () and f != APPEND else step

@@ -1,0 +1,120 @@
+"""Turns a scan into a read of each key in its range, of the absent ones too."""
+
+from bisect import bisect_left
+from collections.abc import Iterable, Sequence
+from typing import Any, Final
+
+from msgspec import Struct
+
+from ...errors import AnswerError, OperationError
+from ...histories.operation import Value
+from ...histories.transactions.columns import LEFT_OUT
+from ...histories.transactions.predicates import Comparison, Predicate, meets, parse
+from ..models.values import show
+
+MOST: Final = 10_000_000
+"""How many keys the scans of one history may cover together. Each takes about 200 bytes."""
+
+_FORM: Final = 'a scan is ["scan", [LOW, HIGH], ROWS], or has a predicate as in [LOW, HIGH, "value > 5"]'
+
+
+class Unmatched(Struct, frozen=True):
+    """Stands for the value of a key that a scan left out: it was absent, or failed one of these comparisons."""
+
+    comparisons: tuple[Comparison, ...]
+
+
+class _Range(Struct, frozen=True):
+    """The known `keys` between two bounds that a predicate may match. That is None if it cannot be evaluated."""
+
+    low: Value
+    high: Value
+    predicate: Predicate | None
+    keys: dict[Value, None]
+
+    def has(self, key: Value) -> bool:
+        if self.predicate and meets(self.predicate.of_key, key) is False:
+            return False
+        return (self.low is None or _order(self.low) <= _order(key)) and (
+            self.high is None or _order(key) < _order(self.high)
+        )
+
+
+class Scans:
+    """The scans of a history with these keys. `omitted` says why some of them are not judged in full."""
+
+    def __init__(self, keys: Iterable[Value], *, phantoms: bool) -> None:
+        """Without `phantoms`, a scan reads only the rows that it returned."""
+        self.keys = sorted(keys, key=_order)
+        self.orders = [*map(_order, self.keys)]
+        self.named = {str(key): key for key in self.keys}
+        self.phantoms = phantoms
+        self.ranges: dict[Value, _Range] = {}
+        self.covered = 0
+        self.omitted = ""
+
+    def reads(self, bounds: Value, rows: Any, operation: int) -> list[Any]:
+        """The reads of one scan. Raises OperationError for a malformed scan, AnswerError for impossible rows."""
+        asked = self.ranges.get(bounds) or self.ranges.setdefault(bounds, self._range(bounds, operation))
+        keys, predicate = asked.keys, asked.predicate
+        found = _rows(rows, operation)
+        others = []
+        if not found.keys() <= keys.keys():
+            found = {self._key(key, asked, operation): value for key, value in found.items()}
+            others = [("r", key, value) for key, value in found.items() if key not in keys]
+        absent = Unmatched(predicate.of_value) if predicate and predicate.of_value else None
+        for key, value in found.items() if absent else ():
+            if absent and meets(absent.comparisons, value) is False:
+                what = f"{show(value)} for key {show(key)}, which its predicate excludes"
+                raise AnswerError(f"operation {operation}: a scan returned {what}", operation)
+        self.covered += len(keys)
+        if self.phantoms and self.covered > MOST:
+            self.omitted = self.omitted or f"absent keys are not judged once scans have covered {MOST:,} keys"
+            return [("r", key, value) for key, value in found.items()]
+        return [("r", key, found[key]) if key in found else (LEFT_OUT, key, absent) for key in keys] + others
+
+    def _range(self, bounds: Value, operation: int) -> _Range:
+        parts: Any = (None, None) if bounds is None else (None, None, bounds) if isinstance(bounds, str) else bounds
+        if not isinstance(parts, tuple) or len(parts) not in (2, 3):
+            raise OperationError(f"operation {operation}: {_FORM}, not {show(bounds)[:80]}", operation)
+        low, high, text = (*parts, None)[:3]
+        predicate = parse(text or "") if isinstance(text, str | None) else None
+        keys: Sequence[Value] = ()
+        if self.phantoms and self.covered <= MOST:
+            begin = 0 if low is None else bisect_left(self.orders, _order(low))
+            keys = self.keys[begin : None if high is None else bisect_left(self.orders, _order(high))]
+        if predicate and predicate.of_key:
+            results = [meets(predicate.of_key, key) for key in keys]
+            keys = [key for key, result in zip(keys, results, strict=True) if result]
+            predicate = None if None in results else predicate
+        if predicate is None and self.phantoms:
+            why = f"the predicate {show(text)[:80]} of operation {operation} is not judged, only the rows it returned"
+            self.omitted = self.omitted or why
+        return _Range(low, high, predicate, dict.fromkeys(keys if predicate else ()))
+
+    def _key(self, key: Value, asked: _Range, operation: int) -> Value:
+        """The key of a row. An object of JSON has made a text of each number."""
+        key = self.named.get(key, key) if isinstance(key, str) and key not in asked.keys else key
+        if not asked.has(key):
+            what = f"key {show(key)}, which is outside of its range (that ends before the upper bound)"
+            raise AnswerError(f"operation {operation}: a scan returned {what}", operation)
+        return key
+
+
+def _rows(rows: Any, operation: int) -> dict[Value, Value]:
+    rows = () if rows is None else rows
+    if type(rows) is not tuple or not all(type(row) is tuple and len(row) == 2 for row in rows):
+        raise AnswerError(
+            f"operation {operation}: a scan returns pairs of key and value, not {show(rows)[:80]}", operation
+        )
+    found = dict(rows)
+    if len(found) < len(rows):
+        raise AnswerError(f"operation {operation}: a scan returned a key twice: {show(rows)[:80]}", operation)
+    return found
+
+
+def _order(key: Value) -> tuple[Any, ...]:
+    """A sort key: numbers come before texts, which are ordered by code points, and these before lists."""
+    if isinstance(key, tuple):
+        return 3, *map(_order, key)
+    return (0,) if key is None else (2, key) if isinstance(key, str) else (1, key)

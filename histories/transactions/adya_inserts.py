@@ -1,0 +1,44 @@
+"""Reads Jepsen's test of G2 (`jepsen.tests.adya`), whose operations are transactions with a predicate.
+
+    {:type :ok, :f :insert, :value [KEY [A-ID nil]]}      or [KEY [nil B-ID]]
+
+A client looks for rows of the key in the tables a and b. It inserts its row only if it finds none, and else fails.
+"""
+
+from typing import Any
+
+from msgspec.structs import replace
+
+from ..history import History
+from ..operation import Operation
+from .columns import SCAN
+from .session_files import request_of
+
+
+def as_transactions(history: History) -> History:
+    """The history with a scan and a write for each insert if it is of this test, else the history itself."""
+    if {f for f, _ in history.counts} != {"insert"} or not all(map(_parts, history)):
+        return history
+    found = history.with_operations(map(_transaction, history))
+    vars(found).update(reading=history.reading and replace(history.reading, questions=(), names={}, answers={}))
+    vars(found).update(warnings=tuple(each for each in history.warnings if not each.startswith("the file does not")))
+    return found
+
+
+def _parts(operation: Operation) -> tuple[int, str, int] | None:
+    """The key, the table and the id of the row."""
+    given: Any = operation.input if operation.key is None else (operation.key, operation.input)
+    match given:
+        case (int(key), (int(row), None)):
+            return key, "a", row
+        case (int(key), (None, int(row))):
+            return key, "b", row
+    return None
+
+
+def _transaction(operation: Operation) -> Operation:
+    parts: Any = _parts(operation)
+    key, table, row = parts
+    steps = (SCAN, ((key,), (key + 1,)), ()), ("w", (key, table, row), row)
+    output = steps if operation.outcome == "ok" else None
+    return replace(operation, f="txn", key=None, input=request_of(steps), output=output)

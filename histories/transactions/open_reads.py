@@ -1,0 +1,36 @@
+"""Stand-ins for values that do not identify one write: the absence of a key, and values that were written again."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Final
+
+from msgspec import Struct
+
+from ..operation import Value
+
+INITIAL: Final = -1
+"""Stands for the writer of the value that a key held at first."""
+
+
+class Numbered(Struct, frozen=True):
+    """The value of one write, with a number that tells it from equal ones. A delete writes None."""
+
+    value: Value
+    number: int
+
+
+@dataclass(frozen=True, eq=False)
+class OpenRead:
+    """The result of a read that several writes would explain, such as a key that is absent and was deleted twice."""
+
+    value: Value
+    """The value that was read; None if the key was absent, or if a scan left it out."""
+    writers: Mapping[int, Value]
+    """The transactions whose last write of the key explains the read, each with that write. INITIAL may be one."""
+    is_internal: bool = False
+    """Whether the read contradicts a write or another read of its own transaction."""
+
+
+def recorded(value: object) -> Value:
+    """The value as the history has it."""
+    return value.value if isinstance(value, Numbered | OpenRead) else value  # type: ignore[return-value]

@@ -1,0 +1,103 @@
+"""Predicates of scans, written as in SQL: comparisons of `key` or `value` with constants, joined by `and`.
+
+    value % 3 = 0        key in (1, 2)        value between 10 and 20 and key <> 4
+
+Only what all databases answer alike is evaluated. So texts have no order here, because that depends on a collation.
+"""
+
+import operator
+import re
+from collections.abc import Callable, Mapping
+from typing import Any, Final
+
+from msgspec import Struct
+
+from ..operation import Value
+
+LITERAL: Final = r"-?\d{1,40}(?:\.\d{1,40})?|'(?:[^']|'')*'|true|false"
+KEYS: Final = ("key", "k", "id")
+VALUES: Final = ("value", "val", "v")
+"""The names that a predicate may have for the key of a row, and for its value."""
+
+_COMPARISONS: Final[Mapping[str, Callable[[Any, Any], bool]]] = {
+    "<=": operator.le,
+    ">=": operator.ge,
+    "<>": operator.ne,
+    "!=": operator.ne,
+    "<": operator.lt,
+    ">": operator.gt,
+}
+_TERM: Final = re.compile(
+    rf"""\s*(?P<name>\w+) \s*(?:%\s*(?P<modulus>[1-9]\d{{0,40}})\s*)?
+        (?: (?P<sign>==?|{"|".join(_COMPARISONS)}) \s*(?P<constant>{LITERAL})
+          | \bbetween \s+(?P<low>{LITERAL}) \s+and\s+ (?P<high>{LITERAL})
+          | \bin \s*\((?P<listed>\s*(?:{LITERAL})(?:\s*,\s*(?:{LITERAL}))*)\s*\) )
+        (?:\s+and\s+(?=\S)|\s*\Z)""",
+    re.IGNORECASE | re.VERBOSE,
+)
+
+
+class Comparison(Struct, frozen=True):
+    """Compares a number or a text, or its remainder, with constants. With `=` one of several may be equal."""
+
+    sign: str
+    constants: tuple[Value, ...]
+    modulus: int = 0
+
+    def holds(self, given: Any) -> bool | None:
+        """Whether the comparison is true of a key or a value; None if databases would differ."""
+        kinds = {_kind(given), *map(_kind, self.constants)}
+        is_ordering = self.sign not in ("=", "<>", "!=")
+        if len(kinds) > 1 or (is_ordering and kinds != {float}) or (self.modulus and type(given) is not int):
+            return None
+        if self.modulus:
+            given = given % (self.modulus if given >= 0 else -self.modulus)  # SQL keeps the sign
+        return given in self.constants if self.sign == "=" else _COMPARISONS[self.sign](given, self.constants[0])
+
+
+class Predicate(Struct, frozen=True):
+    """The comparisons that the key and the value of a row must meet."""
+
+    of_key: tuple[Comparison, ...] = ()
+    of_value: tuple[Comparison, ...] = ()
+
+
+def meets(comparisons: tuple[Comparison, ...], given: Value) -> bool | None:
+    """Whether all comparisons are true; None if that is not known."""
+    results = [each.holds(given) for each in comparisons]
+    return False if False in results else None if None in results else True
+
+
+def parse(text: str) -> Predicate | None:
+    """The predicate in a text; None if the text has anything else than the comparisons that are known."""
+    of_key: list[Comparison] = []
+    of_value: list[Comparison] = []
+    at = 0
+    while at < len(text):
+        term = _TERM.match(text, at)
+        if term is None or term["name"].lower() not in (*KEYS, *VALUES):
+            return None
+        signs = {">=": term["low"], "<=": term["high"], "=": term["listed"]}
+        signs[(term["sign"] or "").replace("==", "=")] = term["constant"]
+        (of_key if term["name"].lower() in KEYS else of_value).extend(
+            Comparison(sign, constants_in(said), int(term["modulus"] or 0)) for sign, said in signs.items() if said
+        )
+        at = term.end()
+    return Predicate(tuple(of_key), tuple(of_value))
+
+
+def constants_in(text: str) -> tuple[Value, ...]:
+    """The literals of SQL in a text."""
+    return tuple(map(_constant, re.findall(LITERAL, text, re.IGNORECASE)))
+
+
+def _constant(literal: str) -> Value:
+    if literal.startswith("'"):
+        return literal[1:-1].replace("''", "'")
+    if literal.isalpha():
+        return literal.lower() == "true"
+    return float(literal) if "." in literal else int(literal)
+
+
+def _kind(value: object) -> type:
+    return float if type(value) is int else type(value)

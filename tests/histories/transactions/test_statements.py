@@ -1,0 +1,169 @@
+"""Logs of statements become transactions."""
+
+import json
+import shlex
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from splitbrain import History, check, load
+from splitbrain.bench.cli.main import run
+from splitbrain.errors import HistoryError
+
+CASES = Path(__file__).resolve().parents[4] / "shared" / "cases" / "histories"
+
+
+@pytest.fixture
+def loaded(tmp_path: Path) -> Any:
+    def read(text: str, fields: str = "") -> History:
+        (tmp_path / "log").write_text(text.replace(" | ", "\n") + "\n")
+        return load(tmp_path / "log", fields=fields)
+
+    return read
+
+
+def summary(history: History) -> list[tuple[str, Any]]:
+    return [(each.outcome, each.output or each.input) for each in history]
+
+
+def sql(*statements: Any) -> str:
+    records = ({"session": 1, "sql": text, "result": result} for text, result in statements)
+    return "\n".join(map(json.dumps, records))
+
+
+def test_sessions_are_cut_at_their_ends_and_a_missing_end_is_unknown(loaded: Any) -> None:
+    history = loaded(
+        "session,op,key,value | a,begin,, | b,BEGIN,, | a,write,x,1 | b,write,x,2 | a,commit,, | b,rollback,, | "
+        "a,read,x,1 | b,begin,, | b,delete,x, | b,begin,, | b,write,y,3"
+    )
+    assert summary(history) == [
+        ("ok", (("w", "x", 1),)),
+        ("fail", (("w", "x", 2),)),
+        ("ok", (("r", "x", 1),)),
+        ("info", (("delete", "x", None),)),
+        ("info", (("w", "y", 3),)),
+    ]
+
+
+def test_without_begin_a_transaction_follows_the_last_commit(loaded: Any) -> None:
+    history = loaded("session,op,key,value | 1,write,x,1 | 1,write,y,1 | 1,commit,, | 1,write,x,2")
+    assert [(each.outcome, len(each.input)) for each in history] == [("ok", 2), ("info", 1)]
+
+
+@pytest.mark.parametrize(
+    ("rows", "sizes"),
+    [
+        ("1,7,write,x,1 | 2,8,write,y,1 | 2,7,write,z,1 | 1,7,commit,, | 2,8,commit,,", [2, 1]),
+        ("1,1,write,x,1 | 2,1,write,y,1 | 1,1,write,z,1 | 1,1,commit,, | 2,1,commit,,", [2, 1]),
+        ("1,,begin,, | 1,7,write,x,1 | 1,7,write,y,1 | 1,,commit,, | 1,,read,x,1", [2, 1]),
+    ],
+)
+def test_ids_may_cross_sessions_or_count_in_each(rows: str, sizes: list[int], loaded: Any) -> None:
+    history = loaded(f"session,xid,op,key,value | {rows}")
+    assert [(each.outcome, len(each.input)) for each in history] == [("ok", size) for size in sizes]
+
+
+@pytest.mark.parametrize(
+    ("write", "commit", "outcome"),
+    [
+        ("", "", "ok"),
+        ("", "ERROR: could not serialize access", "fail"),
+        ("", "Deadlock found", "fail"),
+        ("", "connection aborted", "info"),
+        ("", "disk on fire", "info"),
+        ("duplicate key", "", "info"),
+    ],
+)
+def test_errors_decide_the_outcome(write: str, commit: str, outcome: str, loaded: Any) -> None:
+    history = loaded(f"session,op,key,value,error | 1,begin,,, | 1,write,x,1,{write} | 1,commit,,,{commit}")
+    assert history[0].outcome == outcome
+
+
+def test_real_time_counts_only_with_starts_and_ends(loaded: Any) -> None:
+    rows = "1,A,write,x,1,1,2 | 1,A,write,y,1,3,4 | 2,B,read,x,,5,6"
+    assert check(loaded(f"session,txn,op,key,value,start,end | {rows}")).validity == "invalid"
+    untimed = loaded(f"session,txn,op,key,value,seq,time | {rows}")
+    assert check(untimed).validity == "valid"
+    assert "real time orders only those of one session" in untimed.warnings[-1]
+
+
+def test_invocations_and_completions_in_edn(loaded: Any) -> None:
+    events = [(0, "begin", "nil"), (0, "write", "[:x 1]"), (0, "commit", "nil"), (1, "read", "[:x nil]")]
+    lines = [f"{{:type :{t}, :process {p}, :f :{f}, :value {v}}}" for p, f, v in events for t in ("invoke", "ok")]
+    assert check(loaded("\n".join(lines))).reason.endswith("(stale read)")
+    assert check(loaded("\n".join(lines[:5] + lines[6:]))).validity == "valid"
+
+
+def test_scans_counts_of_rows_and_tables(loaded: Any) -> None:
+    history = loaded(
+        'txn,op,key,value,low,high,where,rows | 1,scan,,,0,5,value > 1,"{""2"": 3}" | 1,update,4,1,,,,0 | '
+        "1,delete,2,,,,,1"
+    )
+    assert history[0].output == (("scan", (0, 5, "value > 1"), (("2", 3),)), ("r", 4, None), ("delete", 2, None))
+    assert check(loaded("session,txn,op,table,key,value | 1,1,write,a,1,5 | 1,1,read,b,1,")).validity == "valid"
+
+
+def test_sql_with_names_of_its_own(loaded: Any) -> None:
+    history = loaded(
+        sql(
+            ("BEGIN; SET TRANSACTION ISOLATION LEVEL SERIALIZABLE;", None),
+            ("INSERT INTO accounts (name, balance) VALUES ('it''s', 1), ('b', -2)", None),
+            ("SELECT balance FROM accounts WHERE name = 'b' FOR UPDATE", [[-2]]),
+            ("select * from accounts where balance > 0 order by name", [["it's", 1]]),
+            ("update accounts set balance = 3 where name = 'c'", 0),
+            ("COMMIT", None),
+        )
+    )
+    scan = "scan", (None, None, "value > 0"), (("it's", 1),)
+    assert summary(history) == [("ok", (("w", "it's", 1), ("w", "b", -2), ("r", "b", -2), scan, ("r", "c", None)))]
+    assert check(history).validity == "valid"
+
+
+@pytest.mark.parametrize(
+    ("text", "words"),
+    [
+        ("session,op,key,value | 1,begin,, | 1,write,x,1 | 1,savepoint,a,", ":4: 'savepoint' is no statement"),
+        ("op,key,value | begin,, | write,x,1 | begin,,", ":4: a transaction begins inside another one"),
+        ("session,op,key,value,limit | 1,begin,,, | 1,read,x,1,5", "--fields none=limit"),
+        ("session,op,key,value,status | 1,begin,,,ok | 1,write,x,1,zork", ":3: the outcome 'zork' is not known"),
+        ("session,op,key,zork | 1,begin,, | 1,read,x,1", "no field has the results of reads"),
+        ("session,op,key,zork | 1,begin,, | 1,write,x,1", "no field has the values of writes"),
+        ("tx,op,key,value,error | 1,write,x,1,timeout | 1,write,y,1, | 1,commit,,,", ":2: nobody knows whether"),
+        (sql(("begin", None), ("select count(*) from t", 3)), ":2: this SQL is not read"),
+        (sql(("begin", None), ("select * from t where v > 1 limit 1", [])), ":2: this SQL is not read"),
+        (sql(("begin", None), ("update t set v = v + 1", 2)), ":2: the rows that this statement changed"),
+        (sql(("begin", None), ("select * from t", []), ("select * from u", [])), ":3: SQL is read for one table"),
+    ],
+)
+def test_a_log_that_cannot_be_judged_is_refused_with_its_line(text: str, words: str, loaded: Any) -> None:
+    with pytest.raises(HistoryError, match=words):
+        loaded(text)
+
+
+def test_an_id_that_groups_nothing_leaves_single_operations(loaded: Any) -> None:
+    history = loaded("client,txid,op,key,value,start,end | 1,1,write,x,1,1,2 | 1,2,read,x,1,3,4")
+    assert [each.f for each in history] == ["write", "read"]
+
+
+def test_the_reading_that_is_shown_gives_the_same_history(loaded: Any) -> None:
+    text = "who,job,op,key,value,start_ms,end_ms | 1,A,write,x,1,1,2 | 1,A,write,y,1,3,4"
+    history = loaded(text, "txn=job")
+    assert (len(history), history[0].completed) == (1, 4_000_000)
+    assert loaded(text, shlex.split(str(history.reading))[1]) == history
+
+
+@pytest.mark.skipif(not CASES.is_dir(), reason=f"{CASES} does not exist")
+@pytest.mark.parametrize(
+    ("arguments", "code"),
+    [
+        ("C-statements-with-txn-column-lost-update.csv", 1),
+        ("C-statements-with-txn-column-snapshot-read.csv", 0),
+        ("C-two-inserts-of-adya-g2.edn --level serializable", 1),
+        ("G-statements-with-begin-and-commit.csv --level snapshot-isolation", 0),
+        ("G-delete-step.edn", 0),
+    ],
+)
+def test_cases(arguments: str, code: int) -> None:
+    name, *options = arguments.split()
+    assert run(["check", str(CASES / name), *options]) == code
