@@ -37,6 +37,18 @@ MEANINGS: Final[Mapping[str, tuple[str, str]]] = {
         "Two clients both replaced the same version.",
         "two leaders at a time, or a comparison and a write that are not one step",
     ),
+    "two writes on one condition": (
+        "Two writes succeeded on a condition that only one of them can have met: the same tag, or a missing object.",
+        "a store or a gateway that ignores the condition, or tests it apart from the write",
+    ),
+    "refused without cause": (
+        "A write was refused because of its condition, but the condition held during the whole request.",
+        "a condition that is tested at a replica that lags behind, or a retry that finds its first attempt done",
+    ),
+    "one tag for two contents": (
+        "An object had the same tag with two contents, so a condition cannot tell them apart.",
+        "tags that are made of times, or a content and a tag that are read in two steps",
+    ),
     "version nobody wrote": (
         "A value was found with a version that no put gave it.",
         "a put that was done twice, or versions counted from the start again after a restart",

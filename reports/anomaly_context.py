@@ -28,6 +28,8 @@ class Case:
     scope: Sequence[Operation]
     clock: TimeFormat
     answers: tuple[str, ...] = ()
+    has_tags: bool = False
+    """Whether the model is an object store, whose gets answer more than the written value."""
 
     def observers(self) -> tuple[Operation, ...]:
         """The evidence's operations that observed a value, the culprit first, then the last ones called."""

@@ -21,7 +21,7 @@ LONGEST_TEXT: Final = 2_000
 
 def headline(case: Case) -> str:
     """One sentence that says what is wrong."""
-    finders = (*SENTENCES.get(case.anomaly, ()), *ANY)
+    finders = (_of_conditions,) if case.has_tags else (*SENTENCES.get(case.anomaly, ()), *ANY)
     return next(chain.from_iterable(finder(case) for finder in finders), None) or _generic(case)
 
 
@@ -141,6 +141,16 @@ def _swapped_twice(case: Case) -> Iterator[str]:
                 f"{_of_key(case, ' ', ' =')} {show(old.value, 40)} ({request(first, 40)}{_at(case, first)}, "
                 f"{request(second, 40)}{_at(case, second)}), although {why}"
             )
+
+
+def _of_conditions(case: Case) -> Iterator[str]:
+    """What an object store did to the culprit. The rows show the other operations."""
+    culprit, on = case.culprit, _of_key(case, " on ")
+    if culprit is None or culprit.f == "get" or case.constraints == 1:
+        return
+    did = f"process {culprit.process} {'was refused' if culprit.output is False else 'succeeded with'}"
+    order = f"no order of these {case.constraints} operations that respects real time allows it"
+    yield f"{did} `{request(culprit, 40)}`{on}{_at(case, culprit)}, and {order}"
 
 
 def _appended_twice(case: Case) -> Iterator[str]:

@@ -118,10 +118,14 @@ def explanations(verdict: Verdict, history: History, origin: int | None = None) 
         return ()
     clock = format_of(history, origin)
     faults = spans(history.nemesis) if history.nemesis else None
+    has_tags = str(verdict.details.get("model")).partition(":")[0] == "objects"
     found = []
     for evidence in verdict.evidence:
         scope = evidence.operations if evidence.sentences else _scope(evidence, history)
-        words = _told(evidence, faults, clock) if evidence.sentences else _explanation(evidence, scope, faults, clock)
+        if evidence.sentences:
+            words = _told(evidence, faults, clock)
+        else:
+            words = _explanation(evidence, scope, faults, clock, has_tags=has_tags)
         names = client_names(history.operations if len(history) < SMALL else scope, history.labels)
         found.append(_with_clients(words, names))
     return tuple(found)
@@ -203,7 +207,7 @@ def _told(evidence: Evidence, faults: Sequence[Span] | None, clock: TimeFormat) 
 
 
 def _explanation(
-    evidence: Evidence, scope: Sequence[Operation], faults: Sequence[Span] | None, clock: TimeFormat
+    evidence: Evidence, scope: Sequence[Operation], faults: Sequence[Span] | None, clock: TimeFormat, *, has_tags: bool
 ) -> Explanation:
     # The evidence may hold widened copies; people are shown the operations as they were recorded.
     recorded = {operation.index: operation for operation in scope}
@@ -220,7 +224,7 @@ def _explanation(
     return Explanation(
         anomaly=evidence.anomaly,
         key=name(evidence.key),
-        headline=headline(case),
+        headline=headline(replace(case, has_tags=has_tags)),
         rows=tuple(_row(operation, evidence, rows) for operation in operations[shown]),
         omitted=shown.start,
         later=max(0, len(operations) - shown.stop),

@@ -97,6 +97,10 @@ def request(operation: Operation, limit: int = 60) -> str:
         return f"transfer {amount} from {source} to {target}"
     if operation.f == "cas" and isinstance(given, tuple) and len(given) == 2:
         return f"compare-and-set {show(given[0], limit)} → {show(given[1], limit)}"
+    if operation.f == "put-if" and isinstance(given, tuple) and len(given) == 2:
+        return f"put {show(given[1], limit)} if the tag is {show(given[0], limit)}"
+    if operation.f == "delete-if":
+        return f"delete if the tag is {show(given, limit)}"
     return operation.f if given is None and operation.f not in WRITERS else f"{operation.f} {show(given, limit)}"
 
 
@@ -153,6 +157,8 @@ def answer(operation: Operation, limit: int = 60) -> str:
         return plain(", ".join(found) or "done", limit)
     if operation.f == "cas" and isinstance(operation.output, bool):
         return "done" if operation.output else "found another value"
+    if operation.f in ("create", "put-if", "delete-if") and isinstance(operation.output, bool):
+        return "done" if operation.output else "condition not met"
     if operation.output is None and operation.f not in (*READS, "dequeue", "pop"):
         return "done"
     return show(operation.output, limit)

@@ -61,7 +61,8 @@ def linearizable(model: Model | str, engine: str | None = None) -> Checker:
     """
     if engine is not None and engine not in BY_NAME:
         raise UsageError(f"no engine named {engine!r}: choose one of {', '.join(BY_NAME)}")
-    return _Linearizable(model_of(model), engine)
+    model = model_of(model)
+    return (_Linearizable if model.specialised else _Streamed)(model, engine)
 
 
 def judge(model: Model, history: History, budget: Budget, engine: str | None = None) -> tuple[KeyVerdict, ...]:
@@ -234,6 +235,7 @@ def decide(
     """Whether relevant operations of one object are linearizable. A linearization is verified before it is returned."""
     from .verify import is_linearization
 
+    model = model.specialised(operations) if model.specialised else model
     result = choose.decide(model, operations, budget, engine, stop)
     if result.validity is Validity.VALID and not is_linearization(model, operations, result.order):
         reason = "the engine gave an order that is no linearization, which is a defect of the checker"
@@ -312,6 +314,7 @@ def _culprit(
 
     if result.conflict is not None:
         return max(result.conflict.operations, key=_return)
+    model = model.specialised(present) if model.specialised else model
     return culprit_of(model, present, clock.limits(CONFIGURATIONS + PER_OPERATION * len(present)))
 
 
@@ -362,12 +365,6 @@ class _Linearizable(Struct, frozen=True):
     engine: str | None = None
     name: str = "linearizable"
 
-    def stream(self) -> Stream:
-        """The checker that goes along with a run."""
-        from .streaming import Streaming
-
-        return Streaming(self.model)
-
     def signatures(self, history: History) -> Signatures:
         return dict.fromkeys(self.model.functions, Signature())
 
@@ -394,6 +391,14 @@ class _Linearizable(Struct, frozen=True):
 
             found = sorted((each.evidence for each in judgements if each.evidence is not None), key=when)[:REPORTED]
             yield replace(verdict, reason=_summary(judgements, found)[1], evidence=tuple(found))
+
+
+class _Streamed(_Linearizable, frozen=True):
+    def stream(self) -> Stream:
+        """The checker that goes along with a run."""
+        from .streaming import Streaming
+
+        return Streaming(self.model)
 
 
 def _is_certain(judgement: KeyVerdict, unsettled: Sequence[Value]) -> bool:

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
+from typing import TYPE_CHECKING, cast
 
 from msgspec import Struct
 
@@ -22,6 +23,9 @@ from .engines.meter import SpentError
 from .engines.registers import Register, Registers, is_register, registers
 from .key_verdict import KeyVerdict
 from .remaining_budget import Deadline
+
+if TYPE_CHECKING:
+    from ..models.object_stores import Stored
 
 FIRST_LOOK = 20_000
 MORE = 4
@@ -66,6 +70,8 @@ def from_columns(model: Model, history: History, clock: Deadline) -> Known:
     with without_collector(), suppress(SpentError):  # The objects that are not reached stay undecided.
         if is_register(model) and history.is_whole:
             _judge_registers(model, history.columns, clock, known)
+        elif _has_tags(model, history):
+            _judge_tags(history.columns, clock, known)
         elif _suits(model, history):
             # The check of whole operations follows, which reports errors and has room for more states.
             with suppress(HistoryError, TooManyStatesError):
@@ -77,10 +83,7 @@ def _judge_registers(model: Model, history: Columns, clock: Deadline, known: Kno
     found = registers(model, history, clock.limits(FIRST_LOOK))
     results: Iterable[EngineResult]
     if isinstance(found, Registers):
-        keys, sizes, limits = found.keys, found.operations, clock.limits(2**62)
-        most = [min(FIRST_LOOK + MORE * size, limits.configurations or 0) for size in sizes]
-        decisions = kernel.decide_registers(found.columns, found.rows, found.ends, found.values, most, limits)
-        results = (choose.result_of(each, "zones") for each in decisions)
+        keys, sizes, results = found.keys, found.operations, _natively(found, clock)
     else:
         keys, sizes = [each.key for each in found], [each.operations for each in found]
         results = (choose.decide_columns(each, clock.limits(FIRST_LOOK + MORE * each.operations)) for each in found)
@@ -90,6 +93,34 @@ def _judge_registers(model: Model, history: Columns, clock: Deadline, known: Kno
             known.valid[key] = KeyVerdict(key, size, result)
         elif result.validity is Validity.INVALID:
             known.invalid[key] = result, found[place]
+
+
+def _natively(found: Registers, clock: Deadline) -> Iterable[EngineResult]:
+    """The result for each register, until the time is used up."""
+    limits = clock.limits(2**62)
+    most = [min(FIRST_LOOK + MORE * size, limits.configurations or 0) for size in found.operations]
+    decisions = kernel.decide_registers(found.columns, found.rows, found.ends, found.values, most, limits)
+    return (choose.result_of(each, "zones") for each in decisions)
+
+
+def _has_tags(model: Model, history: History) -> bool:
+    """Whether the model is an object store that is empty at first, and the columns hold all that it looks at."""
+    is_store = (
+        kind_of(model) == "objects" and not cast("Stored", model.initial).exists and model.partition is Model.partition
+    )
+    return is_store and kernel.NATIVE and history.is_whole and history.columns.functions <= model.functions
+
+
+def _judge_tags(history: Columns, clock: Deadline, known: Known) -> None:
+    from .engines.tags import guessed
+
+    if found := guessed(history, clock.limits(FIRST_LOOK)):
+        registers, doubted = found
+        known.keys.extend(registers.keys)
+        for place, result in enumerate(_natively(registers, clock)):
+            if result.validity is Validity.VALID and place not in doubted:
+                key = registers.keys[place]
+                known.valid[key] = KeyVerdict(key, registers.operations[place], result)
 
 
 def _suits(model: Model, history: History) -> bool:

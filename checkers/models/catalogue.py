@@ -115,6 +115,7 @@ MODELS: Final[Mapping[str, Kind]] = {
     "fenced-mutex": Kind(".locks:fenced_mutex", lock(".locks:fenced_mutex"), ".model_inference:fences"),
     "semaphore": Kind(".locks:unknown_semaphore", permits),
     "versioned": Kind(".versioned:versioned", holding(".versioned:versioned"), ".model_inference:versioned"),
+    "objects": Kind(".object_stores:object_store", holding(".object_stores:object_store"), ".model_inference:tagged"),
     "versioned-register": Kind(".versioned_register:versioned_register", None, ".versioned_register:suits"),
     "multi-register": Kind(".multi_register:multi_register", None, ".model_inference:transactions"),
     "transactions": Kind(".transactions:transactions", None, ".model_inference:anything"),

@@ -13,7 +13,7 @@ from .model import Adapted, Model, State, Step, unnamed
 from .multi_register import steps
 from .values import canonical, same
 
-_NAMED: Final = ("register", "cas-register", "rmw-register", "kv", "counter", "versioned", "bank")
+_NAMED: Final = ("register", "cas-register", "rmw-register", "kv", "counter", "versioned", "objects", "bank")
 """Models that take first values after their name."""
 _COLLECTIONS: Final = {
     "set": "add",
@@ -99,6 +99,8 @@ def _with_states(model: Model, states: Mapping[str, State]) -> Model:
         initial=_UNTOUCHED,
         step=step,
         access=None,
+        among=None if model.specialised else model.among,
+        specialised=None,
         beside=lambda operation: (operation.key, model.beside(operation)),
         anomaly=unnamed,
         describe_state=lambda state: "its first value" if state == _UNTOUCHED else model.describe_state(state),

@@ -103,6 +103,9 @@ class Model:
     * `narrowed(op, elements)`: the operation as it would be if the object held only these elements, each in `canonical`
       form; None for one on another element. For objects that hold elements which have nothing to do with each other.
 
+    `specialised(operations)` is a model that gives the same verdict on these operations, all those on one object, and
+    is quicker to search. A model that has it may look at answers in `step`, so it cannot follow a run as it goes on.
+
     `partition(op)` names the object that the operation is on: histories are judged one object at a time.
 
     `agrees(answered, allowed)` says whether what an operation answered counts as an output that `step` gave.
@@ -140,6 +143,7 @@ class Model:
     anomaly: Callable[[Operation, Sequence[Operation], Sequence[Operation]], Anomaly] = unnamed
     describe: Callable[[Operation], str] = describe
     describe_state: Callable[[State], str] = show
+    specialised: "Callable[[Sequence[Operation]], Model] | None" = None
 
     def __post_init__(self) -> None:
         """Take any collection of names. Raises UsageError for what no model can be made of."""

@@ -131,6 +131,16 @@ def versioned(history: History) -> bool:
     return all(map(_has_version, found)) and not found & inputs(history, {"put"})
 
 
+def tagged(history: History) -> bool:
+    """Whether writes have conditions, or gets answer contents with the tags that puts answered."""
+    names = functions(history)
+    if names & {"create", "put-if", "delete-if"}:
+        return True
+    found = {each for f in names & READS for each in answers(history, f)} - {None}
+    tags = {each[1] if isinstance(each, tuple) and len(each) == 2 else None for each in found}
+    return None not in tags and not tags.isdisjoint(answers(history, "put") | answers(history, "write"))
+
+
 def transactions(history: History) -> bool:
     """Whether all inputs are lists of steps."""
     columns = history.columns

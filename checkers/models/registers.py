@@ -47,19 +47,26 @@ def _model(name: str, operations: frozenset[str], initial: Value, summary: str) 
         blind=blind,
         adapt=adapt,
         summary=summary,
-        others=frozenset({*NAMES, "delete"}),
+        others=frozenset({*NAMES, "delete", *["create"] * ("cas" in operations)}),
         anomaly=lambda culprit, kept, operations: anomaly(canonical(initial), culprit, kept, operations),
     )
 
 
 def adapt(model: Model, history: History) -> Adapted:
-    """`get` and `put` for `read` and `write`, and `delete` for a write of what the register holds at first."""
+    """`get` and `put` for `read` and `write`, `delete` for a write of the first value, `create` for a cas from it."""
+    nothing = cast(Value, model.initial)
+    if "create" in functions(history) & model.others:
+        history = reworded(history, lambda each: _as_cas(each, nothing) if each.f == "create" else each)
     if "delete" in functions(history):
-        nothing = cast(Value, model.initial)
         history = reworded(
             history, lambda each: replace(each, f="write", input=nothing, output=None) if each.f == "delete" else each
         )
     return Adapted(model, renamed(history, NAMES))
+
+
+def _as_cas(create: Operation, nothing: Value) -> Operation:
+    is_done = create.outcome == "ok" and create.output is None
+    return replace(create, f="cas", input=(nothing, create.input), output=is_done or create.output)
 
 
 def step(state: State, operation: Operation) -> tuple[Step, ...]:

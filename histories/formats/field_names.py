@@ -70,6 +70,10 @@ NAMES: Final[dict[str, str]] = {
     "unknown": "unknown timedout timeout indeterminate ambiguous crashed",
     "version": "version ver tversion",
     "versionfound": "versionfound",
+    "ifmatch": "ifmatch ifgenerationmatch ifetag ifversion ifrevision "
+    + _named("expected{}", "etag tag generation version revision rev"),
+    "ifabsent": "ifnonematch ifabsent ifnotexists onlyifabsent createonly nx",
+    "tag": "",
     "fence": "fence fencingtoken fencetoken",
     "node": "node server host replica endpoint nodeid serverid",
     "index": "index idx seq seqno sequence sequencenumber order position i lineno",
@@ -111,6 +115,9 @@ MAYBE_KEYS: Final = words("key entity doc document row cell record pk znode name
 
 THINGS: Final = words("item object obj sent received")
 """Names of values that are also names of keys or times. They hold values only if some operation has none."""
+
+TAGS: Final = words("etag tag generation version versionid revision modrevision rev resourceversion")
+"""Names of the tags that a store gives to objects. They count only beside conditions."""
 
 LISTS: Final = words("args arguments params parameters argv")
 """Names of lists with all arguments of an operation."""

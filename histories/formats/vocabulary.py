@@ -21,6 +21,9 @@ OPERATIONS: Final = {
     "write": "w wr set store update upsert overwrite",
     "delete": "del remove erase evict unset",
     "cas": "compareandset compareandswap compareandexchange compareexchange cmpxchg setifequal conditionalput",
+    "create": "setnx putifabsent setifabsent putifnotexists setifnotexists createifabsent createonly",
+    "put-if": "putifmatch",
+    "delete-if": "deleteifmatch",
     "exchange": "getset getandset getandput xchg",
     "add": "sadd",
     "inc": "increment incr incrby incrementby incrementandget addandget incandget addfetch increase",
@@ -43,10 +46,11 @@ VAGUE: Final = {"read": words("snapshot audit current total value list"), "write
 
 TAKING: Final = words("dequeue pop take drain")
 READING: Final = TAKING | words("read get peek list scan size contains range generate")
-WRITING: Final = words("write put append add enqueue insert push exchange")
+WRITING: Final = words("write put append add enqueue insert push exchange create put-if")
 COUNTING: Final = words("inc decr fetch-add")
 COMPARING: Final = words("cas compare-exchange")
-REFUSABLE: Final = words("cas acquire release transfer")
+CONDITIONAL: Final = words("create put-if delete-if")
+REFUSABLE: Final = CONDITIONAL | words("cas acquire release transfer")
 CHANGING: Final = WRITING | COUNTING | COMPARING | REFUSABLE | {"delete"}
 """Groups of operations. Reading ones need an answer, writing ones an input; a correct system may refuse some."""
 
@@ -93,6 +97,12 @@ FAILURE: Final = (
     r"|gave up|outcome unknown|no (?:answer|reply|response)|connection (?:reset|closed|lost)|broken pipe|^err)\b"
 )
 """The part of a sentence which reports that something went wrong."""
+
+UNMET: Final = (
+    r"(?i)^(?:HTTP\S* )?412\b|precondition.?failed|conditional.?check.?failed|condition.?not.?met"
+    r"|(?:^|version|tag|generation|revision).?mismatch|(?:already|key|node).?exists|(?:bad|wrong|stale).?version"
+)
+"""The part of an answer which says that the condition of a write did not hold."""
 
 _GENERIC: Final = words(
     "op operation kv key value val object item entry record row data register all status code result"

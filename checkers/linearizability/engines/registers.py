@@ -75,11 +75,11 @@ def registers(model: Model, history: Columns, limits: Limits = NO_LIMITS) -> Reg
     """
     if not is_register(model) or not history.functions <= model.functions:
         return ()
-    values = _Values(history, model.initial)
+    values = Numbers(history, model.initial)
     return _native(history, values, limits) if kernel.NATIVE else _python(history, values, limits)
 
 
-class _Values:
+class Numbers:
     """What is known of the numbers in the columns: see registers.hpp."""
 
     def __init__(self, history: Columns, initial: Hashable) -> None:
@@ -109,20 +109,23 @@ class _Values:
         self.count = len(numbers) or many
 
 
-def _native(history: Columns, values: _Values, limits: Limits) -> Registers | tuple[()]:
+def _native(history: Columns, values: Numbers, limits: Limits) -> Registers | tuple[()]:
     found = kernel.registers(
         (history.f, history.key, history.input, history.output, history.call, history.return_, history.outcome),
         (values.kind, values.same, values.first, values.second, values.truth, values.count),
         limits,
     )
-    if found is None:
-        return ()
+    return () if found is None else as_registers(history, found)
+
+
+def as_registers(history: Columns, found: "Sequence[array[int]]") -> Registers:
+    """The columns that `kernel.registers` has made of the history."""
     ends, counts, examples, sizes, rows, kind, a, b, call, return_ = found
     keys = [history.values[history.key[example]] for example in examples]
     return Registers(keys, sizes, ends, counts, rows, RegisterColumns(Times(call, return_), kind, a, b, 0, 0))
 
 
-def _python(history: Columns, values: _Values, limits: Limits) -> Sequence[Register]:
+def _python(history: Columns, values: Numbers, limits: Limits) -> Sequence[Register]:
     meter = Meter(limits)
     by_key: dict[int, list[int]] = {}
     for row, key in enumerate(history.key):
@@ -141,7 +144,7 @@ _Access = tuple[int, int, int, int]
 """Row, kind, and the numbers of the values found and left."""
 
 
-def _accesses(history: Columns, values: _Values, rows: Sequence[int], meter: Meter) -> Iterator[_Access | None]:
+def _accesses(history: Columns, values: Numbers, rows: Sequence[int], meter: Meter) -> Iterator[_Access | None]:
     """What the operations that matter do; None for one that is not as it must be."""
     for row in rows:
         meter.tick()

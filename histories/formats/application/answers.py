@@ -61,7 +61,7 @@ class Answers:
         for f, kind in self.names.items():
             if kind in COMPARING:
                 found.update(each[-1] for each in self.inputs(f) if type(each) is tuple and each)
-            elif kind not in READING | COUNTING | {"delete", "acquire", "release", "txn", "transfer"}:
+            elif kind not in READING | COUNTING | {"delete", "delete-if", "acquire", "release", "txn", "transfer"}:
                 found |= self.inputs(f)
         found.discard(None)
         return found

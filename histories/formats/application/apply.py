@@ -12,8 +12,10 @@ if TYPE_CHECKING:
 
 def apply(reading: Reading, records: "Table | History") -> History:
     """The history that the records hold by this reading. Raises `HistoryError` for a record that does not fit it."""
-    if not isinstance(records, History):
-        from .operations import operations_of  # known formats do not need it
+    if isinstance(records, History):
+        return with_meanings(reading, records).with_reading(reading)
+    from .operations import operations_of, tagged  # known formats do not need it
 
-        records = operations_of(reading, records)
-    return with_meanings(reading, records).with_reading(reading)
+    history = with_meanings(reading, operations_of(reading, records))
+    has_tags = reading.fields.get("tag") or reading.fields.get("ifmatch")
+    return (tagged(reading, records, history) if has_tags else history).with_reading(reading)

@@ -16,7 +16,8 @@ from ..notations.lines import connect_errors
 from ..rows.moments import in_time_order
 from ..rows.numbering import combinations, in_columns
 from ..rows.table import Table, picked
-from ..vocabulary import COMPARING, CONNECT_ERROR, FAILURE, OPERATIONS, READING, is_blank, normal
+from ..vocabulary import COMPARING, CONDITIONAL, CONNECT_ERROR, FAILURE, OPERATIONS, READING, is_blank, normal
+from .conditions import conditional_names, with_tags
 from .labels import labels_of
 from .layout import functions_of, layout_of
 
@@ -35,6 +36,10 @@ class Cells:
         self.f: list[str] = picked(functions_of(reading, table), self.layout.asked)
         self.kinds = [reading.names.get(f, f) for f in self.f]
         self._used = {*chain.from_iterable(reading.fields.values())}
+        self.renamed = dict(conditional_names(self)) if self.fields("ifabsent", "ifmatch", "expected") else {}
+        """The name of each operation that has a condition in a field."""
+        for row, name in self.renamed.items():
+            self.f[row] = self.kinds[row] = name
 
     def fields(self, *meanings: str) -> list[str]:
         """The fields with these meanings."""
@@ -62,9 +67,12 @@ class Cells:
         if self.fields("value") and not self.reading.invocations:
             rows = zip(self.kinds, self.asked("input"), found, strict=True)
             found = [own if kind in READING else any_ for kind, own, any_ in rows]
+        expected = self.asked("expected") if self.renamed else []
+        for row in (row for row, name in self.renamed.items() if name == "cas"):
+            found[row] = (expected[row], found[row])
         versioned = {"put": ("input", "version")} if self.fields("versionfound") else {}
         for f, meanings in (PARTS | versioned).items():
-            if all(map(self.fields, meanings)):
+            if all(map(self.fields, meanings)) and f not in self.renamed.values():
                 rows = zip(self.kinds, zip(*map(self.asked, meanings), strict=True), found, strict=True)
                 found = [parts if kind == f else whole for kind, parts, whole in rows]
         return found
@@ -76,7 +84,7 @@ class Cells:
             rows = zip(self.kinds, self.answered("output"), found, strict=True)
             found = [own if kind in _ANSWERING_APART else any_ for kind, own, any_ in rows]
         for row, swapped in self.marked("swapped"):
-            found[row] = swapped if self.kinds[row] == "cas" else found[row]
+            found[row] = swapped if self.kinds[row] in CONDITIONAL | {"cas"} else found[row]
         for row, fence in self.marked("fence"):
             found[row] = (("fence", fence),) if self.kinds[row] == "acquire" else found[row]
         return found
@@ -123,12 +131,22 @@ def failure_in(remark: Any) -> str | None:
 
 def operations_of(reading: Reading, table: Table) -> History:
     """The history in the table, with its answers as they were recorded. Raises `HistoryError`."""
+    return _kept(reading, table)[0]
+
+
+def tagged(reading: Reading, table: Table, history: History) -> History:
+    """The history of the table with the tags of its objects. Raises `HistoryError`."""
+    return with_tags(history, Cells(reading, table), _kept(reading, table)[1])
+
+
+def _kept(reading: Reading, table: Table) -> tuple[History, list[int]]:
     reads = [f for f, ours in reading.names.items() if ours in READING]
     key = reading.fields, reading.units, reading.invocations, reading.outcomes, reads
     return table.kept(key, lambda: _history(Cells(reading, table)))
 
 
-def _history(cells: Cells) -> History:
+def _history(cells: Cells) -> tuple[History, list[int]]:
+    """The history, and the place of each of its operations among the cells."""
     reading, table, layout = cells.reading, cells.table, cells.layout
     outputs = cells.outputs()
     outcomes = _outcomes(cells, outputs)
@@ -178,8 +196,8 @@ def _history(cells: Cells) -> History:
             time = next(each.invoked for each in history if (each.f, each.input) == (f, value))
             row = layout.asked[[*zip(cells.f, layout.invoked, strict=True)].index((f, time))]
             raise table.blame(row, f"the input of {f} is {value!r}: it must be the list [expected, new]")
-    rows = picked(layout.asked, (number for number in order if number >= 0))
-    return history.with_labels(labels_of(reading, table, layout, columns.process, rows))
+    places = [number for number in order if number >= 0]
+    return history.with_labels(labels_of(reading, table, layout, columns.process, picked(layout.asked, places))), places
 
 
 def _outcomes(cells: Cells, outputs: list[Any]) -> list[str]:
@@ -203,7 +221,8 @@ def _outcomes(cells: Cells, outputs: list[Any]) -> list[str]:
         if end is None and (outcome != "fail" or cells.reading.invocations):
             found[row] = "info"
         elif outcome in ("absent", "false"):
-            found[row], outputs[row] = "ok", None if outcome == "absent" else False
+            is_answer = outcome == "false" or cells.kinds[row] in CONDITIONAL
+            found[row], outputs[row] = "ok", False if is_answer else None
     return found
 
 

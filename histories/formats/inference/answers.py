@@ -11,7 +11,19 @@ from ...history import History
 from ...reading import ALL, ECHO, Doubt, word
 from ..application.answers import Answers
 from ..jepsen.value_conventions import are_kafka_steps
-from ..vocabulary import CHANGING, COMPARING, COUNTING, FAILURE, READING, REFUSABLE, WRITING, is_blank, known_meaning
+from ..vocabulary import (
+    CHANGING,
+    COMPARING,
+    CONDITIONAL,
+    COUNTING,
+    FAILURE,
+    READING,
+    REFUSABLE,
+    UNMET,
+    WRITING,
+    is_blank,
+    known_meaning,
+)
 from .draft import Draft
 from .signs import is_negative, is_taken, types
 
@@ -21,8 +33,10 @@ _FEW: Final = 4
 _SPECIAL: Final = frozenset((None, 0, 1, -1, ()))
 """Answers other than texts that may be words. The numbers also stand for false and true."""
 
+_TESTING: Final = CONDITIONAL | {"cas"}
+"""Operations that answer false if their condition does not hold."""
+
 _SPELLED: Final = Doubt("written values inside other text", "record the answers as the values that were read")
-_CREATING: Final = Doubt("a write of a missing key only", "record each as a cas from null", only_adds=True)
 
 
 def infer_answers(draft: Draft, history: History) -> None:
@@ -30,7 +44,8 @@ def infer_answers(draft: Draft, history: History) -> None:
     if are_kafka_steps(history.columns):
         draft.names = {f: draft.options.get(("f", f), f) for f in sorted(history.columns.functions)}
         return
-    draft.name(history.columns.functions)
+    has_conditions = bool(draft.having("ifabsent", "ifmatch", "expected"))  # then some writes have other names now
+    draft.name({*history.columns.functions, *(draft.names if has_conditions else ())})
     if draft.options or not Answers(history, draft.reading()).are_all_written():
         search = _Search(draft, history)
         search.require_inputs()
@@ -69,11 +84,11 @@ class _Search(Answers):
         said = self.said[f]
         return self.names[f] == "acquire" and 0 in said and len(said) <= _FEW and said.isdisjoint((1, -1))
 
-    def rename(self, f: str, *kinds: str, doubt: Doubt | None = None) -> None:
+    def rename(self, f: str, *kinds: str) -> None:
         """Take the operation for the first kind, and ask about the others."""
         self.draft.doubted += (f,) * (len(kinds) > 1 or ("f", f) in self.draft.options)
         if ("f", f) not in self.draft.options:
-            self.draft.ask(f"what `{f}` does", {kind: {("f", f): kind} for kind in kinds}, doubt)
+            self.draft.ask(f"what `{f}` does", {kind: {("f", f): kind} for kind in kinds})
             self.draft.names[f] = kinds[0]
 
     def decide(
@@ -98,7 +113,7 @@ class _Search(Answers):
         for f in self.named({"insert"} if self.has_lists or self.kinds <= {"insert", "read", "get", "delete"} else ()):
             keys = self.of(f, self.columns.key)
             is_repeated = not self.has_lists and len(self.distinct(keys)) < len(keys)
-            self.rename(f, "add" if self.has_lists else "write", doubt=_CREATING if is_repeated else None)
+            self.rename(f, "add" if self.has_lists else "write", *["create"] * is_repeated)
 
     def require_inputs(self) -> None:
         writes = [] if self.draft.is_given("input") else self.named(WRITING)
@@ -191,7 +206,7 @@ class _Search(Answers):
             meanings = ["value"] if is_value else self._of_read(f, value) if is_read else self._of_change(f, value)
             is_for_others = value not in strange or self.draft.options.get(("answers", word(value))) == "ok"
             is_outcome = any(word(value) in words for words in self.draft.outcomes.values())
-            if not (kind == "cas" and type(value) is bool):
+            if not (kind in _TESTING and type(value) is bool):
                 self.decide(f, word(value), meanings, anywhere=not (is_outcome or (is_read and is_for_others)))
 
     def blanks(self, f: str) -> None:
@@ -253,13 +268,15 @@ class _Search(Answers):
     def _of_change(self, f: str, value: Any) -> Sequence[str]:
         """The meanings that this answer of a change may have, the likeliest first."""
         kind, said, known = self.names[f], self.said[f], _known(value)
-        refusal = "false" if kind == "cas" else "fail"
+        refusal = "false" if kind in _TESTING else "fail"
         if value in (None, ()) or known == "null" or (type(value) is str and value in self.placeholders):
             return self._of_silence(f, value)
         if type(value) is bool and not (kind == "put" and tuple in types(self.written)):  # that has a version
             return ["ok" if value or kind == "delete" else "fail" if kind in REFUSABLE | {"enqueue"} else "info"]
         if type(value) is not str:
             return self._of_number(f, value) if type(value) is int else ["value"]
+        if kind in CONDITIONAL and re.search(UNMET, value):
+            return [refusal]
         if known == "absent":  # for a write, it may tell of the previous value
             return ["ok"] if kind == "delete" else [refusal] if kind in REFUSABLE else ["null", "fail"]
         if known:
@@ -280,6 +297,8 @@ class _Search(Answers):
         """The meanings of an empty answer of a change. They depend on what the same operation answers elsewhere."""
         kind, others = self.names[f], [*islice((w for w in self.said[f] if not is_blank(w) and w != value), 50)]
         is_confirmed = any(each is True or _known(each) == "ok" for each in others)
+        if kind in CONDITIONAL and is_confirmed:  # Redis answers nil
+            return ["false", "info", "ok"] if self.has_outcomes else ["info", "false", "ok"]
         if kind == "cas":
             return ["ok"] if self.has_outcomes and not is_confirmed else ["info", "ok", "false"]
         if kind == "acquire" and (is_confirmed or int in types(others)):
@@ -296,7 +315,9 @@ class _Search(Answers):
             return ["value", *["null"] * all(self.said[each] <= {0, None} for each in filter(self.is_sum, self.said))]
         if value and self.has_codes(f):
             return ["fail", "value"]
-        if kind == "cas" and numbers <= {0, 1}:
+        if kind in CONDITIONAL and numbers == {0}:  # it may be the first version
+            return ["false", "value"]
+        if kind in _TESTING and numbers <= {0, 1}:
             return ["true" if value else "false"]
         if (value, numbers) in ((0, {0, 1}), (-1, {0, -1})) and kind not in ("delete", "add", "fetch-add"):
             return ["fail" if kind in REFUSABLE else "info"]

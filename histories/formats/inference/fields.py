@@ -2,14 +2,26 @@
 
 from ....errors import HistoryError
 from ...reading import field_option
+from ..application.conditions import PUTS
 from ..application.operations import PARTS, failure_in
 from ..field_names import BY_PART, MACHINES, NUMBERED_SPACES, OFFICIAL, SPACES, named, suggested
 from ..rows.table import Table
-from ..vocabulary import CHANGING, NEMESIS, OPERATIONS, READING, REFUSABLE, WRITING, known_meaning, operation
+from ..vocabulary import (
+    CHANGING,
+    CONDITIONAL,
+    NEMESIS,
+    OPERATIONS,
+    READING,
+    REFUSABLE,
+    WRITING,
+    known_meaning,
+    operation,
+)
 from .accounting import Accounting
+from .conditions import Conditions
 from .draft import Draft
 from .intervals import overlap
-from .qualifiers import CONDITION
+from .qualifiers import AS_CAS
 from .sample import Field
 from .signs import types
 
@@ -27,6 +39,7 @@ def infer_fields(draft: Draft, table: Table) -> None:
     search.unnamed_inputs()
     search.parts(is_last=True)
     search.swaps()
+    search.conditions()
     search.require_a_model()
     if not draft.having("key"):
         search.give("key", [each for each in search.free("key") if each.is_thing and None not in each.asked][:1])
@@ -40,7 +53,7 @@ def infer_fields(draft: Draft, table: Table) -> None:
             raise table.blame(row, "an operation without a name of what it did")
 
 
-class _Search(Accounting):
+class _Search(Accounting, Conditions):
     def outcomes(self) -> None:
         """The fields that say how operations ended."""
         draft = self.draft
@@ -94,6 +107,9 @@ class _Search(Accounting):
             meaning: {kind for kind in PARTS if meaning in PARTS[kind]} for each in PARTS.values() for meaning in each
         }
         users |= {"swapped": {"cas"}, "fence": {"acquire"}, "found": {*READING}}
+        users |= {"ifabsent": {*PUTS}, "ifmatch": {*PUTS, *CONDITIONAL, "delete"}}
+        users["expected"] |= set() if "cas" in self.present else PUTS
+        users["swapped"] |= CONDITIONAL | (PUTS if draft.having("ifabsent", "ifmatch", "expected") else set())
         users["version"] = {"put"} if draft.having("versionfound") else set()
         users |= {each: set() for each in (("call", "return", "duration") if draft.invocations else ("index", "time"))}
         users |= {"id": set()} if draft.having("client") and not draft.invocations else {}
@@ -103,10 +119,10 @@ class _Search(Accounting):
             is_lost = is_lost and field.name not in draft.having("input", "value", "new")
             if is_lost and not draft.is_given(meaning):
                 choices = {"only that of a cas": field_option(meaning, field.name)}
-                draft.ask(f"what `{field.name}` is", choices, CONDITION)
+                draft.ask(f"what `{field.name}` is", choices, AS_CAS)
             elif draft.is_given(meaning) and field.inputs() | field.answers() and others == self.present:
                 why = f"only {' and '.join(sorted(kinds)[:2])} use it" if kinds else "no record of this kind uses it"
-                advice = CONDITION.advice if is_lost else f"say none={field.name} if it does not matter"
+                advice = AS_CAS.advice if is_lost else f"say none={field.name} if it does not matter"
                 why = f"--fields {meaning}={field.name} changes nothing, because {why}: {advice}"
                 raise HistoryError(why, self.table.source.path)
 

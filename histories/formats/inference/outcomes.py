@@ -9,7 +9,7 @@ from ...reading import word
 from ..application.operations import Cells
 from ..field_names import stem
 from ..rows.table import Table
-from ..vocabulary import CHANGING, READING, REFUSABLE, TAKING, WRITING, known_meaning, parts_of
+from ..vocabulary import CHANGING, CONDITIONAL, READING, REFUSABLE, TAKING, UNMET, WRITING, known_meaning, parts_of
 from .draft import Draft
 from .signs import elements, is_negative, is_taken, proves_answer
 
@@ -20,6 +20,7 @@ _SENTENCES: Final = 4
 def infer_outcomes(draft: Draft, table: Table) -> None:
     """Decide the words in the fields `type`, `outcome`, `error` and `remark`."""
     cells = Cells(draft.reading(), table)
+    draft.names |= {name: name for name in sorted({*cells.renamed.values()})}
     if not (endings := [*cells.endings()]):
         return
     if "error" not in dict(endings) and draft.options:  # beside Jepsen's types, only the user's errors count
@@ -86,6 +87,8 @@ class _Column:
         if self.meaning == "remark":
             is_vague = value.lower() == "failure" or value not in self.inner or None not in self.words_of_all
             return ["ok"] if is_proven else ["info", "ok"] if is_vague else ["info"]
+        if self.draft.names[f] in CONDITIONAL | {"cas"} and self._is_unmet(f, value):
+            return ["false"]
         if known:
             return self._of_known(f, value, known, kinds)
         if is_proven or (self.meaning == "outcome" and self._is_success(f, value)):
@@ -101,15 +104,22 @@ class _Column:
         is_error |= is_negative(value) or (type(value) is int and 0 in self.proven)
         return ["info", "fail"] if is_error else ["info", "ok", "fail"]
 
+    def _is_unmet(self, f: str, value: Any) -> bool:
+        """Whether the word says that the condition of a write did not hold. Of a cas, it may say less."""
+        if self.draft.names[f] == "cas" and (value != 412 or self.draft.having("new")):
+            return False
+        is_missing = known_meaning(value) == "absent" and self.draft.names[f] != "create"
+        return is_missing or re.search(UNMET, str(value)) is not None
+
     def _of_known(self, f: str, value: Any, known: str, kinds: set[str]) -> Sequence[str]:
         """The meanings of a known word. They differ from the usual one where the records beside it say so."""
         kind, has_errors, outcomes = self.draft.names[f], self.draft.having("error"), self.draft.having("outcome")
-        is_read, is_proven = kind in READING, value in self.proven
+        is_read, is_proven, is_cas = kind in READING, value in self.proven, kind in CONDITIONAL | {"cas"}
         if known == "null":
             has_ok = self.meaning == "outcome" and any(name == f and known_meaning(w) == "ok" for name, w in self.seen)
             is_plain = not has_ok or (is_read and is_proven) or has_errors
             return ["null"] if is_plain else ["null", "info"] if is_read else ["info", "null"]
-        if value is False and {*self.draft.having("found" if is_read else "swapped" * (kind == "cas"))} & {*outcomes}:
+        if value is False and {*self.draft.having("found" if is_read else "swapped" * is_cas)} & {*outcomes}:
             return ["ok"]
         is_found = kinds <= READING and (kind in ("dequeue", "pop") or "ok" in map(stem, outcomes))
         if value is False and is_found and not is_proven and not has_errors:

@@ -17,7 +17,7 @@ FEW: Final = 8
 
 _ARGUMENTS: Final = {
     **dict.fromkeys(READING | {"delete", "acquire", "release"}, (0,)),
-    **dict.fromkeys(WRITING, (1,)),
+    **dict.fromkeys(WRITING - {"put-if"}, (1,)),
     **dict.fromkeys(COUNTING, (0, 1)),
     "cas": (2,),
 }
@@ -215,7 +215,7 @@ class Values(Sample):
             modes = {field.stem if each is True else str(each).lower() for each in field.inputs({"acquire"})}
             is_condition = field.name in further or field.stem.startswith(("expect", "ifmatch"))
             if is_condition and any(field.inputs({"write", "put"})):
-                why = "may be a condition of writes: record these as cas"
+                why = "may be a condition of writes: name it in --fields as ifmatch, ifabsent or expected"
             elif modes & {"shared", "read", "readonly"}:
                 why = "marks shared locks, which have no model: leave them out"
             else:

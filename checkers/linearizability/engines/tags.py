@@ -1,0 +1,133 @@
+"""Takes the objects of a store for registers that hold tags, in the columns of a history. Native code only.
+
+A tag that was not recorded is guessed: it is the first that is shown with the same content, or else a new one. An
+order that fits these tags is a linearization. If there is none, other tags may still fit, so only `valid` counts.
+"""
+
+from array import array
+from collections.abc import Set
+from itertools import compress
+
+from ....histories.column_functions import distinct, grouped, kinds, picked, rows_with
+from ....histories.columns import Columns
+from ...models.object_requests import EXISTS
+from . import kernel
+from .columns import CAS, NOWHERE, READ, WRITE
+from .meter import Limits
+from .registers import FAIL, OK, Numbers, Registers, as_registers
+
+_KINDS = {"get": READ, "put": WRITE, "delete": WRITE, "create": CAS, "put-if": CAS, "delete-if": CAS}
+_MISSING = 0
+"""The number of null, which is the value of a key without an object."""
+
+
+def guessed(history: Columns, limits: Limits) -> tuple[Registers, Set[int]] | None:
+    """The registers, and the places of those in which a tag has two contents. None if the history has other forms.
+
+    Raises SpentError.
+    """
+    numbers, size = Numbers(history, None), len(history)
+    rows = _Rows(history, numbers)
+    if EXISTS in history.values or not rows.are_regular:
+        return None
+    shown, hidden = rows.split(rows.with_content)
+    key, content = picked(rows.key, shown + hidden), picked(rows.content, shown + hidden)
+    new_tags = array("i", range(numbers.count, numbers.count + len(hidden)))
+    kind, first = kinds(key, content)
+    guesses = picked(picked(rows.tag, shown) + new_tags, picked(first, kind[len(shown) :]))
+    tag = _with(rows.tag, hidden, guesses)
+
+    # Each row has a number of its own for its name, input and output; the numbers of keys follow.
+    own, keys = _every(size), picked(_every(size + numbers.count)[size:], rows.key)
+    filler = array("i", [NOWHERE]) * numbers.count
+    found = kernel.registers(
+        (own, keys, own, own, history.call, history.return_, history.outcome),
+        (
+            rows.kind.tobytes() + bytes(numbers.count),
+            tag + _every(numbers.count),
+            rows.expected + filler,
+            tag + filler,
+            rows.is_done.tobytes() + bytes(numbers.count),
+            numbers.count + len(hidden),
+        ),
+        limits,
+    )
+    if found is None:
+        return None
+    registers = as_registers(history, found)
+    doubted = {history.values[history.key[row]] for row in rows.with_second_content(shown)}
+    return registers, {place for place, each in enumerate(registers.keys) if each in doubted}
+
+
+class _Rows:
+    """Columns with the parts of each operation, as the numbers that equal values share."""
+
+    def __init__(self, history: Columns, numbers: Numbers) -> None:
+        self._history, size = history, len(history)
+        nothing, truth = array("i", [_MISSING]) * size, picked(array("B", numbers.truth), history.output)
+        does = array("B", bytes(len(history.values)))
+        for number in distinct(history.f):
+            does[number] = _KINDS[str(history.values[number])]
+        self.kind, self.key = picked(does, history.f), picked(numbers.same, history.key)
+        self.is_done = picked(array("B", [0, 1, 1]), array("i", truth))
+        answer = picked(numbers.same, history.output)
+
+        def part(of_values: "array[int]", column: "array[int]", rows: "array[int]") -> "array[int]":
+            return picked(of_values, picked(column, rows))
+
+        gets = _among(self._named("get"), history.outcome, {OK})
+        found = _unless(gets, answer, _MISSING)
+        whole, replacing, deleting = self._named("put", "create"), self._named("put-if"), self._named("delete-if")
+        puts = self._named("put") + _among(self._named("create", "put-if"), truth, {1, 2})
+        puts = _unless(puts, history.outcome, FAIL)
+        tagged = _among(_among(puts, history.outcome, {OK}), truth, {2})
+        contents = part(numbers.first, history.output, found)
+        conditions = part(numbers.first, history.input, replacing) + part(numbers.same, history.input, deleting)
+        tags = part(numbers.second, history.output, found)
+        if NOWHERE in contents:  # contents without their tags
+            plain = picked(answer, found)
+            contents = array("i", [each if each != NOWHERE else own for each, own in zip(contents, plain, strict=True)])
+            tags = array("i", [max(each, _MISSING) for each in tags])
+        self.are_regular = min(conditions, default=1) > _MISSING and all(map(max, contents, tags))
+        written = part(numbers.same, history.input, whole) + part(numbers.second, history.input, replacing)
+        self.content = _with(nothing, found + whole + replacing, contents + written)
+        self.tag = _with(nothing, found + tagged, tags + picked(answer, tagged))
+        self.expected = _with(nothing, replacing + deleting, conditions)
+        self.with_content = puts + _unless(found, self.content, _MISSING) if self.are_regular else puts
+
+    def _named(self, *names: str) -> "array[int]":
+        history = self._history
+        return rows_with(history.f, {number for number in distinct(history.f) if history.values[number] in names})
+
+    def split(self, rows: "array[int]") -> "tuple[array[int], array[int]]":
+        """Those of the rows that have a tag, and the others."""
+        return _unless(rows, self.tag, _MISSING), _among(rows, self.tag, {_MISSING})
+
+    def with_second_content(self, rows: "array[int]") -> "array[int]":
+        """Those of the rows whose tag has another content in an earlier one."""
+        key, tag, content = (picked(each, rows) for each in (self.key, self.tag, self.content))
+        tags, pairs = kinds(key, tag)[1], kinds(key, tag, content)[1]
+        return picked(rows, array("i", {*pairs} - {*tags} if len(pairs) > len(tags) else ()))
+
+
+def _every(size: int) -> "array[int]":
+    """0, 1, 2, … without an object for each."""
+    return grouped(array("i", [0]) * size, 1)[0]
+
+
+def _among(rows: "array[int]", column: "array[int]", numbers: Set[int]) -> "array[int]":
+    """Those of the rows in which the column has one of the numbers."""
+    return picked(rows, rows_with(picked(column, rows), numbers))
+
+
+def _unless(rows: "array[int]", column: "array[int]", number: int) -> "array[int]":
+    """Those of the rows in which the column has another number."""
+    return array("i", compress(rows, map(number.__ne__, picked(column, rows))))
+
+
+def _with(column: "array[int]", rows: "array[int]", cells: "array[int]") -> "array[int]":
+    """The column with other cells in these rows."""
+    changed = column[:]
+    for row, cell in zip(rows, cells, strict=True):
+        changed[row] = cell
+    return changed

@@ -1,0 +1,57 @@
+"""Names what is wrong with the answers of an object store. What a register can do wrong has the same name here."""
+
+from collections.abc import Hashable, Mapping, Sequence
+
+from msgspec.structs import replace
+
+from ...histories.operation import Operation, Value
+from . import registers
+from .model import ANY, Anomaly, unnamed
+from .object_requests import EXISTS, Request, request_of
+from .values import canonical, same
+
+
+def named(initial: Value, culprit: Operation, kept: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
+    """The name for the answer of the culprit, and operations that explain it. `initial` is the first content."""
+    own = request_of(culprit)
+    answered = [(each, request_of(each)) for each in operations if each.outcome == "ok"]
+    shown = [(each, request) for each, request in answered if request.shows_pair]
+    if own.refused:
+        return "refused without cause", ()
+    if own.shows_pair and not any(request.deletes for _, request in answered):
+        for other, request in shown:
+            if same(request.tag, own.tag) and not same(request.content, own.content):
+                return "one tag for two contents", (other,)
+    if any(_is_rival(own, request_of(each)) for each in kept if each.index != culprit.index and each.outcome == "ok"):
+        return "two writes on one condition", ()
+    contents = {canonical(request.tag): request.content for _, request in shown}
+    if own.needed_tag is not None and canonical(own.needed_tag) not in contents:
+        return unnamed(culprit, kept, operations)
+    name, explaining = registers.anomaly(
+        canonical(initial),
+        _of_register(culprit, contents),
+        [_of_register(each, contents) for each in kept],
+        [_of_register(each, contents) for each in operations],
+    )
+    indexes = {each.index for each in explaining}
+    return name, tuple(each for each in operations if each.index in indexes)
+
+
+def _is_rival(one: Request, other: Request) -> bool:
+    """Whether both changed the object, on the same condition."""
+    are_changes = all(each.puts or each.deletes for each in (one, other))
+    return are_changes and one.expects not in (ANY, EXISTS) and same(one.expects, other.expects)
+
+
+def _of_register(operation: Operation, contents: Mapping[Hashable, Value]) -> Operation:
+    """The operation on a register that holds the content. A refused one is a failed write."""
+    request = request_of(replace(operation, output=None) if operation.f != "get" else operation)
+    outcome = "fail" if request_of(operation).refused else operation.outcome
+    expected = contents.get(canonical(request.needed_tag))
+    if operation.f == "get":
+        found = expected if request.content is None else request.content
+        is_known = found is not None or request.expects is None
+        return replace(operation, f="read", output=found, outcome=outcome if is_known else "info")
+    if request.expects is None or expected is not None:
+        return replace(operation, f="cas", input=(expected, request.content), output=True, outcome=outcome)
+    return replace(operation, f="write", input=request.content, output=None, outcome=outcome)
