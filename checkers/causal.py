@@ -18,10 +18,11 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from ..histories.history import History
-from ..histories.operation import Operation, Value
+from ..histories.operation import Operation
 from .checker import Budget, Checker
 from .findings import ValueAnomaly, verdict
 from .models.values import canonical, show
+from .orders.causal_past import CausalPast
 from .signatures import Signature, Signatures
 from .verdict import Verdict
 
@@ -92,82 +93,16 @@ def from_nowhere(operations: Sequence[Operation]) -> list[ValueAnomaly]:
 
 def overwritten(operations: Sequence[Operation]) -> list[ValueAnomaly]:
     """Cycles, and reads that come causally after the write that replaced what they found."""
-    after = causal_order(operations)
-    if after is None:
+    past = CausalPast(operations)
+    if past.unordered:
         return [ValueAnomaly("cycle in the causal order", None)]
-    writes: dict[object, list[int]] = {}
-    for place, operation in enumerate(operations):
-        if operation.f != "read":
-            writes.setdefault(canonical(operation.key), []).append(place)
     wrong = []
-    for place, operation in enumerate(operations):
-        if operation.f == "read":
-            other = _replaced(operations, after, writes.get(canonical(operation.key), []), place)
-            if other is not None:
-                name = "initial value" if operation.output is None else "overwritten value"
-                pair = (operations[other], operation)
-                wrong.append(ValueAnomaly(f"{name} read causally after it was replaced", operation.output, pair))
+    for newer, read in past.missed():
+        found = operations[read].output
+        name = f"{'initial' if found is None else 'overwritten'} value read causally after it was replaced"
+        wrong.append(ValueAnomaly(name, found, (operations[newer], operations[read])))
     return wrong
-
-
-def _replaced(operations: Sequence[Operation], after: list[int], writes: list[int], read: int) -> int | None:
-    """A write of the key that comes causally before the read and after all that it may have found, or None."""
-    before = [write for write in writes if after[write] >> read & 1]
-    found = operations[read].output
-    if found is None:
-        deletes = [write for write in writes if operations[write].f == "delete" and not after[read] >> write & 1]
-        sources: list[int | None] = [None, *deletes]
-    else:
-        written = [write for write in writes if operations[write].f == "write"]
-        sources = [write for write in written if _same(operations[write].input, found)]
-    newer = None
-    for source in sources:
-        newer = next((each for each in before if source is None or after[source] >> each & 1), None)
-        if newer is None:
-            return None
-    return newer
-
-
-def causal_order(operations: Sequence[Operation]) -> list[int] | None:
-    """The places causally after each operation, by its own place, as the bits of a number; None if there is a cycle."""
-    writer = {
-        (canonical(each.key), canonical(each.input)): place
-        for place, each in enumerate(operations)
-        if each.f == "write"
-    }
-    following: list[list[int]] = [[] for _ in operations]
-    last: dict[int, int] = {}
-    for place, operation in enumerate(operations):
-        if operation.process in last:
-            following[last[operation.process]].append(place)
-        last[operation.process] = place
-        if operation.f == "read" and operation.output is not None:
-            following[writer[canonical(operation.key), canonical(operation.output)]].append(place)
-    waiting = [0] * len(operations)
-    for places in following:
-        for place in places:
-            waiting[place] += 1
-    ready = [place for place, count in enumerate(waiting) if not count]
-    order = []
-    while ready:
-        place = ready.pop()
-        order.append(place)
-        for each in following[place]:
-            waiting[each] -= 1
-            if not waiting[each]:
-                ready.append(each)
-    if len(order) < len(operations):
-        return None
-    after = [0] * len(operations)
-    for place in reversed(order):
-        for each in following[place]:
-            after[place] |= after[each] | 1 << each
-    return after
 
 
 def _ok(operation: Operation) -> bool:
     return operation.outcome == "ok"
-
-
-def _same(one: Value, other: Value) -> bool:
-    return canonical(one) == canonical(other)

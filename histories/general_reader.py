@@ -19,7 +19,7 @@ def read(name: str, data: bytes, format: str | None, options: Options, more: Opt
         with without_collector():
             format = format or detect(name, data)
             if format != "splitbrain":
-                return _foreign(name, data, format, options)
+                return _with_or_without_calls(name, data, format, options)
             if any(flag != "f" for flag, _ in options):
                 raise UsageError("--fields and --answers are for files of other recorders: leave them out for a run")
             from .formats import jsonl
@@ -31,6 +31,20 @@ def read(name: str, data: bytes, format: str | None, options: Options, more: Opt
         raise HistoryError("nested too deeply", name) from None
     except HistoryError as error:
         raise (error if error.path else HistoryError(error.reason, name)) from None
+
+
+def _with_or_without_calls(name: str, data: bytes, format: str, options: Options) -> History:
+    try:
+        return _foreign(name, data, format, options)
+    except HistoryError:
+        from .formats.excerpts import completions
+
+        events = completions.events_in(name, data) if format in ("jepsen", "elle") else None
+        if not events:
+            raise
+    history = completions.history_of(events, lambda whole: _foreign(name, whole, "elle", options))
+    vars(history).update(reread=partial(read, name, data, format, options))
+    return history
 
 
 def _foreign(name: str, data: bytes, format: str, options: Options) -> History:

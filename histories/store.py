@@ -55,8 +55,21 @@ def load_with(path: str | os.PathLike[str], format: str | None, options: Options
     if not data or data.isspace():
         raise HistoryError("the file is empty: there is no history in it", str(path))
     name = os.fsdecode(path)
+    data, warning = _unwrapped(name, data)
     found = None if format else transactions.read(name, data, options)
-    return read(name, data, format, options) if found is None else found
+    history = read(name, data, format, options) if found is None else found
+    if warning:
+        vars(history).update(warnings=(warning, *history.warnings))
+    return history
+
+
+def _unwrapped(name: str, data: bytes) -> tuple[bytes, str]:
+    """The records in an excerpt, and a warning that says how they were made. Other files stay as they are."""
+    if data[:100].lstrip()[:1] in (b"{", b"["):
+        return data, ""
+    from .formats.excerpts.detect import unwrapped
+
+    return unwrapped(name, data)
 
 
 def _file_of(path: str | os.PathLike[str]) -> str | os.PathLike[str]:

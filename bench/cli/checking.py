@@ -5,7 +5,8 @@ from collections.abc import Iterator, Sequence
 from fnmatch import fnmatch
 from typing import TYPE_CHECKING
 
-from ...checkers import transactions
+from msgspec.structs import replace
+
 from ...checkers.checker import Budget, Checker
 from ...checkers.models import NAMES, Model
 from ...checkers.models.catalogue import named
@@ -17,6 +18,7 @@ from ...reports.words import printable, printable_json
 from ...support.garbage_collection import rare_collections
 from ...support.interrupts import PRESSES
 from ..exits import BAD_INPUT, NOT_A_PASS, of_grade, worst
+from ..judging.checker_choice import level_named
 from ..judging.judge import Asked, CheckResult, judge
 from .check_output import choices, details, headline, read_as, to_json, write_report
 from .histories import histories, parts, passed_over
@@ -49,9 +51,9 @@ def check_paths(
         raise UsageError(f"--report is for one history: {len(paths)} are named")
     if report is not None and not os.path.isdir(os.path.dirname(report) or "."):
         raise UsageError(f"--report {report}: there is no folder {os.path.dirname(report)}: make it first")
-    if level is not None and (models or workload):
-        raise UsageError("--level is for transactions, which need neither --model nor --workload: leave that out")
-    by_pattern = [_model(text) for text in models] if level is None else [("*", transactions.isolation(level))]
+    if level is not None and workload:
+        raise UsageError("--level and --workload both say who judges: leave one out")
+    by_pattern, usual = [_model(text) for text in models], None if level is None else level_named(level)
     names = parse_names(renames)
     if initial is not None:
         parse_initial(initial)  # a mistake is reported once, not for each file
@@ -69,6 +71,7 @@ def check_paths(
             try:
                 words = ",".join(fields), ",".join(answers)
                 asked = Asked(_model_for(name, by_pattern), by, format, engine, names, *words, len(found) > 1, initial)
+                asked = replace(asked, level=usual)
                 again = _again(name, asked, models, level, workload)
                 for checked in _told(judge(file, asked, budget, name), as_json, again, alone=len(found) == 1):
                     codes[-1] = of_grade(checked.grade)

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import click
 
+from ...checkers import consistency_levels
 from ...checkers.models.catalogue import CHECKERS, MODELS
 from ...checkers.transactions.levels import MEANINGS
 from ...errors import UsageError
@@ -168,7 +169,9 @@ def models() -> Iterable[Sequence[str]]:
 
 def levels() -> Iterable[Sequence[str]]:
     """The levels of `splitbrain check --level`, the weakest first."""
-    return MEANINGS.items()
+    single = {name: f"single operations: {promise}" for name, promise in consistency_levels.MEANINGS.items()}
+    both = {name: f"{promise}; {single.pop(name)}" if name in single else promise for name, promise in MEANINGS.items()}
+    return (both | single).items()
 
 
 def checkers() -> Iterable[Sequence[str]]:

@@ -65,6 +65,7 @@ WORKLOADS: Final[Mapping[str, str]] = {
     "read_write": "splitbrain.bench.workloads.register:READ_WRITE",
     "kv": "splitbrain.bench.workloads.kv:WORKLOAD",
     "versioned": "splitbrain.bench.workloads.versioned:WORKLOAD",
+    "objects": "splitbrain.bench.workloads.objects:WORKLOAD",
     "increment": "splitbrain.bench.workloads.increment:WORKLOAD",
     "bank": "splitbrain.bench.workloads.bank:WORKLOAD",
     "sharded": "splitbrain.bench.workloads.sharded:WORKLOAD",

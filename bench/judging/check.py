@@ -8,12 +8,11 @@ from ...checkers.checker import Budget, Checker, budget_of
 from ...checkers.models import Model
 from ...checkers.models.catalogue import model_of, named
 from ...checkers.verdict import Validity, Verdict
-from ...errors import UsageError
 from ...histories.argument_errors import as_history, mistaken
 from ...histories.history import History
 from ...reports.clients import names_in_file, renamed
-from ...support.loading import resolve
 from ...support.units import Duration
+from .checker_choice import level_named
 from .judge import Asked, CheckResult, judge
 from .stages import EVIDENCE
 
@@ -29,7 +28,7 @@ def check(
 
     `history` may also be a list of records, a file, or a run directory, whose workload and other findings then count.
     `model` may be a name such as `"register:0"`. By default it is inferred, and the verdict is unknown if that fails
-    or no operation took effect. `budget` may be a time such as `"10s"`. `level` is the isolation level of transactions.
+    or no operation took effect. `budget` may be a time such as `"10s"`. `level` is one of `splitbrain list levels`.
 
     Raises UsageError for bad arguments, HistoryError for an operation that the model does not know, and ContractError
     for a malformed step of the model. The model's own exceptions pass through.
@@ -37,14 +36,12 @@ def check(
     given = _given(history)
     chosen: Model | Checker | None = None
     if level is not None:
-        if model is not None:
-            raise UsageError("level is for transactions, which need no model: give only one of them")
         if not isinstance(level, str):
             raise mistaken("a level is a name such as 'serializable'", level)
-        chosen = resolve("splitbrain.checkers.transactions.checker:isolation")(level)
-    elif model is not None:
+        level = level_named(level)
+    if model is not None:
         chosen = named(model) if isinstance(model, str) else model_of(model)
-    for checked in judge(given, Asked(chosen), budget_of(budget)):
+    for checked in judge(given, Asked(chosen, level=level), budget_of(budget)):
         if checked.judged.interrupted:
             raise KeyboardInterrupt
         if checked.judged.next != EVIDENCE:  # what the history still is can be asked for

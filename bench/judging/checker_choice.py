@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING, Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ...checkers import transactions
+from ...checkers import consistency_levels, transactions
 from ...checkers.checker import Checker, model_in
 from ...checkers.linearizability import linearizable
 from ...checkers.models import Model
 from ...checkers.models.catalogue import by_name, named
 from ...checkers.models.operation_names import functions
-from ...errors import RunDirectoryError
+from ...errors import RunDirectoryError, UsageError
 from ...histories.history import History
 from ...histories.jepsen_store import WORKLOADS as MAELSTROM
 from ...histories.jepsen_store import Store
@@ -66,6 +66,55 @@ def judges(
         return CheckerChoice(history, (chosen,), guessed=guessed)
     adapted = chosen.adapt(chosen, history)
     return CheckerChoice(adapted.history, (linearizable(adapted.model, engine),), chosen, adapted.notes, guessed)
+
+
+def level_named(name: str) -> str:
+    """The usual name of a level of isolation or of consistency. Raises UsageError if there is none."""
+    found = "-".join(name.lower().replace("_", " ").replace("-", " ").split())
+    found = consistency_levels.ALIASES.get(found, found)
+    if found in consistency_levels.MEANINGS:
+        return found
+    try:
+        return transactions.level_named(name)
+    except UsageError as error:
+        others = f"; single reads and writes have {', '.join(consistency_levels.MEANINGS)}"
+        raise UsageError(f"{error}{others if str(error).startswith('unknown') else ''}") from None
+
+
+def judges_at_level(
+    history: History, level: str, chosen: Model | Checker | None, engine: str | None, reading: Reading | None
+) -> CheckerChoice:
+    """The checker of a level for transactions. Single operations get their model first, and then `at_level`.
+
+    Raises UsageError if the level is for the other kind of operations, and NoModelError.
+    """
+    is_of_transactions = level in transactions.EVERY
+    if chosen is None and is_of_transactions:
+        if (
+            level not in consistency_levels.MEANINGS
+            or "txn" in functions(history)
+            or transactions.are_transactions(history)
+        ):
+            return judges(history, transactions.isolation(level))
+    elif level not in consistency_levels.MEANINGS:
+        raise UsageError(f"the level {level} is for transactions, which need no model: leave that out")
+    by = judges(history, chosen, engine, reading)
+    if by.model is None:
+        what = (
+            "transactions have others (`splitbrain list levels`)" if chosen is None else "name a model, not a checker"
+        )
+        raise UsageError(f"the level {level} is for single reads and writes: {what}")
+    return by
+
+
+def at_level(by: CheckerChoice, level: str) -> CheckerChoice:
+    """The choice with the checker of a level of consistency in place of that of linearizability."""
+    model = model_in(by.checkers[0])
+    if model is None or level == consistency_levels.LINEARIZABLE:
+        return by
+    from ...checkers.consistency import consistency
+
+    return replace(by, checkers=(consistency(model, level),))
 
 
 def maelstrom_workload(history: History, store: Store, chosen: "Workload | None") -> str | None:

@@ -26,7 +26,9 @@ from ...histories.store import load_with
 from ..directories.names import HISTORY
 from .checker_choice import (
     CheckerChoice,
+    at_level,
     judges,
+    judges_at_level,
     judges_of_run,
     judges_of_workload,
     maelstrom_workload,
@@ -61,6 +63,8 @@ class Asked(Struct, frozen=True):
     """The first values, in JSON."""
     store: Store = Store()
     """The facts that Jepsen or Maelstrom stored beside the file."""
+    level: str | None = None
+    """The level of isolation or consistency that is asked for, by its usual name."""
 
     @property
     def options(self) -> Options:
@@ -135,6 +139,8 @@ class CheckResult(Struct, frozen=True, dict=True):
     def instead(self) -> str | None:
         """The name of a model that differs in what nobody recorded, and by which the history is valid."""
         if self.judges.model is None or self.judged.interrupted or self.verdicts[0].validity is not Validity.INVALID:
+            return None
+        if self.verdicts[0].checker != "linearizable":
             return None
         from ...checkers.alternative_model import valid_instead
 
@@ -258,7 +264,8 @@ def _read_for(asked: Asked, history: History) -> History:
 def _stages(given: History, asked: Asked, budget: Budget, name: str, run: "Path | None") -> Iterator[CheckResult]:
     """Judge one reading of a history."""
     reading = given.reading
-    by_itself = run is None and asked.chosen is None
+    is_chosen = asked.chosen is not None or asked.level is not None
+    by_itself = run is None and not is_chosen
     stored = maelstrom_workload(given, asked.store, asked.workload) if by_itself else None
     if asked.initial is not None:
         given = initial.with_initial(given, initial.parse(asked.initial))
@@ -280,7 +287,9 @@ def _stages(given: History, asked: Asked, budget: Budget, name: str, run: "Path 
             from .stores import judges_of_store
 
             by = judges_of_store(history, stored, asked.store, asked.engine)
-        elif asked.chosen is not None or (run is None and asked.workload is None):
+        elif asked.level is not None:
+            by = judges_at_level(history, asked.level, asked.chosen, asked.engine, given.reading)
+        elif is_chosen or (run is None and asked.workload is None):
             by = judges(history, asked.chosen, asked.engine, given.reading)
         elif asked.workload is not None:
             by = judges_of_workload(history, asked.workload, asked.engine, run)
@@ -293,6 +302,8 @@ def _stages(given: History, asked: Asked, budget: Budget, name: str, run: "Path 
         return
     if asked.initial is not None and history.initial is not None:
         by = with_first_values(by, history, asked.engine)
+    if asked.level is not None and by.model is not None:
+        by = at_level(by, asked.level)
     for judged in _judged(by, budget):
         yield CheckResult(name, history, by, judged, budget, record, reading)
 

@@ -26,7 +26,7 @@ from .recipes import CONTAINER, commands_of, engine_of, remarks_of
 from .settings import COMMON, read_text, settings_of
 
 DEFAULTS: Final = {"time": 60 * SECOND, "rate": 100}
-WORKLOADS: Final = ("register", "readers", "set", "bank", "queue", *TRANSACTIONAL, "ranges")
+WORKLOADS: Final = ("register", "readers", "objects", "set", "bank", "queue", *TRANSACTIONAL, "ranges")
 """The workloads that touch nothing outside the run's own data. Compaction, for example, would."""
 OF_DRIVERS: Final = ("application_name", "connect_timeout", "target_session_attrs", "heartbeat", "charset")
 """Parameters that applications have in their URLs, and that a test does not need."""

@@ -48,10 +48,15 @@ def test_requests_of_s3():
     assert check(history)
 
 
-@pytest.mark.parametrize("flag", [{"nx": True}, {"mode": "NX"}, {"if_not_exists": 1}])
+@pytest.mark.parametrize("flag", [{"nx": True}, {"onlyIfAbsent": "yes"}, {"if_not_exists": 1}])
 @pytest.mark.parametrize(("second", "validity"), [(200, "invalid"), (412, "valid")])
 def test_flags_for_a_missing_key(flag, second, validity):
     assert check(records(("set", 1, 200, flag), ("set", 2, second, flag))).validity == validity
+
+
+def test_a_flag_under_an_unknown_name_is_a_question():
+    rows = records(("set", 1, 200, {"mode": "NX"}), ("set", 2, 200, {"mode": "NX"}), ("get", 2, 200, {}))
+    assert "only if absent → invalid: --fields ifabsent=mode" in check(rows).reason
 
 
 def test_fields_can_be_named():

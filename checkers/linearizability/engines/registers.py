@@ -107,6 +107,13 @@ class Numbers:
                 self.first[place], self.second[place] = map(number, value)
         self.kind, self.truth = bytes(kind), bytes(truth)
         self.count = len(numbers) or many
+        self._numbers, self._values = numbers, values
+
+    def of(self, text: str) -> int:
+        """The number of a text; NOWHERE if no value is or has it."""
+        if self._numbers:
+            return self._numbers.get(text, NOWHERE)
+        return self._values.index(text) if text in self._values else NOWHERE
 
 
 def _native(history: Columns, values: Numbers, limits: Limits) -> Registers | tuple[()]:

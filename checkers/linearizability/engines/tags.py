@@ -28,7 +28,7 @@ def guessed(history: Columns, limits: Limits) -> tuple[Registers, Set[int]] | No
     """
     numbers, size = Numbers(history, None), len(history)
     rows = _Rows(history, numbers)
-    if EXISTS in history.values or not rows.are_regular:
+    if not rows.are_regular:
         return None
     shown, hidden = rows.split(rows.with_content)
     key, content = picked(rows.key, shown + hidden), picked(rows.content, shown + hidden)
@@ -88,7 +88,8 @@ class _Rows:
             plain = picked(answer, found)
             contents = array("i", [each if each != NOWHERE else own for each, own in zip(contents, plain, strict=True)])
             tags = array("i", [max(each, _MISSING) for each in tags])
-        self.are_regular = min(conditions, default=1) > _MISSING and all(map(max, contents, tags))
+        has_tags = min(conditions, default=1) > _MISSING and numbers.of(EXISTS) not in conditions
+        self.are_regular = has_tags and all(map(max, contents, tags))
         written = part(numbers.same, history.input, whole) + part(numbers.second, history.input, replacing)
         self.content = _with(nothing, found + whole + replacing, contents + written)
         self.tag = _with(nothing, found + tagged, tags + picked(answer, tagged))

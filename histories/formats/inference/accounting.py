@@ -42,6 +42,8 @@ class Accounting(Values):
             meanings = ["none", *found]
         kept = {each: [] if each in ("none", "client") else draft.having(each) for each in meanings}
         options = {"no meaning" if m == "none" else f"the {m}": field_option(m, field.name, *kept[m]) for m in meanings}
+        if meanings[0] == "none" and {str(each).lower() for each in field.inputs()} in ({"nx"}, {"*"}):
+            options |= {} if draft.is_given("ifabsent") else {"only if absent": field_option("ifabsent", field.name)}
         draft.ask(f"what `{field.name}` is", options, doubt_about(self, field) if meanings[0] == "none" else None)
         is_node = meanings == ["none"] and self.free("node")[:1] == [field] and not draft.having("node")
         self.give("node" if is_node else meanings[0], [field])

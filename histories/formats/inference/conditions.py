@@ -9,7 +9,7 @@ from .sample import Field, Sample
 
 
 class Conditions(Sample):
-    """A field is a condition only if its name says so, as `if_match` does, or if it holds Redis' `NX`."""
+    """A field is a condition only if its name says so, as `if_match` and `nx` do."""
 
     def conditions(self) -> None:
         """Give the meanings `ifabsent`, `ifmatch` and `tag`."""
@@ -32,8 +32,8 @@ class Conditions(Sample):
 
     def _marks_creates(self, field: Field) -> bool:
         said = {str(tag_of(each)).lower() for each in field.inputs(PUTS) if is_set(each)}
-        is_flag = field.suggests("ifabsent") and len(said) == 1 and said <= {"*", "true", "1", "yes"}
-        return (is_flag or said == {"nx"}) and not any(map(is_set, field.inputs({"delete"})))
+        is_flag = field.suggests("ifabsent") and len(said) == 1 and said <= {"*", "true", "1", "yes", "nx"}
+        return is_flag and not any(map(is_set, field.inputs({"delete"})))
 
     def _named_tags(self) -> list[Field]:
         return [each for each in self.free() if each.stem in TAGS and each.answers()]

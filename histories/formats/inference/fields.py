@@ -21,7 +21,7 @@ from .accounting import Accounting
 from .conditions import Conditions
 from .draft import Draft
 from .intervals import overlap
-from .qualifiers import AS_CAS
+from .qualifiers import CONDITION
 from .sample import Field
 from .signs import types
 
@@ -108,7 +108,7 @@ class _Search(Accounting, Conditions):
         }
         users |= {"swapped": {"cas"}, "fence": {"acquire"}, "found": {*READING}}
         users |= {"ifabsent": {*PUTS}, "ifmatch": {*PUTS, *CONDITIONAL, "delete"}}
-        users["expected"] |= set() if "cas" in self.present else PUTS
+        users["expected"] |= set() if "cas" in self.present or self.having("expected").inputs(READING) else PUTS
         users["swapped"] |= CONDITIONAL | (PUTS if draft.having("ifabsent", "ifmatch", "expected") else set())
         users["version"] = {"put"} if draft.having("versionfound") else set()
         users |= {each: set() for each in (("call", "return", "duration") if draft.invocations else ("index", "time"))}
@@ -119,10 +119,10 @@ class _Search(Accounting, Conditions):
             is_lost = is_lost and field.name not in draft.having("input", "value", "new")
             if is_lost and not draft.is_given(meaning):
                 choices = {"only that of a cas": field_option(meaning, field.name)}
-                draft.ask(f"what `{field.name}` is", choices, AS_CAS)
+                draft.ask(f"what `{field.name}` is", choices, CONDITION)
             elif draft.is_given(meaning) and field.inputs() | field.answers() and others == self.present:
                 why = f"only {' and '.join(sorted(kinds)[:2])} use it" if kinds else "no record of this kind uses it"
-                advice = AS_CAS.advice if is_lost else f"say none={field.name} if it does not matter"
+                advice = CONDITION.advice if is_lost else f"say none={field.name} if it does not matter"
                 why = f"--fields {meaning}={field.name} changes nothing, because {why}: {advice}"
                 raise HistoryError(why, self.table.source.path)
 

@@ -9,8 +9,9 @@ from ..field_names import HARMLESS, LONGEST_GROUP, MACHINES, head, names_transac
 from ..vocabulary import CHANGING, known_meaning, words
 from .sample import Field, Sample
 
-CONDITION: Final = Doubt("a condition of writes", "name it in --fields as ifmatch, ifabsent or expected")
-AS_CAS: Final = Doubt("a condition of writes", "record each write that has a condition as a cas")
+CONDITION: Final = Doubt(
+    "a condition of writes", "name it in --fields as ifmatch or ifabsent, or record such writes as a cas"
+)
 TRANSACTION: Final = Doubt("the id of a transaction", "name it with --fields txn=FIELD")
 
 _LOCKING: Final = words("acquire release")

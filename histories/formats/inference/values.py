@@ -215,7 +215,7 @@ class Values(Sample):
             modes = {field.stem if each is True else str(each).lower() for each in field.inputs({"acquire"})}
             is_condition = field.name in further or field.stem.startswith(("expect", "ifmatch"))
             if is_condition and any(field.inputs({"write", "put"})):
-                why = "may be a condition of writes: name it in --fields as ifmatch, ifabsent or expected"
+                why = "may be a condition of writes: name it in --fields as ifmatch or ifabsent, record these as cas"
             elif modes & {"shared", "read", "readonly"}:
                 why = "marks shared locks, which have no model: leave them out"
             else:

@@ -14,7 +14,7 @@ _declared = external(
     SeaweedFS(),
     note="writes need the master, both volume servers and the filer; gateways with filers of their own are only "
     "eventually consistent, as SeaweedFS documents",
-    workloads=("register", "set"),
+    workloads=("objects", "register", "set"),
     options={"filers": ("shared", "own"), **DRIVER},
     tolerance=Tolerance(kill=1, pause=1, cut=True),
     liveness=60 * SECOND,

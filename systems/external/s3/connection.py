@@ -2,7 +2,9 @@
 
 import hashlib
 import json
-from typing import Any, Final
+from collections.abc import Callable, Mapping
+from functools import partial
+from typing import Any, Final, TypeAlias
 
 from botocore.exceptions import BotoCoreError, ClientError, ConnectTimeoutError, EndpointConnectionError
 
@@ -12,6 +14,8 @@ from ....histories.value import to_value
 from ...database import Refused, Site, Unknown
 from ..drivers import is_strict
 from .link import bucket, code, link, reason
+
+Answer: TypeAlias = Mapping[str, Any]
 
 ELEMENTS: Final = "elements/"
 """The folder of the set. Reading the set lists it."""
@@ -38,6 +42,19 @@ class Client:
     def invoke(self, op: Invocation) -> Value:
         key = f"{self._prefix}{ELEMENTS if op.key is None else op.key}"
         match op.f, op.input:
+            case "get", _:
+                content, tag = self._get(key)
+                return None if tag is None else (to_value(content), tag or None)
+            case "put", content:
+                return self._put(key, content)
+            case "create", content:
+                return self._put(key, content, IfNoneMatch="*")
+            case "put-if", (expected, content):
+                return self._put(key, content, IfMatch=f'"{expected}"')
+            case "delete", _:
+                return self._delete(key)
+            case "delete-if", expected:
+                return self._delete(key, IfMatch=f'"{expected}"')
             case "read", _ if op.key is None:
                 return self._elements(key)
             case "read", _:
@@ -59,11 +76,12 @@ class Client:
         most stores give to the expected value.
         """
         if old is None:
-            return self._put(key, new, IfNoneMatch="*")
+            return self._put(key, new, IfNoneMatch="*") is not False
         value, tag = self._get(key)
         if to_value(value) != old:
-            return self._put(key, new, IfMatch=f'"{hashlib.md5(_body(old), usedforsecurity=False).hexdigest()}"')
-        if not self._put(key, new, IfMatch=tag):
+            usual = hashlib.md5(_body(old), usedforsecurity=False).hexdigest()
+            return self._put(key, new, IfMatch=f'"{usual}"') is not False
+        if self._put(key, new, IfMatch=f'"{tag}"') is False:
             raise Refused("the object has changed since it was read")  # perhaps to the same value
         return True
 
@@ -75,31 +93,42 @@ class Client:
             raise Refused(reason(error)) from None
         return tuple(sorted(map(int, filter(None, names))))
 
-    def _get(self, key: str) -> tuple[Any, str]:
-        """The value and its tag; None and "" if there is no object."""
+    def _get(self, key: str) -> tuple[Any, str | None]:
+        """The value and its tag; None for both if there is no object."""
         try:
             answer = self._link.get_object(Bucket=self._bucket, Key=key)
             body = answer["Body"].read()
         except (BotoCoreError, ClientError) as error:
             if code(error) == "NoSuchKey":
-                return None, ""
+                return None, None
             raise Refused(reason(error)) from None
         try:
-            return json.loads(body), answer["ETag"]
+            return json.loads(body), _tag(answer)
         except ValueError:
-            return body.decode(errors="replace"), answer["ETag"]  # nobody wrote it, which the checker will say
+            return body.decode(errors="replace"), _tag(answer)  # nobody wrote it, which the checker will say
 
-    def _put(self, key: str, value: object, **condition: str) -> bool:
-        """Write the object. Returns False if the server says that the condition does not hold."""
+    def _put(self, key: str, value: object, **condition: str) -> Value:
+        """Write the object. Returns its tag, or False if the server says that the condition does not hold."""
+        answer = self._change(partial(self._link.put_object, Body=_body(value)), key, condition)
+        return False if answer is None else _tag(answer) or None
+
+    def _delete(self, key: str, **condition: str) -> Value:
+        return False if self._change(self._link.delete_object, key, condition) is None else None
+
+    def _change(self, send: Callable[..., Answer], key: str, condition: Mapping[str, str]) -> Answer | None:
+        """The answer to the request; None if the condition does not hold."""
         try:
-            self._link.put_object(Bucket=self._bucket, Key=key, Body=_body(value), **condition)
+            return send(Bucket=self._bucket, Key=key, **condition)
         except (BotoCoreError, ClientError) as error:
             if condition and code(error) in UNMET:
-                return False
+                return None
             unsent = isinstance(error, EndpointConnectionError | ConnectTimeoutError)
             certain = self._strict and (unsent or code(error) in NOT_DONE)  # else an earlier attempt may have arrived
             raise (Refused if certain else Unknown)(reason(error)) from None
-        return True
+
+
+def _tag(answer: Answer) -> str:
+    return str(answer.get("ETag", "")).strip('"')
 
 
 def _body(value: object) -> bytes:

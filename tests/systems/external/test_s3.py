@@ -8,6 +8,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qs, urlsplit
 
 import pytest
+from msgspec.structs import replace
 
 from splitbrain import Invocation, Refused, Test, Unknown, UsageError, run
 from splitbrain.bench.cli.main import run as command
@@ -26,7 +27,7 @@ class Handler(BaseHTTPRequestHandler):
             status, content = self.server.answer(self.command, urlsplit(self.path), self.headers, body)
         self.send_response(status)
         self.send_header("Content-Length", str(len(content)))
-        self.send_header("ETag", self.server.tag(content))
+        self.send_header("ETag", self.server.tag(body if self.command == "PUT" else content))
         self.end_headers()
         self.wfile.write(content)
 
@@ -61,12 +62,12 @@ class Store(ThreadingHTTPServer):
             return 200, f"<R>{''.join(f'<Contents><Key>{each}</Key></Contents>' for each in keys)}</R>".encode()
         if method == "GET":
             return (200, self.objects[key]) if key in self.objects else error(404, "NoSuchKey")
-        if method == "DELETE":
-            self.objects.pop(key, None)
-            return 204, b""
         tag = self.tag(self.objects[key]) if key in self.objects else None
         if self.conditions and (headers.get("If-Match", tag) != tag or ("If-None-Match" in headers and tag)):
             return error(412, "PreconditionFailed")
+        if method == "DELETE":
+            self.objects.pop(key, None)
+            return 204, b""
         self.objects[key] = body
         return self.failure or (200, b"")
 
@@ -134,6 +135,16 @@ def test_compare_and_set_does_not_depend_on_the_form_of_tags(store, salt):
     assert invoke(url, "read") == 5
 
 
+def test_objects_are_answered_with_their_tags(store):
+    url = f"s3://{store.place}/shop"
+    tag = invoke(url, "create", 1)
+    assert invoke(url, "get") == (1, tag) == (1, hashlib.md5(b"1").hexdigest())
+    refused = ("create", 2), ("put-if", ("other", 2)), ("delete-if", "other")
+    assert [invoke(url, *each) for each in refused] == [False] * 3
+    assert invoke(url, "delete-if", invoke(url, "put-if", (tag, 3))) is None
+    assert invoke(url, "get") is None
+
+
 @pytest.mark.parametrize(("failure", "outcome"), [((500, "InternalError"), Unknown), ((403, "AccessDenied"), Refused)])
 def test_a_write_is_sent_once(store, failure, outcome):
     store.failure = error(*failure)
@@ -155,10 +166,11 @@ def test_a_session_token_is_a_secret():
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("conditions", "grade"), [(True, "valid"), (False, "invalid")])
-def test_a_store_that_ignores_conditions_is_found(store, conditions, grade):
+@pytest.mark.parametrize("workload", ["objects", "register"])
+def test_a_store_that_ignores_conditions_is_found(store, conditions, grade, workload):
     store.conditions, store.objects = conditions, {"other": b"1"}
     test = Test(system=f"s3://{store.place}/shop", seed=1, faults="none", operations=100, clients=2, timeout=20 * 10**9)
-    record = run(test).record
+    record = run(replace(test, workload=workload)).record
     assert record.grade == grade, record.sentence
     assert store.objects == {"other": b"1"}
 

@@ -1,0 +1,68 @@
+"""Clients get, put and delete objects, most often on a condition. Every content is unique."""
+
+import random
+from collections.abc import Iterator
+from itertools import count, cycle
+from typing import Final
+
+from ...checkers.linearizability import linearizable
+from ...checkers.models.object_requests import content_and_tag
+from ...checkers.models.object_stores import object_store
+from ...histories.operation import Value
+from ..definition.generators import Context, PerKey, Request, Step, Update
+from ..definition.test import Test
+from ..definition.workload import Calls, Workload, key_names
+
+NO_TAG: Final = "f" * 32
+"""A tag that no object has, in the form of an MD5 sum."""
+
+WEIGHTS: Final = {"get": 8, "put": 2, "create": 3, "put-if": 5, "delete": 1, "delete-if": 1}
+
+
+class ConditionalWrites:
+    """The requests for one key. Conditions name the tag that was seen last, and sometimes the one before it."""
+
+    def __init__(self, random: random.Random, contents: Iterator[int]) -> None:
+        self._random, self._contents = random, contents
+        self._tags: tuple[Value, Value] = (NO_TAG, NO_TAG)
+
+    def next(self, context: Context) -> Step:
+        (f,) = self._random.choices([*WEIGHTS], [*WEIGHTS.values()])
+        return request(f, None, self._tags[self._random.random() < 0.8], self._contents)
+
+    def update(self, update: Update) -> None:
+        if update.completion is None or update.completion.outcome != "ok":
+            return
+        answer = update.completion.output
+        tag = content_and_tag(answer)[1] if update.op.f == "get" else answer
+        if isinstance(tag, str) and tag != self._tags[1]:
+            self._tags = self._tags[1], tag
+
+
+def request(f: str, key: Value, tag: Value, contents: Iterator[int]) -> Request:
+    """The request with the tag and with a new content, if it takes these."""
+    if f in ("get", "delete", "delete-if"):
+        return Request(f, key, tag if f == "delete-if" else None)
+    return Request(f, key, (tag, next(contents)) if f == "put-if" else next(contents))
+
+
+def calls(test: Test, random: random.Random) -> Calls:
+    """Two gets to three writes."""
+    contents, keys = count(1), cycle(key_names(test))
+    return Calls(
+        faults=PerKey(random, {key: ConditionalWrites(random, contents) for key in key_names(test)}),
+        probes=(
+            lambda: request("get", next(keys), None, contents),
+            lambda: request("put", f"new-{next(keys)}", None, contents),
+            lambda: request("put-if", next(keys), NO_TAG, contents),
+        ),
+        final=tuple(Request("get", key) for key in key_names(test)),
+    )
+
+
+WORKLOAD = Workload(
+    name="objects",
+    summary="get, put and delete of objects, also if a tag matches or the key is missing",
+    calls=calls,
+    checkers=(linearizable(object_store()),),
+)

@@ -1,0 +1,44 @@
+"""A history inside Clojure code, as in `(def h (h/history [{:type :invoke …} …]))`, or in a fence of Markdown."""
+
+import re
+from collections.abc import Iterator
+from typing import Final
+
+from ....errors import HistoryError
+
+_TOKENS: Final = re.compile(r'"(?:[^"\\]|\\.)*"|;.*|\\.|[(\[{}\])]')
+_FENCED: Final = re.compile(r"(?ms)^```\w*[ \t\r]*$(.*?)^```")
+_OPERATION: Final = re.compile(r"\{(?=[\s,]*:)(?:[^{}]|\{[^{}]*\})*?:type[\s,]+:(?:invoke|ok|fail|info)\b")
+
+
+def records(path: str, text: str) -> tuple[bytes, str] | None:
+    """The maps of the operations, each on its line; None if there are none. Raises `HistoryError` for two histories."""
+    blocks = [each.span(1) for each in _FENCED.finditer(text)] or [(0, len(text))]
+    found = [each for block in blocks for each in _operations(text, *block)]
+    if not found:
+        return None
+    for around, begin, _ in found:
+        if around != found[0][0]:
+            line = text.count("\n", 0, begin) + 1
+            raise HistoryError("a second list of operations begins here: save each history by itself", path, line)
+    ends = [0, *(end for _, _, end in found)]
+    parts = (
+        "\n" * text.count("\n", last, begin) + text[begin:end]
+        for last, (_, begin, end) in zip(ends, found, strict=False)
+    )
+    return " ".join(parts).encode(), ""
+
+
+def _operations(text: str, begin: int, end: int) -> Iterator[tuple[int, int, int]]:
+    """For each outermost map that is an operation: where the list around it begins, and its own beginning and end."""
+    opened = [begin - 1]
+    for token in _TOKENS.finditer(text, begin, end):
+        if token[0] in "([{":
+            opened.append(token.start())
+        elif token[0] in ")]}" and opened[1:]:
+            start = opened.pop()
+            is_inner = any(text[each] == "{" for each in opened[1:])
+            if not is_inner and _OPERATION.match(text, start, token.end()) and not text.endswith("#_", 0, start):
+                yield opened[-1], start, token.end()
+    for start in (each for each in opened[1:] if _OPERATION.match(text, each, end)):
+        yield opened[opened.index(start) - 1], start, end  # it is cut off, which the reader will say

@@ -1,0 +1,107 @@
+"""Jepsen's operations without their invocations.
+
+A process has one operation open at a time, so each was invoked after the one before it had completed. Nothing later is
+known of its call. With the earliest calls, a history is invalid only if it is so with any calls.
+"""
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from typing import Any, Final, TypeAlias
+
+import msgspec
+
+from ....errors import HistoryError
+from ...history import History
+from ...labels import Labels
+from ..detect import is_edn
+from ..notations import edn
+from ..notations.forms import are_steps, value_of
+from ..notations.records import Records
+from ..rows.moments import in_time_order
+from ..vocabulary import NEMESIS, READING, operation
+
+Event: TypeAlias = dict[Any, Any]
+
+_NO_CALLS: Final = "the file has no invocations, so each operation may have begun as soon as its process was free"
+_NO_ORDER: Final = "the file has no invocations, indexes or times, so only the operations of each process are ordered"
+
+
+def event_of(form: edn.Form) -> Event:
+    """The fields of a map, as JSON has them; none if the form is no map."""
+    while isinstance(form, edn.Tagged):
+        form = form.form
+    return {value_of(name): value_of(held) for name, held in form.items()} if isinstance(form, dict) else {}
+
+
+def events_in(path: str, data: bytes) -> list[Event] | None:
+    """The events of a file that has only completions of single operations; None for any other file."""
+    if b"invoke" in data:
+        return None
+    try:
+        forms = [form for _, form in edn.elements(path, data.decode())] if is_edn(data) else [*Records(path, data)]
+        events = [event for event in map(event_of, forms) if event.get("process") != NEMESIS]
+    except (HistoryError, UnicodeDecodeError):
+        return None
+    are_whole = all(each.get("type") in ("ok", "fail", "info") and "process" in each and "f" in each for each in events)
+    has_others = any(
+        each.keys() - {"type", "process", "f", "key", "value", "time", "index", "error", "node"} for each in events
+    )
+    return events if are_whole and not has_others and not any(are_steps(each.get("value")) for each in events) else None
+
+
+def history_of(events: Sequence[Event], read: Callable[[bytes], History]) -> History:
+    """The history of the completions. `read` reads events in JSON. Raises `HistoryError`."""
+    if (order := order_of(events)) is not None:
+        history = read(as_lines(with_invocations(events, order)))
+        vars(history).update(warnings=(_NO_CALLS, *history.warnings))
+        return history
+    invocations, at_once = [*_invocations(events)], [0] * len(events)
+    moments, coarse = in_time_order([each["process"] for each in events], at_once, at_once)
+    history = read(as_lines((events[~n] if n < 0 else invocations[n]) | {"time": 0} for n in moments))
+    labels = Labels("none", clients=history.labels.clients)
+    vars(history).update(warnings=(_NO_ORDER, *history.warnings), coarse=coarse, labels=labels)
+    return history
+
+
+def order_of(events: Sequence[Event]) -> str | None:
+    """The field that puts the completions in order; None if there is none."""
+    for name in ("index", "time"):
+        if len({each[name] for each in events if type(each.get(name)) is int}) == len(events):
+            return name
+    return None
+
+
+def with_invocations(events: Sequence[Event], order: str, calls: Mapping[int, int] = {}) -> list[Event]:
+    """The completions and their invocations in the order of that field. `calls` has those that are known, by place."""
+    timeline: list[tuple[tuple[float, int], Event]] = []
+    free: dict[Any, float] = {}
+    invocations = [*_invocations(events)]
+    for place in sorted(range(len(events)), key=lambda place: events[place][order]):
+        event = events[place]
+        earliest = free.get(event["process"], -float("inf"))
+        timeline += [((max(calls.get(place, earliest), earliest), 1), invocations[place]), ((event[order], 0), event)]
+        free[event["process"]] = event[order]
+    return [
+        {name: held for name, held in event.items() if name not in ("index", "time")}
+        for _, event in sorted(timeline, key=lambda each: each[0])
+    ]
+
+
+def as_lines(events: Iterable[Event]) -> bytes:
+    """The events as JSON Lines."""
+    return b"".join(msgspec.json.encode(event) + b"\n" for event in events)
+
+
+def _invocations(events: Sequence[Event]) -> Iterator[Event]:
+    """The invocation of each completion, without what reads found. Values are `[key value]` if all can be."""
+    values = [(operation(str(each.get("f"))), each.get("value")) for each in events]
+    are_keyed = all(_is_pair(value) and (f != "cas" or _is_pair(value[1])) for f, value in values)
+    for event, (f, value) in zip(events, values, strict=True):
+        if f == "txn":
+            value = [(*step[:2], None) if step[0] == "r" else step for step in value]
+        elif f in READING:
+            value = (value[0], None) if are_keyed and "key" not in event else None
+        yield {name: held for name, held in event.items() if name != "error"} | {"type": "invoke", "value": value}
+
+
+def _is_pair(value: Any) -> bool:
+    return isinstance(value, tuple) and len(value) == 2

@@ -1,0 +1,64 @@
+"""Elle's explanation of a cycle: `Let:`, a line `T1 = {…}` for each transaction, and the reasons after `Then:`.
+
+The transactions are judged anew. Of the reasons, only the indexes of invocations are taken. What the transactions read
+from others gets a writer of unknown outcome, which constrains nothing.
+"""
+
+import re
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from ....errors import HistoryError
+from ..notations import edn
+from ..notations.forms import are_steps
+from .completions import Event, as_lines, event_of, order_of, with_invocations
+
+_TRANSACTION: Final = re.compile(r"\b(T\d+) = (?=(?:#[\w.]+)?\{)")
+_INVOCATION: Final = re.compile(r"before the invocation of (T\d+),? at index (\d+)")
+_WARNING: Final = "only the {} transactions that Elle names were judged, and the rest of their history may show more"
+
+
+def records(path: str, text: str) -> tuple[bytes, str]:
+    """The events of all cycles in the text, in JSON. Raises `HistoryError`."""
+    events: list[Event] = []
+    calls: dict[int, int] = {}
+    line = 1
+    for cycle in text.split("Let:"):
+        places = {}
+        for found in _TRANSACTION.finditer(cycle):
+            event = _transaction(path, line + cycle.count("\n", 0, found.end()), cycle[found.end() :])
+            events += [event] * (event not in events)
+            places[found[1]] = events.index(event)
+        calls |= {places[name]: int(index) for name, index in _INVOCATION.findall(cycle) if name in places}
+        line += cycle.count("\n")
+    indexes = [each["index"] for each in events if "index" in each]
+    if len({*indexes}) < len(indexes):
+        raise HistoryError("two transactions have one index: save the cycles of each history by themselves", path)
+    first = 1 + max(each["process"] for each in events)
+    others = [
+        {"process": n, "type": "info", "f": "txn", "value": [step]} for n, step in enumerate(_unwritten(events), first)
+    ]
+    if order := order_of(events):
+        whole = [each | {"type": "invoke"} for each in others] + with_invocations(events, order, calls) + others
+    else:
+        whole = others + events
+    return as_lines(whole), _WARNING.format(len(events))
+
+
+def _transaction(path: str, line: int, text: str) -> Event:
+    event = event_of(edn.first(path, line, text.partition("\nThen:")[0])[0])
+    has_steps = are_steps(event.get("value")) and all(len(step) == 3 for step in event["value"])
+    if not has_steps or type(event.get("process")) is not int or event.get("type") not in ("ok", "info"):
+        raise HistoryError("a transaction of Elle has a :process, a :type and its steps as :value", path, line)
+    return {name: event[name] for name in ("process", "type", "value", "index", "time") if name in event} | {"f": "txn"}
+
+
+def _unwritten(events: Sequence[Event]) -> Iterator[tuple[object, ...]]:
+    """A write or an append for each value that was read, and that none of these transactions wrote."""
+    steps = [step for each in events for step in each["value"]]
+    known = {*steps}
+    for _, key, found in (step for step in steps if step[0] == "r" and step[2] is not None):
+        for step in [("append", key, each) for each in found] if isinstance(found, tuple) else [("w", key, found)]:
+            if step not in known:
+                known.add(step)
+                yield step
