@@ -65,7 +65,7 @@ def load_with(path: str | os.PathLike[str], format: str | None, options: Options
 
 def _unwrapped(name: str, data: bytes) -> tuple[bytes, str]:
     """The records in an excerpt, and a warning that says how they were made. Other files stay as they are."""
-    if data[:100].lstrip()[:1] in (b"{", b"["):
+    if data[:100].lstrip(b"[ \t\r\n").startswith(b"{"):
         return data, ""
     from .formats.excerpts.detect import unwrapped
 

@@ -47,6 +47,17 @@ Then:
         check(text + text.replace("1 4", "1 5"))
 
 
+def test_elle_tells_the_order_of_appends_that_none_of_them_read(check):
+    text = """Let:
+  T1 = {:type :ok, :f :txn, :value [[:append :a 6] [:append :a 7] [:append :b 3]], :process 0, :index 9}
+  T2 = {:type :ok, :f :txn, :value [[:r :a [4]] [:append :a 5] [:r :b [3]]], :process 1, :index 5}
+Then:
+  - However, T2 < T1, because T1 appended 6 after T2 appended 5 to :a: a contradiction!
+"""
+    assert check(text, level="read-committed").evidence[0].anomaly.startswith("G1c")
+    assert check(text.replace("[:r :b [3]]", ""))
+
+
 STALE = """{:process 0, :type :invoke, :f :write, :value 1} ; a comment with a bracket ]
  {:process 0, :type :ok, :f :write, :value 1}
  {:process 1, :type :invoke, :f :read, :value nil}

@@ -54,7 +54,7 @@ def history_of(events: Sequence[Event], read: Callable[[bytes], History]) -> His
         history = read(as_lines(with_invocations(events, order)))
         vars(history).update(warnings=(_NO_CALLS, *history.warnings))
         return history
-    invocations, at_once = [*_invocations(events)], [0] * len(events)
+    invocations, at_once = [*invocations_of(events)], [0] * len(events)
     moments, coarse = in_time_order([each["process"] for each in events], at_once, at_once)
     history = read(as_lines((events[~n] if n < 0 else invocations[n]) | {"time": 0} for n in moments))
     labels = Labels("none", clients=history.labels.clients)
@@ -74,7 +74,7 @@ def with_invocations(events: Sequence[Event], order: str, calls: Mapping[int, in
     """The completions and their invocations in the order of that field. `calls` has those that are known, by place."""
     timeline: list[tuple[tuple[float, int], Event]] = []
     free: dict[Any, float] = {}
-    invocations = [*_invocations(events)]
+    invocations = [*invocations_of(events)]
     for place in sorted(range(len(events)), key=lambda place: events[place][order]):
         event = events[place]
         earliest = free.get(event["process"], -float("inf"))
@@ -91,7 +91,7 @@ def as_lines(events: Iterable[Event]) -> bytes:
     return b"".join(msgspec.json.encode(event) + b"\n" for event in events)
 
 
-def _invocations(events: Sequence[Event]) -> Iterator[Event]:
+def invocations_of(events: Sequence[Event]) -> Iterator[Event]:
     """The invocation of each completion, without what reads found. Values are `[key value]` if all can be."""
     values = [(operation(str(each.get("f"))), each.get("value")) for each in events]
     are_keyed = all(_is_pair(value) and (f != "cas" or _is_pair(value[1])) for f, value in values)

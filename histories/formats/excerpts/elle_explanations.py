@@ -1,21 +1,24 @@
 """Elle's explanation of a cycle: `Let:`, a line `T1 = {…}` for each transaction, and the reasons after `Then:`.
 
-The transactions are judged anew. Of the reasons, only the indexes of invocations are taken. What the transactions read
-from others gets a writer of unknown outcome, which constrains nothing.
+The transactions are judged anew. Of the reasons, only facts are taken that the maps lack: the indexes of invocations,
+and the order of appends, for which a reader stands in. What the transactions read from others gets a writer of unknown
+outcome, which constrains nothing.
 """
 
 import re
 from collections.abc import Iterator, Sequence
+from itertools import pairwise
 from typing import Final
 
 from ....errors import HistoryError
 from ..notations import edn
-from ..notations.forms import are_steps
-from .completions import Event, as_lines, event_of, order_of, with_invocations
+from ..notations.forms import are_steps, value_of
+from .completions import Event, as_lines, event_of, invocations_of, order_of, with_invocations
 
 _TRANSACTION: Final = re.compile(r"\b(T\d+) = (?=(?:#[\w.]+)?\{)")
 _INVOCATION: Final = re.compile(r"before the invocation of (T\d+),? at index (\d+)")
-_WARNING: Final = "only the {} transactions that Elle names were judged, and the rest of their history may show more"
+_APPENDED: Final = re.compile(r"T\d+ appended ([\w:-]+) after T\d+ appended ([\w:-]+) to (:?[\w-]+)")
+_WARNING: Final = "only the {} transactions that Elle names are known; further processes stand in for the rest"
 
 
 def records(path: str, text: str) -> tuple[bytes, str]:
@@ -34,12 +37,11 @@ def records(path: str, text: str) -> tuple[bytes, str]:
     indexes = [each["index"] for each in events if "index" in each]
     if len({*indexes}) < len(indexes):
         raise HistoryError("two transactions have one index: save the cycles of each history by themselves", path)
-    first = 1 + max(each["process"] for each in events)
-    others = [
-        {"process": n, "type": "info", "f": "txn", "value": [step]} for n, step in enumerate(_unwritten(events), first)
-    ]
+    steps = [("info", step) for step in _unwritten(events)] + [("ok", step) for step in _final_reads(events, text)]
+    numbered = enumerate(steps, 1 + max(each["process"] for each in events))
+    others = [{"process": process, "type": type_, "f": "txn", "value": [step]} for process, (type_, step) in numbered]
     if order := order_of(events):
-        whole = [each | {"type": "invoke"} for each in others] + with_invocations(events, order, calls) + others
+        whole = [*invocations_of(others), *with_invocations(events, order, calls), *others]
     else:
         whole = others + events
     return as_lines(whole), _WARNING.format(len(events))
@@ -62,3 +64,19 @@ def _unwritten(events: Sequence[Event]) -> Iterator[tuple[object, ...]]:
             if step not in known:
                 known.add(step)
                 yield step
+
+
+def _final_reads(events: Sequence[Event], text: str) -> Iterator[tuple[object, ...]]:
+    """A read of each list whose last appends are in an order that only the reasons tell, if they tell all of it."""
+    stated = [[value_of(edn.first("", 1, part)[0]) for part in each] for each in _APPENDED.findall(text)]
+    for key in dict.fromkeys(key for _, _, key in stated):
+        found = (value for each in events for f, on, value in each["value"] if (f, on) == ("r", key) and value)
+        longest = max((each for each in found if isinstance(each, tuple)), key=len, default=())
+        appends = [[value for f, on, value in each["value"] if (f, on) == ("append", key)] for each in events]
+        pairs = {(older, newer) for newer, older, on in stated if on == key}.union(*map(pairwise, appends))
+        unread, order = {value for own in appends for value in own} - {*longest}, []
+        while len(first := [each for each in unread if not any((other, each) in pairs for other in unread)]) == 1:
+            order += first
+            unread -= {*first}
+        if order and not unread:
+            yield "r", key, (*longest, *order)
