@@ -47,8 +47,8 @@ _GIBIBYTE: Final = 2**30
 @click.option(
     "--level",
     metavar="LEVEL",
-    help="Isolation level that transactions must have (see `splitbrain list levels`). [default: that of the system "
-    "in a run or of the test in a store, else strict-serializable]",
+    help="Level that transactions or single operations must have (see `splitbrain list levels`). [default: that of "
+    "the system in a run or of the test in a store, else strict-serializable or linearizable]",
 )
 @click.option(
     "--initial",
