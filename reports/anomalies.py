@@ -8,12 +8,11 @@ from typing import Final
 
 MEANINGS: Final[Mapping[str, tuple[str, str]]] = {
     "stale read": (
-        "An answer misses an acknowledged change. Others still found that change afterwards, "
-        "or found it before and did not read again.",
+        "An answer misses an acknowledged change, and no other answer shows that the change is gone.",
         "reads answered by a replica that lags behind, or by an old leader that does not know it was replaced",
     ),
     "lost write": (
-        "An acknowledged change is gone: nobody ever finds it, or the object goes on from the state before it.",
+        "An acknowledged change is gone: the last read misses it, or the object goes on from the state before it.",
         "an answer before the change is on disk or on a majority, followed by a kill or a change of leader",
     ),
     "value nobody wrote": (

@@ -12,7 +12,8 @@ def name(
 ) -> str:
     """`lost write` if the newer value is gone for good, `stale read` if somebody finds it again.
 
-    It is gone if somebody changes the old value, or the last to look still finds that one. Where nobody looks again, a
+    It is gone if somebody changes the old value, or the last to look still finds that one. If later answers show
+    neither value, the object was overwritten, and only the one read is known to be stale. Where nobody looks again, a
     value that was found before is taken to be there still, and one that nobody ever found to be lost.
     `changes` tells who found a value and left another.
     """
@@ -23,4 +24,4 @@ def name(
     gone = changes(culprit) or any(finds_old(each) and changes(each) for each in since)
     if gone or (since and finds_old(since[-1])):
         return "lost write"
-    return "stale read" if any(map(finds_new, answered)) else "lost write"
+    return "stale read" if since or any(map(finds_new, answered)) else "lost write"

@@ -5,6 +5,7 @@ are created for them. A compare-and-set may add one more value at each step.
 """
 
 from bisect import bisect_left
+from itertools import islice
 from typing import Final
 
 from ....histories.history import History
@@ -43,6 +44,8 @@ def evidence_near(
         return None
     columns = history.columns
     until = bisect_left(register.rows, culprit.return_, key=columns.call.__getitem__)
-    last = register.rows[max(0, until - NEAR) : until]
+    # The last read of all tells a write that is lost from one that was overwritten.
+    final = (at for at in reversed(range(until, len(register.rows))) if register.columns.kind[at] == READ)
+    last = [*register.rows[max(0, until - NEAR) : until], *(register.rows[at] for at in islice(final, 1))]
     values = {columns.values[number] for row in last for number in (columns.input[row], columns.output[row])}
     return evidence_for(model, concerning(history, register.key, values), result, culprit, clock)

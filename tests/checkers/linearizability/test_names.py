@@ -19,7 +19,7 @@ ROWS = {
     "found again": ("register", "stale read", "w1 w2 r1 r2"),
     "nobody looked again": ("register", "stale read", "w1 w2 r2 r1 w3 r3"),
     "nobody looked again, and the value is written anew": ("register", "stale read", "w1 w2 r2 r1 w2 r2"),
-    "nobody ever found it": ("register", "lost write", "w1 w2 r1 w3 r3"),
+    "overwritten before anybody looked again": ("register", "stale read", "w1 w2 r1 w3 r3"),
     "nobody ever found the only one": ("register", "lost write", "w1 r0"),
 }
 
