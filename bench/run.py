@@ -134,7 +134,7 @@ class RunResult:
         if prepared.kind.inspect is not None:
             from .inquiry.inquiry import Inquiry  # A valid run does without its many modules.
 
-            inquiry = Inquiry(prepared, self.record, self.history, self.verdicts, Budget().seconds)
+            inquiry = Inquiry(prepared, self.record, self.history, self.verdicts, Budget().seconds, self.events)
             story = inquiry.story(tried=True, minimal=False)
         return msgspec.structs.replace(self.record, story=story or outline(self.history, self.verdicts, None))
 
@@ -391,7 +391,7 @@ class _Analysis:
         from .inquiry.inquiry import Inquiry  # A valid run does without its many modules.
 
         history, verdicts = self._driven.played.history, self.judged.verdicts
-        inquiry = Inquiry(self._prepared, self.result.record, history, verdicts, seconds)
+        inquiry = Inquiry(self._prepared, self.result.record, history, verdicts, seconds, self.result.events)
         story = inquiry.story(tried=tried, minimal=self._recording is not None and self._recording.minimal)
         promise = again(self._prepared.test, self._driven.played.world.trace, inquiry.equal)
         with PRESSES.held():

@@ -13,7 +13,7 @@ LONGEST: Final = 160
 """How many of them are kept, once what differs from run to run is left out."""
 
 _INSIDE: Final = re.compile(r"\([^()]*\)")
-_WHEN: Final = re.compile(r" at \d+ ns\b")
+_WHEN: Final = re.compile(r" at (?:\d+ ns|\d+\.\d{3} s(?=: ))\b")
 _PARTICULAR: Final = re.compile(r"'[^']*'|\"[^\"]*\"|\b(?:None|True|False)\b|\S*\d\S*")
 """Values, and whatever has a digit in it: numbers, times, names of nodes."""
 _GAP: Final = re.compile(r"[\s…,]*…[\s…,]*")

@@ -6,7 +6,7 @@ from functools import cached_property
 
 from ..checkers.verdict import Verdict
 from ..histories.history import History
-from .record import RunRecord
+from .record import RunRecord, Size
 from .server_record import ServerRecord
 from .violation import Violation, violation_of
 from .words import counted
@@ -24,16 +24,19 @@ class JudgedRun:
         return violation_of(self.record, self.history, self.verdicts)
 
     @property
-    def size(self) -> tuple[int, int]:
-        """The number of operations, and of faults that began."""
-        return len(self.history), self.record.faults_begun
+    def size(self) -> Size:
+        return self.record.size(len(self.history))
 
 
-def reduction(small: tuple[int, int], recorded: tuple[int, int]) -> str:
-    """Compares the sizes of two runs: `4 of 118 operations and 1 of 21 faults`."""
-    return f"{small[0]:,} of {counted(recorded[0], 'operation')} and {small[1]:,} of {counted(recorded[1], 'fault')}"
+def reduction(small: Size, recorded: Size) -> str:
+    """Compares the sizes of two runs: `4 of 118 operations and 1 of 21 faults`, and the servers if there are fewer."""
+    operations = f"{small.operations:,} of {counted(recorded.operations, 'operation')}"
+    faults = f"{small.faults:,} of {counted(recorded.faults, 'fault')}"
+    if small.servers == recorded.servers:
+        return f"{operations} and {faults}"
+    return f"{operations}, {faults} and {small.servers} of {counted(recorded.servers, 'server')}"
 
 
-def shrinkage(small: tuple[int, int], recorded: tuple[int, int]) -> str:
+def shrinkage(small: Size, recorded: Size) -> str:
     """The same as the start of a sentence: `Shrunk to 4 of 118 operations and 1 of 21 faults`."""
     return f"Shrunk to {reduction(small, recorded)}"

@@ -1,6 +1,7 @@
 """Everything that a report shows of one run, apart from its history."""
 
-from typing import Literal
+import re
+from typing import Literal, NamedTuple
 
 import msgspec
 
@@ -9,6 +10,14 @@ from .story.story import Story
 from .tested import Tested
 
 Grade = Literal["valid", "invalid", "crashed", "unknown", "vacuous", "inert", "interrupted"]
+
+
+class Size(NamedTuple):
+    """The numbers of the operations of a run, of its faults that began, and of its servers."""
+
+    operations: int
+    faults: int
+    servers: int
 
 
 class Finding(msgspec.Struct, frozen=True, kw_only=True):
@@ -24,13 +33,15 @@ class Crash(msgspec.Struct, frozen=True, kw_only=True):
     """Code of the system went wrong in mid-run, at a time (nanoseconds): a handler raised, a program ended by itself.
 
     `node` is "" where it was no node's. `excuse` names the family of faults that may do that, since the fault model
-    promises nothing about it; "" if there is none, and the run is `crashed`.
+    promises nothing about it; "" if there is none, and the run is `crashed`. `traceback` has a line for each frame of
+    the system's own code, and one with the values of variables.
     """
 
     node: str
     sentence: str
     time: int
     excuse: str = ""
+    traceback: tuple[str, ...] = ()
 
 
 class Liveness(msgspec.Struct, frozen=True, kw_only=True):
@@ -81,6 +92,16 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def faults_begun(self) -> int:
         return sum(effect.started is not None for effect in self.effects)
+
+    @property
+    def servers(self) -> int:
+        """The number of servers, as the facts give it; 0 if they do not."""
+        found = re.search(r"(\d+) servers?$", dict(self.facts).get("world", ""))
+        return int(found[1]) if found else 0
+
+    def size(self, operations: int) -> Size:
+        """The size of the run, whose history has so many operations."""
+        return Size(operations, self.faults_begun, self.servers)
 
     def __repr__(self) -> str:
         """The grade in a line."""

@@ -14,6 +14,7 @@ from .words import printable
 def run_lines(record: RunRecord, verdicts: Sequence[Verdict], history: History) -> Iterator[str]:
     """The verdict, and for a failure the operations that show it and how it came about."""
     yield printable(headline(record).text)
+    yield from (f"  {printable(line)}" for crash in record.crashes if not crash.excuse for line in crash.traceback)
     for verdict in verdicts:
         yield from (f"  {printable(line)}" for line in explain(verdict, history, record.started_at))
     if record.story is not None and record.story.sentences:

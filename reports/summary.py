@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from rich.text import Text
 
     from .judged_run import JudgedRun
-    from .record import RunRecord
+    from .record import RunRecord, Size
     from .violation import Violation
 
 Tone = Literal["plain", "dim", "good", "bad", "unsure", "strong", "command"]
@@ -71,13 +71,13 @@ def details(
         *_operations(history),
         *_faults(record, history),
         *(Line(f"warning: {plain(text)}", "unsure") for text in (*record.warnings, *history.warnings)),
-        *(story_lines(record) if smallest is None else _smallest(smallest, (len(history), record.faults_begun))),
+        *(story_lines(record) if smallest is None else _smallest(smallest, record.size(len(history)))),
         *_again(record),
     )
 
 
-def shrunk_lines(small: tuple[int, int], recorded: tuple[int, int]) -> Iterator[Line]:
-    """Introduces the smallest run. Each size is a number of operations and a number of faults."""
+def shrunk_lines(small: "Size", recorded: "Size") -> Iterator[Line]:
+    """Introduces the smallest run."""
     from .judged_run import shrinkage
 
     yield Line("")
@@ -107,18 +107,25 @@ def story_lines(record: "RunRecord") -> Iterator[Line]:
 
 
 def event_lines(record: "RunRecord") -> Iterator[Line]:
-    """The events of the story with their state changes, and the handlers to look at first."""
+    """The events of the story with their state changes, and below each the lines of code that ran."""
     story, clock = record.story, TimeFormat(record.started_at, 4)
     if story is None or not story.events:
         return
     yield Line("")
-    yield Line("The events that bear on it (others are left out):", "strong")
+    has_code = any(event.code for event in story.events)
+    below = "; below each, the lines that ran" if has_code else ""
+    yield Line(f"The events that bear on it (others are left out){below}:", "strong")
+    first: dict[str, int] = {}
     for event in story.events:
-        yield Line(f"{'>' if event.position in story.look_at else ' '} {clock.at(event.time)}  {event.text}")
-    if marked := [event for event in story.events if event.position in story.look_at and event.handler]:
-        yield Line("")
-        yield Line("Look at the handlers of the events marked with >:", "strong")
-        yield from (Line(f"  {clock.at(event.time)}  {event.node}  {event.handler}") for event in marked)
+        when = clock.at(event.time)
+        yield Line(f"  {when}  {event.text}")
+        if event.code:
+            earlier = first.setdefault(event.code, event.time)
+            code = event.code if earlier == event.time or len(event.code) < 30 else f"as at {clock.at(earlier)}"
+            yield Line(f"  {'':{len(when)}}    {code}", "dim")
+    if story.states:
+        yield from (Line(""), Line("The variables of the servers in the end:", "strong"))
+        yield from (Line(f"  {text}") for text in story.states)
 
 
 def paint(lines: Sequence[Line]) -> "Text":
@@ -146,7 +153,7 @@ def _evidence(record: "RunRecord", history: History, verdicts: Sequence[Verdict]
         yield Line(f"  … and evidence for {counted(len(found) - MOST_EVIDENCE, 'more key')} in the report", "dim")
 
 
-def _smallest(run: "JudgedRun", recorded: tuple[int, int]) -> Iterator[Line]:
+def _smallest(run: "JudgedRun", recorded: "Size") -> Iterator[Line]:
     yield from shrunk_lines(run.size, recorded)
     if run.violation is not None:
         yield from violation_lines(run.violation)

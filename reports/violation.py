@@ -1,19 +1,20 @@
 """The first violation of a run, as one sentence and as data."""
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Sequence, Sized
 from dataclasses import replace
-from typing import Final
+from typing import Final, cast
 
 import msgspec
 
 from ..checkers.verdict import Evidence, Validity, Verdict
 from ..histories.history import History
+from ..histories.operation import Operation
 from .clients import client_names
 from .explain import explanations
 from .record import RunRecord
 from .story.suspects import named_operations
-from .words import answer, clipped, either, keyed_request, name, plain
+from .words import answer, clipped, counted, either, keyed_request, name, plain
 
 HANDOUT: Final = "handout"
 """The name of the invariant under which a run records a demand of a lab case that was not met."""
@@ -72,23 +73,42 @@ def _violations(record: RunRecord, history: History, verdicts: Sequence[Verdict]
         yield _wrong_answer(verdict, evidence, evidence.anomaly, sentence, lines)
     for crash in record.crashes:
         if not crash.excuse:
-            yield Violation(kind="crash", found_by="crash", sentence=crash.sentence, node=crash.node or None)
+            where, frames = crash.node or None, crash.traceback
+            yield Violation(kind="crash", found_by="crash", sentence=crash.sentence, node=where, evidence=frames)
     for finding in record.findings:
         yield Violation(kind="invariant", found_by=finding.monitor, sentence=finding.sentence, node=finding.node)
     for verdict in verdicts:
         for evidence in named_operations([verdict], history):
             wrong = next(each for each in evidence.operations if each.index == evidence.culprit)
-            first = re.split(r"; |(?<=\d\)), ", verdict.reason)[0]
-            finding_text = re.sub(r" \(operations? [\d, ]+\)", "", first)
             client = client_names(history.operations, history.labels)[wrong.process]
-            asked = f"{client} was answered {clipped(answer(wrong, 200), 40)} to “{clipped(keyed_request(wrong), 30)}”"
-            yield _wrong_answer(verdict, evidence, "checker", f"{asked} ({finding_text})")
+            asked = f"{client} was answered {_answer(wrong)} to “{clipped(keyed_request(wrong), 30)}”"
+            yield _wrong_answer(verdict, evidence, "checker", f"{asked} ({_first_finding(verdict)})")
         if verdict.validity is Validity.INVALID:
             yield Violation(kind="checker", found_by=verdict.checker, sentence=verdict.reason)
     if record.liveness.promised and not record.liveness.met:
         failed = "recover after the faults had ended" if record.faults_begun else "serve its clients, without any fault"
         sentence = f"the system did not {failed}: {plain(record.liveness.sentence)}"
         yield Violation(kind="liveness", found_by="liveness", sentence=sentence)
+
+
+def _answer(operation: Operation) -> str:
+    """The answer, or the length of a list that is too long to show."""
+    said = answer(operation, 200)
+    is_long = len(said) > 40 and isinstance(operation.output, tuple) and operation.f != "txn"
+    return f"a list of {counted(len(cast(Sized, operation.output)), 'element')}" if is_long else clipped(said, 40)
+
+
+def _first_finding(verdict: Verdict) -> str:
+    """The first finding of a checker. A value is called one, so that nobody takes it for a count."""
+    first = re.sub(r" \(operations? [\d, ]+\)", "", re.split(r"; |(?<=\d\)), ", verdict.reason)[0])
+    findings = verdict.details.get("findings")
+    if not isinstance(findings, list) or not findings or not isinstance(findings[0], dict):
+        return first
+    anomaly, value = findings[0].get("anomaly"), findings[0].get("value")
+    if type(value) is not int or not first.startswith(f"{anomaly}: {value}"):
+        return first
+    others = sum(each.get("anomaly") == anomaly for each in findings) - 1
+    return f"{anomaly}: the value {value}" + (f" and {counted(others, 'other value')}" if others else "")
 
 
 def _wrong_answer(

@@ -66,6 +66,11 @@ class Disk:
         """The keys that were written after a sync began, so that it does not make their last values durable."""
         return tuple(key for number, (key, _) in self._unsynced.items() if number > mark)
 
+    def covered_by(self, mark: int) -> list[str]:
+        """The keys of the unsynced writes that the sync with this mark makes durable."""
+        keys = self._chosen.get(mark)
+        return [key for number, (key, _) in self._unsynced.items() if number <= mark and (keys is None or key in keys)]
+
     def changes_after(self, write: int) -> list[tuple[str, object]]:
         """The unsynced writes after the one with this number, in order, as `kind_of_write` takes them."""
         return [change for number, change in self._unsynced.items() if number > write]

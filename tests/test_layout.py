@@ -32,7 +32,7 @@ ORDERS = {
         *("shrinking", "exploring", "campaign", "labs", "suites", "serving", "cli"),
     ),
     "bench.worlds": (
-        *("crash", "loops", "actions", "world", "provenance", "abilities", "kind"),
+        *("actions", "traceback_lines", "crash", "loops", "world", "provenance", "abilities", "kind"),
         *("base", "nodes", "services", "machine", "shims", "ssh", "tracer"),
         *("simulated", "local", "databases", "maelstrom", "running", "choice"),
     ),

@@ -144,6 +144,7 @@ def _explanation(directory: Path | None, results: Results, shrunk: bool) -> Docu
         "done_twice": [{"operation": each.repeats, "step": n} for n, each in steps if each.repeats is not None],
         "events": [{"n": numbers[each.position], "t": seconds(each.time), **_event(each)} for each in story.events],
         "look_at": [numbers[position] for position in story.look_at],
+        "last_states": story.states,
     }
 
 
@@ -159,4 +160,5 @@ def _event(event: Event) -> Document:
         "changed": msgspec.to_builtins(event.changed),
         "sent": [{"message": message, "to": node} for message, node in event.sent],
         "handler": event.handler or None,
+        "code": event.code or None,
     }

@@ -21,7 +21,7 @@ from ..judging.stages import judging
 from ..run import Recording, RunResult, run
 from ..shrinking.emit import emitted
 from ..shrinking.history import smallest
-from ..shrinking.search import shrink
+from ..shrinking.search import renumbered, shrink
 from ..worlds.choice import kind_of_test
 from .common_options import budget, runs_dir
 from .help import Command
@@ -79,7 +79,7 @@ def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budge
             raise UsageError(f"{shown_path(path)} does not fail with this code: it is {before.record.grade}")
         shrunk = shrink(before, plan_of(test) if faults is None else faults, cause, tell=tell)
     if shrunk.result is not None:
-        test = shrunk.result.test
+        test = (shrunk.result if emit_test is None else renumbered(shrunk.result, cause)).test
         faults = test.schedule
     where = place(runs_dir, CAMPAIGN, test)
     again = Recording(
@@ -122,7 +122,7 @@ def _history(path: Path, test: Test, runs: Path, budget: Budget) -> Output:
 
 def _compared(before: RunResult, after: RunResult, runs: int) -> str:
     """How much smaller the test has become."""
-    small, recorded = ((len(result.history), result.record.faults_begun) for result in (after, before))
+    small, recorded = (result.record.size(len(result.history)) for result in (after, before))
     return f"{shrinkage(small, recorded)}, after {runs:,} runs"
 
 

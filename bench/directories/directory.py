@@ -32,7 +32,7 @@ from ...histories.formats.jsonl import to_header
 from ...histories.journal import FileJournal
 from ...nemesis.fault import Fault
 from ...reports.event_files import as_json, as_line
-from ...reports.record import RunRecord
+from ...reports.record import RunRecord, Size
 from ...reports.server_record import ServerRecord
 from ...reports.violation import Violation
 from ...reports.words import printable
@@ -66,9 +66,8 @@ class Results(msgspec.Struct, frozen=True, kw_only=True):
     violation: Violation | None = None
 
     @property
-    def size(self) -> tuple[int, int]:
-        """The number of operations, and of faults that began."""
-        return self.operations, self.record.faults_begun
+    def size(self) -> Size:
+        return self.record.size(self.operations)
 
 
 class _Planned(msgspec.Struct):

@@ -13,8 +13,7 @@ from ...histories.journal import Journal, MemoryJournal
 from ...nemesis.fault import Effect, Fault
 from ...reports.record import Finding
 from ..judging.live_check import Watch
-from ..worlds.actions import Crashed
-from ..worlds.crash import OUT_OF_FILES, out_of_files, sentence_of
+from ..worlds.crash import OUT_OF_FILES, crash_of, out_of_files
 from ..worlds.world import World, WorldRecord
 from .preparation import Prepared
 from .runner import Runner, Summary
@@ -119,5 +118,5 @@ def drive(
     except (ContractError, SystemExit) as error:
         if world.now == started:
             raise
-        runner.handle(Crashed("", sentence_of(error)), world.now)
+        runner.handle(crash_of(error), world.now)
     return Ending()

@@ -287,9 +287,9 @@ class Runner:
                 reason = encodable(reason)
                 self._lost.append(f"{server} was lost: {reason}")
                 self._journal.write(NemesisEvent(what="lost", time=now, targets=(server,), detail=reason))
-            case Crashed(node, sentence, excuse):
+            case Crashed(node, sentence, excuse, traceback):
                 sentence = encodable(sentence)
-                self._crashes.append(Crash(node=node, sentence=sentence, time=now, excuse=excuse))
+                self._crashes.append(Crash(node=node, sentence=sentence, time=now, excuse=excuse, traceback=traceback))
                 self._journal.write(
                     NemesisEvent(what="crash", time=now, targets=(node,) if node else (), detail=sentence)
                 )
@@ -482,6 +482,7 @@ class Runner:
         elif self._probes.missed:
             never = sorted(self._probes.kinds - self._answered) if self._drawn else []
             hint = f"; {' and '.join(never)} never was: is there a workload without it? (--workload)" if never else ""
+            hint = hint if self._answered else "; no operation was ever ok"
             sentence, since = "; ".join(self._probes.missed) + hint, self._probes.since
         elif failed := next((each for each in self._absences if each.probes.missed), None):
             sentence, since = failed.sentence(self._faults.units[failed.fault.unit].nodes), failed.probes.since

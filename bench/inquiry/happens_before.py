@@ -1,7 +1,6 @@
 """The happens-before relation of a simulated run, as a graph of networkx. No run loads this module by itself."""
 
 from collections.abc import Iterable
-from math import inf
 
 import networkx as nx
 
@@ -24,7 +23,7 @@ def happens_before(test: Test, record: RunRecord) -> "nx.DiGraph[int]":
         raise UsageError("happens_before() needs a complete run, and this one was interrupted: run the test again")
     prepared = prepare(test, None, pcap=False, keep_data=False)
     watch = Watch(prepared.workload.checkers, bool(prepared.system.monitors)) if test.stop_on_violation else None
-    world, _ = observed(prepared, watch, lambda: None, window=(inf, inf))
+    world, _ = observed(prepared, watch, lambda: None, windows=())
     if world.record().trace.hash != record.event_log:
         raise ContractError(
             f"happens_before() repeats the run, and the repeat of {test.system} differed: "

@@ -15,34 +15,50 @@ from ...histories.operation import Operation, Value
 from ...nemesis.fault import Effect
 from ...reports.record import RunRecord
 from ...reports.story.account import Account
+from ...reports.story.causes import FAULTS
 from ...reports.story.details import detailed
 from ...reports.story.event_sentences import listed
 from ...reports.story.events import Narrator
 from ...reports.story.interleaved import in_vain
 from ...reports.story.missed_messages import Fates
+from ...reports.story.outline import outline
 from ...reports.story.repeats import lost_answer, repeats
-from ...reports.story.steps import Step
+from ...reports.story.stall import last_round, memories, waiting
+from ...reports.story.steps import LastState, Step
 from ...reports.story.story import Sentence, Story, shortened
 from ...reports.story.suspects import named_operations, proven
 from ...reports.story.trace import Trace
 from ...reports.story.walk import back_from
 from ...reports.times import TimeFormat
+from ...reports.violation import HANDOUT
 from ...reports.words import plain, show
 from ...support.units import MILLISECOND, SECOND
 from ..driving.preparation import Prepared
 from ..judging.live_check import Watch
+from ..worlds.world import InspectedWorld
 from .rerun import observed
 from .trials import Trials
 
 SECONDS: Final = 10.0
 """How much processor time the search for a story may take."""
 
+WORDING: Final = 3.0
+"""Further seconds in which the story is put into words, because the trials of faults may use all others."""
+
+PATIENCE: Final = 30.0
+"""Limit in seconds of real time, for nodes that run in other processes."""
+
+MOST_EVENTS: Final = 500_000
+"""A run with more events is not repeated, because the repeat would not end in time."""
+
+WATCHED: Final = 10_000
+"""Number of events before a violation for which states are recorded. Each copy of a state costs its size."""
 
 AFTER: Final = 300 * MILLISECOND
-"""Time for which events are still of interest after a violation, or after a request that never succeeds."""
+"""Time for which events are still of interest after a violation."""
 
-LONG: Final = 10 * SECOND
-"""If a system fails to recover later than this, only the state changes around that time are recorded."""
+NO_TIME: Final = "There was no time left to find out how it came about."
+UNTRIED: Final = "It is not known whether the failure needs each of the faults in these steps."
 
 
 class OutOfTimeError(Exception):
@@ -59,16 +75,20 @@ class Inquiry:
         history: History,
         verdicts: Sequence[Verdict],
         seconds: float | None,
+        events: int = 0,
     ) -> None:
         self._prepared = prepared
         self._record = record
         self._history = history
         self._verdicts = [verdict for verdict in verdicts if verdict.validity is Validity.INVALID]
-        self._until = inf if seconds is None else monotonic() + seconds
+        self._events = events
+        self._until = monotonic() + (PATIENCE if seconds is None else min(seconds, PATIENCE))
         self._most = process_time() + SECONDS
         self._keys: tuple[Value, ...] = ()
         self._end = 0
+        self._spared: set[int] = set()
         self._culprit: Operation | None = None
+        self._last_states: tuple[LastState, ...] = ()
         self.steps: tuple[Step, ...] = ()
         """The steps of the observed run, once a repeat was equal to the run."""
         self.equal: bool | None = None
@@ -78,16 +98,23 @@ class Inquiry:
         """The steps that led to the first violation; None if nothing can be said of it.
 
         With `tried`, the run is repeated without each fault that the story names, to find out whether it is needed.
-        `minimal` says that shrinking has shown all faults to be needed.
+        `minimal` says that shrinking has shown all faults to be needed. If the time is over first, the story has only
+        the operations and the faults.
         """
+        try:
+            if self._events <= MOST_EVENTS:
+                return self._story(tried, minimal)
+        except OutOfTimeError:
+            pass
+        plain_story = outline(self._history, self._verdicts, None) or Story(sentences=())
+        return replace(plain_story, note=f"{NO_TIME} {plain_story.note}".strip())
+
+    def _story(self, tried: bool, minimal: bool) -> Story | None:
         prepared = self._prepared
         stops = prepared.test.stop_on_violation
         watch = Watch(prepared.workload.checkers, bool(prepared.system.monitors)) if stops else None
         suspects = [*proven(self._verdicts, self._history), *named_operations(self._verdicts, self._history)]
-        try:
-            world, summary = observed(prepared, watch, self._wait, self._window(suspects))
-        except OutOfTimeError:
-            return Story(sentences=(), note="There was no time left to find out how it came about.")
+        world, summary = observed(prepared, watch, self._wait, self._windows(suspects), self._look_at_the_end)
         seen = world.record()
         self.equal = seen.trace.hash == self._record.event_log
         if not self.equal:
@@ -101,8 +128,8 @@ class Inquiry:
         evidence = [each for first in suspects[:1] for each in first.operations]
         keys = (show(each.input if each.key is None else each.key) for each in evidence)
         named = (word for verdict in self._verdicts for word in re.findall(r'"\w+"', verdict.reason.partition(";")[0]))
-        narrator = Narrator(trace, " ".join((*keys, *named, *(what for _, _, what in islice(self._seen(), 1)))))
-        clock = TimeFormat(self._record.started_at)
+        words = " ".join((*keys, *named, *(what for _, _, what in islice(self._seen(), 1))))
+        narrator, clock = Narrator(trace, words, self._wait), TimeFormat(self._record.started_at)
         found = self._told(narrator, Fates(trace, summary.units, seen.effects, clock))
         if not found.sentences:
             return None
@@ -113,17 +140,59 @@ class Inquiry:
         is_steered = prepared.test.trace or prepared.workload.script
         if tried and not is_steered and (self._verdicts or self._record.findings or self._record.crashes):
             found = self._confirmed(found, seen.effects, minimal)
+        self._most, self._until = process_time() + WORDING, monotonic() + PATIENCE
         away = self._last_absence(seen.effects)
         needed = [each for each in seen.effects if each.unit in found.needs or each is away]
-        return detailed(found, narrator, self._history, evidence, needed, self._end)
+        untried = [] if minimal else [each for each in self._in_story(found, seen.effects) if each not in needed]
+        found = replace(
+            found,
+            needs=tuple(each.unit for each in needed),
+            note=f"{found.note} {UNTRIED * bool(untried)}".strip(),
+            states=memories(self._last_states),
+        )
+        since = self._stalled_since()
+        closing = [] if since is None else waiting(trace, self._last_states, since, clock)
+        last_steps = [] if since is None else last_round(trace, self._record.ended_at - SECOND)
+        return detailed(found, narrator, self._history, evidence, [*needed, *untried], self._end, closing, last_steps)
 
-    def _window(self, suspects: Sequence[Evidence]) -> tuple[float, float]:
-        """The time in which state changes may explain the failure: up to the last violation that may be told."""
-        ends = [each.completed or each.invoked for evidence in suspects for each in evidence.operations]
+    def _windows(self, suspects: Sequence[Evidence]) -> list[tuple[float, float]]:
+        """The times in which state changes may explain the failure: up to the last violation that may be told."""
+        ended = self._record.ended_at
+        span = ended * WATCHED / self._events if self._events else inf
+        operations = [each for evidence in suspects for each in evidence.operations]
+        ends = [each.completed or each.invoked for each in operations]
         ends += [time for _, time, _ in islice(self._seen(), 1)]
-        if ends or (waiting := self._unserved()) is None:
-            return 0, max(ends, default=inf) + AFTER
-        return (0 if waiting.invoked < LONG else waiting.invoked - AFTER), waiting.invoked + AFTER
+        since = self._stalled_since()
+        if since is not None:
+            self._end = since + round(min(SECOND, span / 4))
+            return [(since - span / 2, since + span / 2), (ended - min(SECOND, span / 4) - AFTER, inf)]
+        last = max(ends, default=ended)
+        return [(min((each.invoked for each in operations), default=last) - span, last + AFTER)]
+
+    def _stalled_since(self) -> int | None:
+        """When the wait began, if the failure is that a client was not served in the end."""
+        if self._verdicts or any(not crash.excuse for crash in self._record.crashes):
+            return None
+        waits = self._unanswered() if self._record.findings else self._unserved()
+        if waits is None and any(finding.monitor == HANDOUT for finding in self._record.findings):
+            faults = (time for each in self._record.effects for time in (each.started, each.stopped) if time)
+            return max((time for time in faults if time < self._record.ended_at), default=0)
+        return None if waits is None else waits.invoked
+
+    def _look_at_the_end(self, world: InspectedWorld) -> None:
+        if self._stalled_since() is not None:
+            self._last_states = world.last_states()
+
+    def _in_story(self, story: Story, effects: Sequence[Effect]) -> list[Effect]:
+        """The faults that were in force during the story of a chosen test, unless trials have spared them."""
+        if not self._prepared.test.requests:
+            return []
+        first, last = story.sentences[0].time, story.sentences[-1].time
+        hits = [each for each in effects if each.count and each.started is not None and each.started <= last]
+        hits = [each for each in hits if each.unit not in self._spared]
+        named = {fault for each in story.sentences for fault in each.faults}
+        during = [each for each in hits if each.unit in named or each.stopped is None or each.stopped >= first]
+        return hits if len(hits) <= FAULTS else [each for each in during if each.unit in named] or during
 
     def _in_time(self, effects: Sequence[Effect], evidence: Sequence[Operation]) -> Sequence[Effect]:
         """The faults that began before the evidence was complete.
@@ -162,11 +231,8 @@ class Inquiry:
                 index = {operation.index: operation for operation in self._history.operations}
                 self._culprit = index.get(evidence.culprit)
                 return Story(sentences=self._with_invariant(told, narrator), messages=account.messages)
-        if self._prepared.workload.script:  # A case blames the client whose operation was not answered.
-            blamed = {finding.node for finding in self._record.findings}
-            for each in self._history.operations:
-                if each.node in blamed and each.outcome == "info" and (told := in_vain(trace, each)):
-                    return Story(sentences=told)
+        if (unanswered := self._unanswered()) is not None and (told := in_vain(trace, unanswered)):
+            return Story(sentences=told)
         for node, time, what in self._seen():
             story = back_from(narrator, node, time, what)
             if story.sentences:
@@ -174,10 +240,14 @@ class Inquiry:
         for evidence in named_operations(self._verdicts, self._history):
             if told := account.of(evidence):
                 return Story(sentences=told, messages=account.messages)
-        if (waiting := self._unserved()) is None:
+        if (unserved := self._unserved()) is None:
             return Story(sentences=())
-        self._end = waiting.invoked + AFTER
-        return Story(sentences=in_vain(trace, waiting))
+        return Story(sentences=in_vain(trace, unserved))
+
+    def _unanswered(self) -> Operation | None:
+        """The first operation without an answer of the client that a lab case blames."""
+        blamed = {finding.node for finding in self._record.findings if self._prepared.workload.script}
+        return next((each for each in self._history.operations if each.node in blamed and each.outcome == "info"), None)
 
     def _unserved(self) -> Operation | None:
         """If the system did not recover, the first request that it did not serve in time."""
@@ -230,7 +300,7 @@ class Inquiry:
         except OutOfTimeError:
             if len(matters) < len(named):
                 notes.append("There was no time left to repeat the run without each of these faults.")
-        spared = {fault for fault, does in matters.items() if does is False}
+        spared = self._spared = {fault for fault, does in matters.items() if does is False}
         kept = (replace(each, faults=tuple(fault for fault in each.faults if fault not in spared)) for each in found)
         left = [now for now, old in zip(kept, found, strict=True) if now.faults == old.faults or not now.aside]
         note = " ".join(filter(None, (story.note, *_said(matters, effects), *notes)))
@@ -245,7 +315,9 @@ def _all_needed(effects: Sequence[Effect], clock: TimeFormat) -> str:
         return "No fault is needed for this failure."
     if len(names) == 1:
         return f"One fault is needed: {names[0]}. Without it, this run does not fail in this way."
-    return f"{len(names)} faults are needed: {'; '.join(names)}. Without any one, this run does not fail in this way."
+    last = "; ".join(names[-FAULTS:])
+    which = f": {last}" if len(names) <= FAULTS else f", of which the last are {last}"
+    return f"{len(names)} faults are needed{which}. Without any one, this run does not fail in this way."
 
 
 def _said(matters: Mapping[int, bool | None], effects: Mapping[int, Effect]) -> Iterator[str]:

@@ -27,17 +27,22 @@ class Noise:
 
 
 def observed(
-    prepared: Prepared, watch: Watch | None, waited: Callable[[], None], window: tuple[float, float] = (0, inf)
+    prepared: Prepared,
+    watch: Watch | None,
+    waited: Callable[[], None],
+    windows: Sequence[tuple[float, float]] = ((0, inf),),
+    ended: Callable[[InspectedWorld], None] = lambda _: None,
 ) -> tuple[InspectedWorld, Summary]:
     """Repeat the very same run, with every step recorded. `waited` is called now and then, and may raise to end it.
 
-    State changes are recorded only within the `window` of time (nanoseconds).
+    State changes are recorded only within the `windows` of time (nanoseconds). `ended` sees the nodes in the end.
     """
     with closing(Record(None, watch)) as events, own_loop(), _world(prepared, observed=True) as world:
-        world.observe_states(*window)
+        world.observe_states(windows, waited)
         runner = Runner(prepared.test, prepared.system, prepared.workload, prepared.faults, events)
         if drive(runner, world, watch, lambda _: waited(), prepared).interrupted:
             raise KeyboardInterrupt  # which alone ends a simulation early
+        ended(world)
         return world, runner.summary
 
 

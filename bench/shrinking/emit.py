@@ -2,13 +2,14 @@
 
 import re
 from collections.abc import Iterator
+from decimal import Decimal
 from textwrap import wrap
 from typing import Any, Final
 
 from ...nemesis.fault import Fault, Trigger
 from ...reports.explain import explain
 from ...reports.words import printable
-from ...support.units import MILLISECOND
+from ...support.units import SHORTEST, UNITS
 from ..definition.catalogue import canonical, is_solution, system_names
 from ..definition.generators import Request
 from ..definition.test import Test
@@ -17,8 +18,7 @@ from .layout import Bracketed, Code, folded, joined
 
 LEFT_OUT: Final = ("system", "workload", "seed", "schedule", "requests", "open_ended")
 """Fields of a test that are written in their own way."""
-TIMES: Final = ("time", "timeout", "at", "lasts", "delay", "jitter", "after", "wait", "linger")
-UNIT: Final = "MS"
+TIMES: Final = ("time", "timeout", "at", "lasts", "delay", "jitter", "after", "wait", "linger", "by")
 LINE: Final = 88
 """So many characters stand in a line, as formatters have it."""
 
@@ -29,19 +29,20 @@ def emitted(result: RunResult) -> str:
     module, _, attribute = system_names().get(canonical(test.system), test.system).partition(":")
     renamed = "" if attribute == "system" else " as system"
     used = {type(each).__name__ for each in _parts(test)}
-    names = "".join(f", {name}" for name in sorted(used - {"Trigger"}) + sorted(used & {"Trigger"}))
+    names = ", ".join([*sorted({*used, "Test"}), "verify"])
     system = [] if _by_name(test) else [f"from {module} import {attribute}{renamed}"]
-    imports = sorted([f"from splitbrain import {f'{names}, verify'[2:]}", *system])
-    call = "\n".join(folded(Bracketed("verify(", tuple(_arguments(test)), ")"), LINE, indent=4))
+    imports = sorted([f"from splitbrain import {names}", *system])
+    # The test stands outside of the function, whose code pytest prints when it fails.
+    made = "\n".join(folded(Bracketed("TEST = Test(", tuple(_arguments(test)), ")"), LINE))
     return f'''"""{_docstring(result)}"""
 
 {chr(10).join(imports)}
 
-{UNIT} = 1_000_000  # nanoseconds
+{made.removesuffix(",")}
 
 
 def test_{subject(result)}() -> None:
-{call.removesuffix(",")}
+    verify(TEST)
 '''
 
 
@@ -95,7 +96,7 @@ def _parts(test: Test) -> Iterator[Fault | Trigger | Request]:
 
 
 def _arguments(test: Test) -> Iterator[Code]:
-    """The arguments of `verify`, without what is usual."""
+    """The arguments of `Test`, without what is usual."""
     yield _named("system", test.system) if _by_name(test) else "system=system"
     yield _named("workload", test.workload)
     yield _named("seed", test.seed)
@@ -105,12 +106,20 @@ def _arguments(test: Test) -> Iterator[Code]:
         follows = (name == "faults" and test.schedule) or (name == "operations" and test.requests)
         if name not in LEFT_OUT and value != getattr(usual, name) and not follows:
             yield _named(name, value)
+    is_numbered = all(each.unit == place and _is_long(each) for place, each in enumerate(test.schedule))
     for name, parts in (("schedule", test.schedule), ("requests", test.requests)):
         if parts:
-            yield Bracketed(f"{name}=[", tuple(map(_call, parts)), "]")
+            yield Bracketed(f"{name}=[", tuple(_call(each, without="unit" * is_numbered) for each in parts), "]")
 
 
-def _call(part: Fault | Trigger | Request, before: str = "") -> Code:
+def _is_long(fault: Fault) -> bool:
+    """Whether all its times are long enough for a fault without a number, which counts as written by hand."""
+    parts = (fault, fault.at, fault.until)
+    times = (getattr(part, name, None) for part in parts for name in TIMES)
+    return not any(isinstance(time, int) and 0 < time < SHORTEST for time in times)
+
+
+def _call(part: Fault | Trigger | Request, before: str = "", without: str = "") -> Code:
     """The call that makes this part of a test, without what is usual."""
     usual: dict[str, object]
     if isinstance(part, Request):
@@ -125,7 +134,7 @@ def _call(part: Fault | Trigger | Request, before: str = "") -> Code:
     written = [
         _value(name, value) if place < places else _named(name, value)
         for place, (name, value) in enumerate(values.items())
-        if place < places or name not in usual or value != usual[name]
+        if name != without and (place < places or name not in usual or value != usual[name])
     ]
     return Bracketed(f"{before}{type(part).__name__}(", tuple(written), ")")
 
@@ -138,8 +147,14 @@ def _value(name: str, value: Any, before: str = "") -> Code:
     if isinstance(value, Trigger):
         return _call(value, before)
     if name in TIMES and isinstance(value, int) and value:
-        return before + (f"{value // MILLISECOND:_} * {UNIT}" if value % MILLISECOND == 0 else f"{value:_}")
+        return before + (_time(value) if value >= SHORTEST else f"{value:_}")
     return _quoted(value, before)
+
+
+def _time(nanoseconds: int) -> str:
+    """A time with its unit and all of its digits: `"3s"`, `"1.25s"`, `"40.000123ms"`."""
+    unit = "s" if nanoseconds >= UNITS["s"] else "ms"
+    return f'"{(Decimal(nanoseconds) / UNITS[unit]).normalize():f}{unit}"'
 
 
 def _quoted(value: object, before: str = "") -> Code:

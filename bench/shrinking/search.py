@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Final
 
 from msgspec.structs import replace
@@ -10,10 +11,23 @@ from ...checkers.checker import Budget
 from ...errors import SplitbrainError
 from ...nemesis.fault import Fault
 from ..definition.test import Test
-from ..driving.preparation import resolve
+from ..driving.preparation import deploy, resolve
 from ..run import RunResult, run
+from ..worlds.simulated.programs import Programs
 from .recorded import chosen
-from .steps import FINE, LARGE, SMALL, Proposals, Step, earlier_end, fewer_faults, later_begin, timed_faults
+from .steps import (
+    FINE,
+    LARGE,
+    SMALL,
+    Proposals,
+    Step,
+    around,
+    earlier_end,
+    fewer_faults,
+    later_begin,
+    numbered_faults,
+    timed_faults,
+)
 
 Cause = Callable[[RunResult], object]
 
@@ -140,11 +154,16 @@ def shrink(
     The same run gives the same test, unless `over` ends the search before its time. `tell` is given each result that is
     smaller than those before. Once `hurry` is true, the search only removes faults that are not needed.
     """
-    if result.test.trace or resolve(result.test)[1].script:
+    system, workload = resolve(result.test)
+    if result.test.trace or workload.script:
         return Shrunk(None, 0, False)  # A trace was shortened by its search, and a script has no parts to leave out.
+    deployment = deploy(system, result.test)
+    is_service = isinstance(deployment.platform, Programs)
+    if is_service and any(crash.node not in ("", *deployment.servers) for crash in result.record.crashes):
+        return Shrunk(None, 0, False)  # The session is wrong, and its traceback says where.
     cost = result.events + TRY
     search = Search(cause, cause(result), EVENTS * cost, lambda: over() or hurry(), tell)
-    for steps, noise in ROUNDS:
+    for steps, noise in (*(_quick_rounds(result) if is_service else ()), *ROUNDS):
         if search.result is not None or search.first(chosen(result, plan), noise):
             search.improve(steps, noise)
     size = None
@@ -156,6 +175,23 @@ def shrink(
     while search.result is not None and test != (test := search.result.test):
         search.improve((fewer_faults,), 0)
     return Shrunk(search.result, search.runs, search.interrupted, minimal=test is not None and not search.over)
+
+
+def renumbered(result: RunResult, cause: Cause) -> RunResult:
+    """The run with its faults numbered by their positions, if it then fails for the same cause; else the run itself.
+
+    The number of a fault is part of its random draws, so other seeds are tried too.
+    """
+    search = Search(cause, cause(result), POLISH * (result.events + TRY), lambda: False, lambda _: None)
+    search.first(numbered_faults(result.test), ROUNDS[-1][1])
+    return result if search.result is None else search.result
+
+
+def _quick_rounds(result: RunResult) -> Sequence[tuple[Sequence[Step], int]]:
+    """The first rounds for a service. Its events take ten times as long as those of nodes, so few tries fit in."""
+    evidence = [each.operations for verdict in result.verdicts for each in verdict.evidence]
+    focus = [partial(around, operations, result.record.started_at) for operations in evidence[:1] if operations]
+    return (focus or [earlier_end], 2), (LARGE, 0), (SMALL, 0)
 
 
 def _size(test: Test) -> tuple[int, ...]:

@@ -8,6 +8,7 @@ each proposal whether it fails too:
     proposal = proposals.send(fails(proposal))  # and so on, until it has no more
 """
 
+import re
 from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
 from dataclasses import replace as changed
 from functools import partial
@@ -17,7 +18,7 @@ from typing import Final, TypeAlias, TypeVar
 from msgspec.structs import replace
 
 from ...errors import SplitbrainError
-from ...histories.operation import Value
+from ...histories.operation import Operation, Value
 from ...nemesis.fault import Effect, Fault, Trigger
 from ...support.units import MILLISECOND
 from ..definition.generators import Request
@@ -36,12 +37,27 @@ def earlier_end(test: Test) -> Proposals:
     early, late = 0, test.time
     while late - early > max(MILLISECOND, late // 8):
         time = (early + late) // 2
-        requests = tuple(each for each in test.requests if each.at is None or each.at < time)
-        schedule = tuple(each for each in test.schedule if each.begins < time)
-        if requests and (yield replace(test, time=time, requests=requests, schedule=_whole(schedule))):
+        shorter = _until(time, test)
+        if shorter.requests and (yield shorter):
             late = time
         else:
             early = time
+
+
+def around(evidence: Sequence[Operation], began: int, test: Test) -> Proposals:
+    """Only the keys and the time of the evidence are left. Its run `began` at this time of the world's clock."""
+    keys = {each.key for each in evidence}
+    end = max(each.completed or each.invoked for each in evidence) - began + MILLISECOND
+    start = min(each.invoked for each in evidence) - began
+    for narrowed in (
+        partial(_until, end),
+        lambda it: replace(it, requests=tuple(each for each in it.requests if each.key in keys)),
+        lambda it: _with_schedule(it, tuple(each for each in it.schedule if each.begins + each.lasts >= start)),
+        lambda it: replace(it, requests=tuple(each for each in it.requests if each.at is None or each.at >= start)),
+    ):
+        proposal = narrowed(test)
+        if proposal.requests and proposal != test and (yield proposal):
+            test = proposal
 
 
 def shorter_waits(test: Test) -> Proposals:
@@ -213,6 +229,27 @@ def rounder_times(test: Test) -> Proposals:
             test = proposal
 
 
+def numbered_faults(test: Test) -> Proposals:
+    """The faults are numbered by their positions, so that a test need not give their numbers."""
+    numbers = {fault.unit: place for place, fault in enumerate(test.schedule)}
+
+    def selector(text: str) -> str:
+        return re.sub(r"\b(unit|others|rest):(\d+)", lambda found: f"{found[1]}:{numbers[int(found[2])]}", text)
+
+    def trigger(moment: T) -> T:
+        if not isinstance(moment, Trigger):
+            return moment
+        follows = None if moment.follows is None else numbers[moment.follows]
+        return replace(moment, node=selector(moment.node), follows=follows)
+
+    schedule = tuple(
+        replace(each, unit=numbers[each.unit], on=selector(each.on), at=trigger(each.at), until=trigger(each.until))
+        for each in test.schedule
+    )
+    if schedule != test.schedule:
+        yield replace(test, schedule=schedule)
+
+
 STARTED: Final = 500 * MILLISECOND
 """By then servers that choose a leader mostly have one."""
 SHORT: Final = 50 * MILLISECOND
@@ -249,6 +286,13 @@ def _fewer(items: tuple[T, ...], make: Callable[[tuple[T, ...]], Test | None], p
                 items = fewer
             end -= size
         size = min(size, len(items) + 1) // 2
+
+
+def _until(time: int, test: Test) -> Test:
+    """The test without the faults and requests that are planned for that time or later."""
+    requests = tuple(each for each in test.requests if each.at is None or each.at < time)
+    schedule = tuple(each for each in test.schedule if each.begins < time)
+    return replace(test, time=min(time, test.time), requests=requests, schedule=_whole(schedule))
 
 
 def _with_requests(test: Test, requests: tuple[Request, ...]) -> Test | None:

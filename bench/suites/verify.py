@@ -11,10 +11,12 @@ from pathlib import Path
 from typing import Final, Unpack
 from unittest import SkipTest
 
-from ...errors import RunDirectoryError, SplitbrainError
+from ...errors import RunDirectoryError, SplitbrainError, UsageError
 from ...reports.cause import cause
+from ...reports.digest import counterexample
 from ...reports.run_text import run_lines
-from ...reports.words import counted
+from ...reports.violation import violation_of
+from ...reports.words import counted, printable
 from ...systems.system import System
 from ..definition.test import Arguments, Test
 from ..directories.directory import REPORT, place
@@ -30,12 +32,14 @@ __unittest = True  # leaves this module out of the tracebacks of unittest
 CAMPAIGN: Final = "verify"
 SECONDS: Final = 10.0
 """How long a smaller case is looked for."""
+ROWS: Final = 21
+"""Number of lines for a failure, so that it fits on a screen with its commands and the lines of pytest."""
 
 
 def verify(
-    system: str | System, *, runs_dir: str | os.PathLike[str] = "runs", **options: Unpack[Arguments]
+    system: str | System | Test, *, runs_dir: str | os.PathLike[str] = "runs", **options: Unpack[Arguments]
 ) -> RunResult:
-    """Run the `Test` with these fields, and return its result if it passes.
+    """Run a `Test`, or the one with these fields, and return its result if it passes.
 
     Raises AssertionError if the run fails, cannot be judged, or has no successful operation. The message shows the
     smallest case and the command that repeats the test, and the run is kept in `runs_dir`. Any other vacuous or inert
@@ -45,7 +49,7 @@ def verify(
     __tracebackhide__ = True
     runs = Path(runs_dir)
     try:
-        test = Test(system, **options)
+        test = _test_of(system, options)
         result = _run(test, runs)
     except SplitbrainError as error:
         raise type(error)(*error.args) from None
@@ -58,6 +62,14 @@ def verify(
         _discarded(result)
         raise SkipTest(f"{record.grade}: {record.sentence}")
     raise AssertionError("\n".join(_message(result, runs)))
+
+
+def _test_of(system: str | System | Test, options: Arguments) -> Test:
+    if not isinstance(system, Test):
+        return Test(system, **options)
+    if options:
+        raise UsageError(f"verify() was given a Test and {', '.join(options)}: give all options to the Test")
+    return system
 
 
 def _run(test: Test, runs: Path) -> RunResult:
@@ -123,7 +135,13 @@ def _kept(result: RunResult, runs: Path) -> RunResult:
 
 
 def _shown(result: RunResult) -> Iterator[str]:
-    return run_lines(result.record, result.verdicts, result.history)
+    """The failure in at most ROWS lines. The report has what is left out."""
+    record = result.record
+    lines = list(run_lines(record, result.verdicts, result.history))
+    violation = violation_of(record, result.history, result.verdicts) if len(lines) > ROWS else None
+    if violation is not None:
+        lines[1:] = (printable(line.text) for line in counterexample(record, violation, ROWS - 1, lambda _: 1))
+    yield from lines
 
 
 def _smaller(result: RunResult) -> RunResult:

@@ -103,6 +103,7 @@ class Crashed(Struct, frozen=True):
     node: str
     sentence: str
     excuse: str = ""
+    traceback: tuple[str, ...] = ()
 
 
 class InvariantBroken(Struct, frozen=True):

@@ -7,8 +7,11 @@ from collections.abc import Sequence
 from itertools import takewhile
 from pathlib import Path
 
+from ...errors import ContractError
 from ...reports.words import encodable
 from ...support.tracebacks import line_of
+from ...support.units import SECOND
+from .actions import Crashed
 
 TAIL = 400
 """How much of a server's log an error shows, in characters."""
@@ -32,6 +35,20 @@ _PLACE = re.compile(r'[ (\t/"]([^\s/"():]+\.\w+)(?:", line |:)(\d+)')
 """How a line of a trace names a file and a line in it, in all of these languages."""
 _OTHERS = re.compile(r"node:|node_modules|site-packages|/lib/python|/src/runtime/|java\.base/|<anonymous>|<string>")
 """What is in a line of a trace that is not in the program's own code."""
+
+
+class NodeError(ContractError):
+    """Code that ran for the `node` has raised an exception."""
+
+    def __init__(self, sentence: str, node: str = "") -> None:
+        super().__init__(sentence)
+        self.node = node
+
+
+def handler_error(node: str, handler: str, time: int, error: Exception) -> NodeError:
+    """The exception of a handler at a time (nanoseconds) in one line. `handler` is "" if it is one of the bench."""
+    reason = str(error) if isinstance(error, ContractError) else f"{type(error).__name__}: {error}"
+    return NodeError(f"{node}{handler and f': {handler}'} at {time / SECOND:.3f} s: {reason}", node)
 
 
 def out_of_files(error: BaseException) -> bool:
@@ -108,6 +125,13 @@ def _place(lines: Sequence[str], cause: int) -> str:
 def _alike(line: str) -> str:
     """The line without its numbers, which is equal for the lines of most traces."""
     return re.sub(r"\d+", "", line)
+
+
+def crash_of(error: BaseException) -> Crashed:
+    """The report of an exception that has ended the run."""
+    from .traceback_lines import traceback_lines  # A valid run does without it.
+
+    return Crashed(error.node if isinstance(error, NodeError) else "", sentence_of(error), "", traceback_lines(error))
 
 
 def sentence_of(error: BaseException) -> str:

@@ -9,7 +9,7 @@ from ...histories.operation import Value
 from ...nemesis.fault import Effect
 from ...reports.record import Finding, Grade
 from ...reports.server_record import RoleSpan, ServerRecord
-from ...reports.story.steps import Step
+from ...reports.story.steps import LastState, Step
 from .actions import Action, Report
 
 
@@ -88,8 +88,11 @@ class InspectedWorld(World, Protocol):
     def steps(self) -> tuple[Step, ...]:
         """The events in order; with what handlers did, if the world is observed."""
 
-    def observe_states(self, since: float, until: float) -> None:
-        """Limit the time (nanoseconds) in which an observed world records state changes."""
+    def observe_states(self, windows: Sequence[tuple[float, float]], check: Callable[[], None]) -> None:
+        """Limit the times (nanoseconds) in which an observed world records state changes. `check` may end the run."""
+
+    def last_states(self) -> tuple[LastState, ...]:
+        """The servers of an observed world as they are now."""
 
     def redraw(self, seed: int) -> None:
         """Have chance decide anew from now on: how long messages and syncs take, and what nodes draw."""

@@ -26,6 +26,7 @@ from .event_sentences import (
     invoked_operation,
     kind,
     listed,
+    payload,
     value,
     with_name,
     written,
@@ -35,6 +36,7 @@ from .leaders import leaders
 from .lost import went_back
 from .missed_messages import Fates
 from .replies import in_words, messages_about, replied
+from .services import is_packet
 from .state_changes import describe
 from .steps import ABSENT, Step
 from .story import Sentence, shortened, told_at
@@ -138,7 +140,8 @@ class Account:
             return None
         senders: dict[str, list[str]] = {}
         for step in replies:
-            senders.setdefault(kind(step.subject) + clipped(describe(step.subject), SHOWN), []).append(step.src)
+            what = payload(step.subject) or kind(step.subject) + clipped(describe(step.subject), SHOWN)
+            senders.setdefault(what, []).append(step.src)
         got = listed([f"{what} from {listed(nodes)}" for what, nodes in senders.items()])
         text = f"{begun.node} {asks(operation)}, gets {got}, and has the result: {clipped(answer(operation), SHOWN)}"
         return replace(told_at(replies[-1], text), operation=operation.index)
@@ -181,7 +184,7 @@ class Account:
         for step in self._trace.of(last.node, begun.position, last.position):
             for dst, message in step.sends:
                 if dst in self._trace.servers and dst != last.node and self._trace.tells(message, operation.key, it):
-                    sent.setdefault(kind(message), {})[dst] = None
+                    sent.setdefault("it" if is_packet(message) else kind(message), {})[dst] = None
                     fates += self._trace.fates(step, dst, message)
         self._messages |= dict.fromkeys(fate.position for fate in fates)
         told = " and ".join(f"{what} to {listed(sorted(nodes))}" for what, nodes in list(sent.items())[:2])

@@ -9,6 +9,8 @@ from ..words import request
 from .event_sentences import MOVES, begins, denied, does, kind, value
 from .interleaved import carries_out
 from .missed_messages import Fates
+from .resends import resend
+from .services import is_packet
 from .steps import ABSENT, Step
 from .story import Sentence, told_at
 from .trace import Trace, mentions, occurrences
@@ -142,16 +144,21 @@ def _again(trace: Trace, fates: Fates, operation: Operation, it: Value, begun: S
         for node in trace.servers
         for step in trace.of(node, begun.position, until.position)
         if step.src == begun.node
+        and step.kind == "deliver"
         and (step in trace.led_to(begun, node) if it is None else trace.tells(step.subject, operation.key, it))
     ]
-    if len(came) < 2:
+    if (found := resend(trace, came)) is None:
         return
-    first, *_, again = sorted(came, key=lambda step: step.position)
+    first, again, client = found.first, found.again, begun.node
     if killed := trace.killed(again.node, first.position, again.position):
         yield replace(told_at(killed, f"{killed.node} is killed"), faults=fates.kills(killed), aside=True)
-    same = first.caused_by == again.caused_by and first.node == again.node
-    why = "the network delivers it twice" if same else f"{begun.node} has sent it again, since no answer came"
-    text = f"{trace.server(again)} gets the same {kind(again.subject)} from {begun.node} once more: {why}"
+    what = "request" if is_packet(again.subject) else kind(again.subject)
+    if first.node != again.node:
+        text = f"{trace.server(again)} gets the {what} that {client} has also sent to {first.node}"
+    else:
+        why = f"{client} has sent it again{', since no answer came' * found.unanswered}"
+        why = "the network delivers it twice" if found.is_copy else why
+        text = f"{trace.server(again)} gets the same {what} from {client} once more: {why}"
     yield replace(told_at(again, text), aside=True)
 
 

@@ -11,6 +11,7 @@ from ...histories.operation import Operation, Value
 from ...support.units import MILLISECOND
 from ..implied_values import READS, WRITERS, refused
 from ..words import answer, clipped, duration, keyed_request, name, plain, request, show
+from .services import NOUNS, content, is_control, is_packet, place_of
 from .steps import ABSENT, Sent, Step
 
 if TYPE_CHECKING:
@@ -183,24 +184,40 @@ def kind(message: object) -> str:
     return message.type if isinstance(message, Sent) else type(message).__name__
 
 
+def noun(message: object) -> str:
+    """A message in a sentence: the name of its class, or `a message` for the data of a service."""
+    return NOUNS.get(type(message)) or kind(message)
+
+
+def capitalized(text: str) -> str:
+    """The text as the start of a sentence, if it begins with an article."""
+    return text[0].upper() + text[1:] if text.startswith(("a ", "the ")) else text
+
+
 def listed(names: Collection[str]) -> str:
     """`s1, s2 and s3`."""
     *most, last = names
     return f"{', '.join(most)} and {last}" if most else last
 
 
-def begins(step: Step, trace: "Trace | None" = None, *, full: bool = False) -> str:
+def begins(step: Step, trace: "Trace | None" = None, *, full: bool = False, limit: int = 2 * SHOWN) -> str:
     """What made a node act, after its name: `gets Copy from s1`, with what is odd about it if there is a trace.
 
-    A client's request is shown with its operation. `full` shows the fields of other messages.
+    A client's request is shown with its operation. `full` shows the fields of other messages, and `limit` is the
+    number of characters of a service's message.
     """
     match step.kind:
         case "deliver":
-            content = ("" if trace is None else with_request(step, trace)) or (
-                with_fields(step.subject) if full else ""
-            )
-            what = f"{kind(step.subject)}{payload(step.subject) or content}"
-            return f"gets {what} from {step.src}{'' if trace is None else oddity(step, trace)}"
+            if is_packet(step.subject):
+                what = payload(step.subject, limit) or noun(step.subject)
+            else:
+                asked = "" if trace is None else with_request(step, trace)
+                what = kind(step.subject) + (asked or (with_fields(step.subject) if full else ""))
+            where = place_of(step) if is_packet(step.subject) else ""
+            return f"gets {what} from {step.src}{'' if trace is None else oddity(step, trace)}{where}"
+        case "timer" if trace is not None and trace.has_programs:
+            unread = [f"{payload(each.subject, limit)} from {each.src}" for each in _unread(step, trace)]
+            return f"goes on{place_of(step)}{f' after it got {listed(unread)}' if unread else ''}"
         case "timer":
             return f"runs its timer {plain(str(step.subject))}"
         case "start":
@@ -215,11 +232,19 @@ def with_request(step: Step, trace: "Trace") -> str:
     return "" if asked is None else f" ({clipped(keyed_request(invoked_operation(asked)), SHOWN)})"
 
 
-def payload(message: object) -> str:
-    """What a service has written into a connection, if that is a text: ` ["get", "x"]`."""
-    data = getattr(message, "data", None)
-    text = data.decode(errors="replace").strip() if isinstance(data, bytes) else ""
-    return f" {plain(text, SHOWN)}" if text.isprintable() and text else ""
+def payload(message: object, limit: int = SHOWN) -> str:
+    """The data that a service has sent, as in `["get", "x"]`; "" for other messages."""
+    return content(getattr(message, "data", None), limit) if is_packet(message) and not is_control(message) else ""
+
+
+def _unread(step: Step, trace: "Trace") -> list[Step]:
+    """The last messages for a service that came while it was held up, so that none of its code ran."""
+    found: list[Step] = []
+    before = trace.before(step.node, step.position - 1) if step.calls else None
+    while before and not before.calls and before.kind in ("deliver", "timer") and step.time - before.time < LATE:
+        found += [before] if payload(before.subject) else []
+        before = trace.before(step.node, before.position - 1)
+    return found[1::-1]
 
 
 def oddity(step: Step, trace: "Trace") -> str:

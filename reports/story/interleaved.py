@@ -10,11 +10,15 @@ from msgspec.structs import replace
 
 from ...histories.operation import Operation
 from ..words import answer, clipped, duration, request
-from .event_sentences import LATE, MOVES, SHOWN, asks, fields, kind, listed, written
+from .event_sentences import LATE, MOVES, SHOWN, asks, capitalized, fields, kind, listed, noun, payload, written
+from .services import is_control, is_packet
 from .state_changes import describe, fields_of
 from .steps import Step
 from .story import Sentence, shortened, told_at
 from .trace import Trace, is_place_of
+
+ASKED: Final = 3
+"""Number of sentences on the requests of a client that waits."""
 
 VISITS: Final = 4
 """How many requests of others are told of that came in between."""
@@ -115,18 +119,21 @@ def in_vain(trace: Trace, operation: Operation) -> tuple[Sentence, ...]:
     since: dict[tuple[str, str, str], Step] = {}
     latest: dict[tuple[str, str, str], object] = {}
     for step in trace.steps[begun.position :]:
-        if step.kind == "deliver" and step.src == begun.node and step.node in trace.servers:
-            reply = next((message for dst, message in step.sends if dst == step.src), None)
-            what = (step.node, kind(step.subject), "" if reply is None else kind(reply))
+        is_request = step.kind == "deliver" and step.src == begun.node and not is_control(step.subject)
+        if is_request and step.node in trace.servers:
+            reply = next((message for dst, message in step.sends if dst == step.src and not is_control(message)), None)
+            what = (step.node, noun(step.subject), "" if reply is None else noun(reply))
             said[what] += 1
             since.setdefault(what, step)
             latest[what] = reply
     told = [told_at(begun, f"{begun.node} {asks(operation)}, and does not succeed")]
-    for what, times in said.most_common(VISITS):
+    for what, times in said.most_common(ASKED):
         node, asked, answered = what
         reaction = f"answers {answered}" if answered else "does not answer at once"
-        often = f"{times} times" if times > 1 else "once"
-        if fields_of(latest[what]):
+        often = {1: "once", 2: "twice"}.get(times, f"{times} times")
+        if data := payload(latest[what], 2 * SHOWN):
+            reaction = f"answers{', the last time with' * (times > 1)} {data}"
+        elif fields_of(latest[what]):
             reaction += f"{', the last time with' * (times > 1)} {clipped(describe(latest[what]), 2 * SHOWN)}"
         told.append(told_at(since[what], f"{node} gets {asked} from {begun.node} {often}, and {reaction}"))
     return shortened([*told, *_lost(trace, begun)])
@@ -137,7 +144,8 @@ def _lost(trace: Trace, begun: Step) -> Iterator[Sentence]:
     lost: dict[str, list[Step]] = {}
     for step in trace.steps[begun.position :]:
         if step.kind == "drop" and begun.node in (step.src, step.node):
-            lost.setdefault(f"{kind(step.subject)} from {step.src} to {step.node} is lost", []).append(step)
+            text = capitalized(f"{noun(step.subject)} from {step.src} to {step.node} is lost")
+            lost.setdefault(text, []).append(step)
     for text, steps in sorted(lost.items(), key=lambda each: -len(each[1]))[:2]:
         yield told_at(steps[0], text + f" {len(steps)} times" * (len(steps) > 1))
 
@@ -147,7 +155,7 @@ def _visits(trace: Trace) -> Iterator[Visit]:
     for step in trace.steps:
         if step.kind == "deliver" and step.node in trace.servers and step.src not in trace.servers:
             answered = next((message for dst, message in step.sends if dst == step.src), None)
-            if answered is not None:
+            if answered is not None and not is_packet(answered):
                 yield Visit(step.src, step, answered)
 
 

@@ -6,9 +6,10 @@ from ...histories.operation import Operation, Value
 from ..words import name
 from .event_sentences import begins, value, written
 from .missed_messages import Fates
+from .services import unsynced
 from .steps import ABSENT, Change, Step
 from .story import Sentence, told_at
-from .trace import Trace, mentions
+from .trace import Trace, mentions, tells_of
 
 
 def went_back(
@@ -27,7 +28,9 @@ def went_back(
     now = given[-1][1].after
     if killed is not None and (repr(now) in older or mentions(given[killed][1].before, it)):
         still = trace.knows(last.node, operation.key, it, last.position)
-        return _killed(fates, operation, given[killed][0], it if still else None, now)
+        return _unsynced(fates, operation, it, given[killed][0]) or _killed(
+            fates, operation, given[killed][0], it if still else None, now
+        )
     lost = next((one for one in given[had + 1 :] if _is_older(operation, one[1], older)), None)
     if lost is None or killed is not None:
         return None  # a later value has taken its place
@@ -44,8 +47,21 @@ def _forgot(trace: Trace, fates: Fates, operation: Operation, it: Value, last: S
     if not turns or turns[-1].knows or not trace.senders(last.node, operation.key, it, last.position):
         return None
     step = turns[-1].step
+    if told := _unsynced(fates, operation, it, step):
+        return told
     done = "is killed" if step.kind == "kill" else begins(step, trace)
     text = f"{step.node} {done}, and loses {value(operation, it)}"
+    return replace(told_at(step, text), faults=fates.kills(step))
+
+
+def _unsynced(fates: Fates, operation: Operation, it: Value, step: Step) -> Sentence | None:
+    """The sentence on a kill that took the value from a service's file, or a name from its directory."""
+    lost = [change for change in step.changes if change.file is not None and step.kind == "kill"]
+    data = [change for change in lost if tells_of(change.before, operation.key, it)]
+    names = [change for change in lost if change.file is not None and change.file.action != "write"]
+    if not data and not names:
+        return None
+    text = unsynced(step.node, data, value(operation, it)) if data else unsynced(step.node, names[-1:])
     return replace(told_at(step, text), faults=fates.kills(step))
 
 

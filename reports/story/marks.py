@@ -10,7 +10,7 @@ from ...histories.event import Invocation
 from ...histories.operation import Operation
 from ...nemesis.cluster import PRIMARY_ROLES
 from ..words import answer, clipped, duration, keyed_request
-from .event_sentences import LATE, invoked_operation, kind, payload
+from .event_sentences import LATE, invoked_operation, kind, noun, payload
 from .events import Narrator
 from .state_changes import describe, place
 from .steps import ABSENT, Step
@@ -89,7 +89,7 @@ def _of_step(narrator: Narrator, step: Step, sentence: str) -> Iterator[Mark]:
         label = f"drops {where}" if changes[0].after == ABSENT else f"{where} {'+=' if changes[0].added else '='} {now}"
         yield replace(note(label), kind="state", minor=step.kind == "deliver")
     elif step.kind == "timer":
-        yield note(f"timer {step.subject}")
+        yield note("goes on" if narrator.trace.has_programs else f"timer {step.subject}")
 
 
 def _note(narrator: Narrator, step: Step, label: str) -> Mark:
@@ -105,7 +105,7 @@ def _arrow(narrator: Narrator, step: Step, label: str = "") -> Mark:
         kind="lost" if step.kind == "drop" else "message",
         node=step.node,
         sender=step.src,
-        label=(label or payload(step.subject).strip() or kind(step.subject)) + late,
+        label=(label or payload(step.subject) or noun(step.subject)) + late,
         text=narrator.full(step),
         position=step.position,
     )

@@ -8,7 +8,7 @@ from ...histories.operation import Operation, Value
 from ...nemesis.family import KILLS
 from ...nemesis.fault import Effect, Unit
 from ..times import TimeFormat
-from .event_sentences import LATE, begins, kind, value
+from .event_sentences import LATE, begins, capitalized, noun, value
 from .steps import Step
 from .story import Sentence, told_at
 from .trace import Trace
@@ -33,11 +33,12 @@ class Fates:
         self.messages |= {fate.position for fate in fates}
         if not told:
             if self._trace.is_readable:
-                yield self._nearer(operation, it, last) or told_at(last, f"No server sends {what} to {server}")
+                yield self._nearer(operation, it, last) or self._unsent(operation, what, last)
             return
         came = next((fate for fate in fates if fate.kind == "deliver" and fate.position < last.position), None)
         if came is not None:
-            text = f"{server} {begins(came, self._trace)} with {what}, and does not store it"
+            has = "" if self._trace.has_programs else f" with {what}"
+            text = f"{server} {begins(came, self._trace)}{has}, and does not store {'it' if has else what}"
             yield told_at(came, text)
         else:
             yield self._fate(*told[0], server, self._lost(told[1:], server), what, last)
@@ -66,13 +67,24 @@ class Fates:
                 return replace(found, text=f"{found.text}; no server sends it to {last.node}")
         return None
 
+    def _unsent(self, operation: Operation, what: str, last: Step) -> Sentence:
+        """That nobody sent the value. It also says if the link was cut from the server that acknowledged it."""
+        sentence = told_at(last, f"No server sends {what} to {last.node}")
+        for step in self._trace.route(operation)[-1:]:
+            link = step.node, last.node
+            for unit in self._in_force(step.time, *link):
+                if unit.fault.family == "partition" and link in unit.grudge:
+                    cut = f"; the link from {step.node} to {last.node} was cut when {step.node} answered"
+                    return replace(sentence, text=sentence.text + cut, faults=(unit.fault.unit,))
+        return sentence
+
     def _lost(self, messages: Sequence[tuple[Step, object]], server: str) -> int:
         """The number of these messages to the server that were lost."""
         return sum(any(fate.kind == "drop" for fate in self._trace.fates(step, server, it)) for step, it in messages)
 
     def _fate(self, step: Step, message: object, server: str, later: int, what: str, last: Step) -> Sentence:
         """What became of a message to a server, of which `later` successors were lost too."""
-        carried = f"{kind(message)} with {what} from {step.node} to {server}"
+        carried = capitalized(f"{noun(message)} with {what} from {step.node} to {server}")
         fate = next((each for each in self._trace.fates(step, server, message) if each.kind != "hold"), None)
         if fate is not None:
             self.messages.add(fate.position)

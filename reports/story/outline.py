@@ -11,10 +11,10 @@ from ...histories.history import History
 from ...histories.operation import Operation
 from ...nemesis.cluster import PRIMARY_ROLES
 from ..clients import client_names
-from ..faults import active, spans
+from ..faults import Span, active, spans
 from ..server_record import ServerRecord
 from ..words import answer, clipped, counted, keyed_request, plain
-from .details import of_fault
+from .causes import of_fault
 from .event_sentences import acknowledges, asks, with_name
 from .story import Mark, Sentence, Story
 from .suspects import named_operations
@@ -22,7 +22,7 @@ from .suspects import named_operations
 SYSTEM: Final = "system"
 """The lane that stands for all servers, where the server of an operation is not known."""
 
-OPERATIONS, FAULTS, LEADERS = 6, 2, 2
+OPERATIONS, FAULTS = 6, 2
 """Maximum number of sentences of each kind."""
 
 
@@ -38,18 +38,20 @@ def outline(history: History, verdicts: Sequence[Verdict], servers: ServerRecord
     names = client_names(history.operations, history.labels)
     first, last = min(each.invoked for each in shown), max(each.completed or each.invoked for each in shown)
     during = active(spans(history.nemesis), first, last)
+    leaders = [] if servers is None else _failovers(servers, first, last, during)
+    at_failover = [each for each in during if leaders and active([each], leaders[0].time, leaders[0].time)]
+    chosen = sorted(during, key=lambda each: each in at_failover[-1:])[-FAULTS:]
     faults = [
         replace(of_fault(each.start, each.family, each.detail or " ".join(each.targets), ()), aside=True)
-        for each in during[-FAULTS:]
+        for each in chosen
     ]
-    leaders = [] if servers is None else list(_leaders(servers, first, last))[-LEADERS:]
     told = [*faults, *leaders, *(_operation(each, names[each.process], servers) for each in shown)]
     told = [replace(each, text=with_name(each.text, each.operation, evidence)) for each in told]
     told[-1] = replace(told[-1], time=shown[-1].completed or shown[-1].invoked)  # the wrong answer comes last
     notes = (
         f"The evidence has {len(recorded):,} operations; {len(shown)} are shown." * (len(recorded) > len(shown)),
         "The faults shown were active at that time; it is not known whether the failure needs them." * bool(faults),
-        f"{counted(len(during), 'fault')} were active in all; the latest are shown." * (len(during) > len(faults)),
+        f"{counted(len(during), 'fault')} were active in all; {len(faults)} are shown." * (len(during) > len(faults)),
     )
     return Story(sentences=tuple(sorted(told, key=lambda each: each.time)), note=" ".join(filter(None, notes)))
 
@@ -80,9 +82,20 @@ def _role(servers: ServerRecord, server: str, operation: Operation) -> str:
     return next((f" ({plain(each.role, 40)})" for each in roles if each.role and end <= each.end), "")
 
 
-def _leaders(servers: ServerRecord, first: int, last: int) -> Iterator[Sentence]:
+def _failovers(servers: ServerRecord, first: int, last: int, faults: Sequence[Span]) -> list[Sentence]:
+    """The first and the last change of leader between two times, or else the last one under a fault of that time."""
+    changes = list(_leaders(servers))
+    between = [each for each in changes if first < each.time <= last]
+    before = [each for each in changes if any(fault.start <= each.time <= first for fault in faults)]
+    return list(dict.fromkeys((*between[:1], *between[-1:]))) or before[-1:]
+
+
+def _leaders(servers: ServerRecord) -> Iterator[Sentence]:
+    """Each report of a leader that is not the one who reported last. A leader has no span while it does not answer."""
+    before = ""
     for span in sorted(servers.roles, key=lambda each: each.start):
-        if span.role in PRIMARY_ROLES and first < span.start <= last:
+        if span.role in PRIMARY_ROLES and span.server != before:
             mark = Mark(time=span.start, kind="note", node=span.server, label=span.role)
-            text = f"{span.server} reports that it is {span.role}"
+            text = f"{span.server} reports that it is {span.role}{before and f', after {before}'}"
             yield Sentence(time=span.start, node=span.server, text=text, marks=(mark,))
+            before = span.server

@@ -12,6 +12,8 @@ from ...histories.operation import Operation
 from ...nemesis.cluster import PRIMARY_ROLES
 from .event_sentences import kind, oddity
 from .events import Narrator, is_nested, variable
+from .services import is_control, is_packet
+from .state_changes import describe
 from .steps import Step
 from .trace import Trace
 
@@ -20,6 +22,9 @@ WINDOW: Final = 3_000
 
 CAUSES: Final = 10
 """Number of steps that count as direct causes, along the messages back from the violation."""
+
+CHANGES: Final = 12
+"""Number of changes by which two steps are compared."""
 
 LEAST: Final = 1.5
 """A step with a lower score is routine."""
@@ -43,15 +48,18 @@ def ranked(narrator: Narrator, last: Step, nodes: Collection[str], operations: S
         score = 4.0 * (step.position in causes) + 3 * (step.position in served) + _notable(narrator, step, nodes)
         score += 3 / min([kinds[_kind(step)], *(frequency[variable(each)] for each in found)]) ** 0.5
         score += 2 * any(variable(each) in broken for each in found) + 2 * any(map(narrator.is_named, found))
-        score += 1.5 * bool(own)
+        score += 1.5 * bool(own) + 4 * bool(step.uncaught) + bool(step.errors)
         if found and step.node in nodes:
             later[step.node] += 1
             score += 1 + 12 / (3 + later[step.node])
         # Steps like one that is ranked already count less: heartbeats, retries, and replicas that do the same.
         alike = (step.node, _kind(step), frozenset(map(variable, found)))
-        same = repr((_kind(step), own or found or step.subject, step.kind in ("kill", "start") and step.node))
+        what = [(each.path, describe(each.before), describe(each.after)) for each in (own or found)[:CHANGES]]
+        same = repr((_kind(step), what or describe(step.subject), step.kind in ("kill", "start") and step.node))
+        is_elsewhere = step.position not in served and step is not last and narrator.is_elsewhere(step)
+        score /= 3 if is_elsewhere else 1
         scores[step.position] = score / (1 + later[alike] / 4 + later[same] * (0.5 if step.node in nodes else 1.5))
-        if found and later[same] < 3:
+        if found and later[same] < 3 and not is_elsewhere:
             scores[step.position] = max(scores[step.position], LEAST)
         later.update((alike, same))
     return sorted((step for step in steps if scores[step.position] >= LEAST), key=lambda step: -scores[step.position])
@@ -60,6 +68,10 @@ def ranked(narrator: Narrator, last: Step, nodes: Collection[str], operations: S
 def _counts(trace: Trace, step: Step) -> bool:
     if step.kind == "start":
         return bool(step.subject) and step.node in trace.servers
+    if trace.has_programs and step.kind in ("timer", "deliver", "drop"):
+        has_sent = not all(is_control(message) for _, message in step.sends)
+        has_read = step.kind != "timer" and not is_control(step.subject) and (step.calls or step.kind == "drop")
+        return bool(step.changes or (step.node in trace.servers and (has_sent or has_read or step.errors)))
     if step.kind == "timer":
         return bool(step.changes or step.sends)
     return step.kind in ("deliver", "drop", "invoke") or (step.kind == "kill" and step.node in trace.servers)
@@ -79,4 +91,7 @@ def _notable(narrator: Narrator, step: Step, nodes: Collection[str]) -> float:
 
 
 def _kind(step: Step) -> tuple[str, str]:
+    """The kind of event. All messages of a service have one class, so the functions that ran tell them apart."""
+    if step.calls and (is_packet(step.subject) or step.subject == "wake"):
+        return "", " ".join(call.function for call in step.calls)
     return step.kind, str(step.subject) if step.kind == "timer" else kind(step.subject)

@@ -5,13 +5,15 @@ counts only if the server made it while handling that request, or if no other op
 """
 
 from collections.abc import Iterator, Sequence
+from itertools import takewhile
 from typing import Final
 
 from msgspec.structs import replace
 
 from ...histories.operation import Operation, Value
 from ..words import keyed_request
-from .event_sentences import ASKS, kind, written
+from .event_sentences import ASKS, capitalized, noun, written
+from .resends import resend
 from .state_changes import briefly, changes_of
 from .steps import ABSENT, Change, Step
 from .story import Sentence, told_at
@@ -33,13 +35,23 @@ def repeats(trace: Trace, operations: Sequence[Operation], last: Step) -> Iterat
         if found is None or found[0].position < copies[1].position:
             continue
         step, change = found
-        client = copies[0].src
-        sendings = {each.caused_by for each in copies if each.position <= step.position}
-        why = f"{client} had no answer and sent it again" if len(sendings) > 1 else "the request arrived twice"
+        client, why = copies[0].src, _reason(trace, copies, step)
         what = keyed_request(operation, 40)
         what = f"transaction ({what})" if operation.f == "txn" else what
-        text = f"{client}'s {what} is carried out again, since {why}: {trace.server(step)} {briefly(change)}"
+        text = f"{client}'s {what} is carried out again{why}: {trace.server(step)} {briefly(change)}"
         yield replace(told_at(step, text), repeats=operation.index)
+
+
+def _reason(trace: Trace, copies: Sequence[Step], step: Step) -> str:
+    """Why a request was carried out again in the step; "" unless a second delivery of it has led to that step."""
+    causes = takewhile(lambda each: each.position >= copies[0].position, trace.causes(step))
+    cause = next((each for each in causes if any(each is copy for copy in copies)), None)
+    found = None if cause is None else resend(trace, [each for each in copies if each.position <= cause.position])
+    if found is None or found.again is not cause:
+        return ""
+    if found.is_copy:
+        return ", since the request arrived twice"
+    return f", since {found.again.src} {'had no answer and ' * found.unanswered}sent it again"
 
 
 def lost_answer(trace: Trace, operation: Operation, until: int) -> Iterator[Sentence]:
@@ -49,7 +61,7 @@ def lost_answer(trace: Trace, operation: Operation, until: int) -> Iterator[Sent
             sent = [message for dst, message in step.sends if dst == request.src and step.changes]
             for fate in (fate for message in sent for fate in trace.fates(step, request.src, message)):
                 if fate.kind == "drop" and fate.position < until:
-                    yield told_at(fate, f"{kind(fate.subject)} from {fate.src} to {fate.node} is lost")
+                    yield told_at(fate, capitalized(f"{noun(fate.subject)} from {fate.src} to {fate.node} is lost"))
                     return
 
 

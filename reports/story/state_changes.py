@@ -18,7 +18,11 @@ MOST_PARTS: Final = 12
 BRIEF: Final = 56
 """Number of characters of values in a short phrase."""
 
+CONTEXT: Final = 8
+"""Number of equal characters that are shown before the difference of two long values."""
+
 _ADDRESS: Final = re.compile(r" at 0x[0-9a-f]+")
+_ID: Final = re.compile(r"\b(?=\d*[a-f-])(?=[a-f]*\d)([\da-f]{6})(?:[\da-f]{26,58}|[\da-f]{2}-[\da-f-]{27})\b")
 
 
 def changes_of(step: Step) -> list[Change]:
@@ -35,7 +39,7 @@ def changes_of(step: Step) -> list[Change]:
 def lost_in_restart(killed: Step, started: Step) -> list[Change]:
     """How the memory of a server after its restart differs from the memory before it was killed."""
     now = {change.path: change.after for change in started.changes if not change.stored}
-    net = (replace(change, after=now.get(change.path, ABSENT)) for change in killed.changes if not change.stored)
+    net = (replace(change, after=_value_at(now, change.path)) for change in killed.changes if not change.stored)
     return [part for each in net if describe(each.before) != describe(each.after) for part in _by_field(each)]
 
 
@@ -74,7 +78,7 @@ def describe(thing: object) -> str:
     if isinstance(thing, bytes):
         return clipped(thing.decode(errors="backslashreplace").strip(), 200)
     if thing is None or isinstance(thing, bool | int | float | str):
-        return _ADDRESS.sub("", show(thing, 200))
+        return with_short_ids(_ADDRESS.sub("", show(thing, 200)))
     if isinstance(thing, msgspec.Struct | Sent | FieldTuple):
         return f"({_named(fields_of(thing))})"
     if isinstance(thing, dict):
@@ -84,6 +88,11 @@ def describe(thing: object) -> str:
     return _ADDRESS.sub("", clipped(repr(thing), 200))
 
 
+def with_short_ids(text: str) -> str:
+    """The text with only the first digits of each UUID or hash."""
+    return _ID.sub(r"\1…", text) if len(text) >= 32 else text
+
+
 def fields_of(thing: object) -> Mapping[str, object]:
     """The fields of a message or a record by name; empty for other values."""
     if isinstance(thing, msgspec.Struct):
@@ -91,6 +100,17 @@ def fields_of(thing: object) -> Mapping[str, object]:
     if isinstance(thing, FieldTuple):
         return dict(zip(thing.names, thing, strict=True))
     return thing.fields if isinstance(thing, Sent) else {}
+
+
+def _value_at(values: Mapping[tuple[object, ...], object], path: tuple[object, ...]) -> object:
+    """The value at a path, which may lead into one of the values."""
+    for length in range(len(path), 0, -1):
+        if path[:length] in values:
+            found = values[path[:length]]
+            for key in path[length:]:
+                found = found.get(key, ABSENT) if isinstance(found, dict) else ABSENT
+            return found
+    return ABSENT
 
 
 def _phrase(change: Change) -> tuple[str, tuple[str, ...], str]:
@@ -108,7 +128,17 @@ def _phrase(change: Change) -> tuple[str, tuple[str, ...], str]:
             return "drops {1} from {0}", (_joined(gone),), "drops elements from {0}"
         if gone and new and (len(before) != len(after) or len(describe(before)) > BRIEF):
             return "drops {1} from {0} in exchange for {2}", (_joined(gone), _joined(new)), "replaces elements of {0}"
-    return "sets {0} from {1} to {2}", (describe(before), describe(after)), "changes {0}"
+    return "sets {0} from {1} to {2}", _contrasted(before, after), "changes {0}"
+
+
+def _contrasted(before: object, after: object) -> tuple[str, str]:
+    """Two values as texts. If they are long and begin alike, the texts begin shortly before the difference."""
+    old, new = (f'"{each}"' if isinstance(each, str) else describe(each) for each in (before, after))
+    same = next((at for at, (one, other) in enumerate(zip(old, new, strict=False)) if one != other), 0)
+    if same <= BRIEF:
+        return describe(before), describe(after)
+    start = old.rfind(" ", 0, same - CONTEXT) + 1 or same - CONTEXT
+    return clipped(f"…{old[start:]}", 200), clipped(f"…{new[start:]}", 200)
 
 
 def _outline(record: object, names: Collection[object]) -> str:

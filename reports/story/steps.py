@@ -38,11 +38,35 @@ class FieldTuple(tuple[object, ...]):
 
 
 @dataclass(frozen=True, slots=True)
+class Call:
+    """A function that ran in a step: the line at which it began or went on, and the ranges of lines that it ran."""
+
+    file: str
+    function: str
+    entry: int
+    lines: tuple[tuple[int, int], ...]
+
+
+@dataclass(frozen=True, slots=True)
+class FileWrite:
+    """An operation of a program on the file `name`, in a `line` such as `store.py:25` ("" if that is not known).
+
+    `source` is the former name of a renamed file. `syncing` says that the program has asked for a sync that covers it.
+    """
+
+    action: Literal["write", "create", "rename", "remove"]
+    name: str
+    line: str = ""
+    source: str = ""
+    syncing: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class Change:
     """What a step changed at its node: `path` leads there through attributes, keys and positions.
 
     Where something grew at its end, `after` holds only what was added, and `added` is true. `stored` tells what is on
-    disk from what is in memory.
+    disk from what is in memory. The stored changes of a program have the `file` operation that they stand for.
     """
 
     path: tuple[object, ...]
@@ -50,6 +74,7 @@ class Change:
     after: object
     added: bool = False
     stored: bool = False
+    file: FileWrite | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,9 +100,31 @@ class Step:
     sends: tuple[tuple[str, object], ...] = ()
     answers: bool = False
     synced: bool = False
-    handler: str = ""
     after_sync: tuple[str, ...] = ()
     """The keys that the handler wrote to disk after its sync."""
+    syncs: tuple[FileWrite, ...] = ()
+    """The file operations of a program for which it has asked for a sync in this step."""
+    calls: tuple[Call, ...] = ()
+    """The functions of the system's own code that ran, in the order of their first calls."""
+    errors: tuple[str, ...] = ()
+    """The exceptions that arose in that code, caught or not, each with its line."""
+    uncaught: str = ""
+    """The first of them that has ended a task or a callback, with the name of the function that it has ended."""
+
+
+@dataclass(frozen=True, slots=True)
+class LastState:
+    """A server at the end of a run: its timers, the number of messages on their way to it, and its memory.
+
+    `waits` are the places at which the tasks of a program wait.
+    """
+
+    node: str
+    is_up: bool
+    timers: tuple[str, ...] = ()
+    coming: int = 0
+    waits: tuple[str, ...] = ()
+    memory: Mapping[str, object] | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -83,6 +83,7 @@ class Event(msgspec.Struct, frozen=True, kw_only=True):
     changed: tuple[StateChange, ...] = ()
     sent: tuple[tuple[str, str], ...] = ()
     handler: str = ""
+    code: str = ""
 
 
 class Story(msgspec.Struct, frozen=True, kw_only=True):
@@ -91,7 +92,8 @@ class Story(msgspec.Struct, frozen=True, kw_only=True):
     `messages` are the lines of `messages.jsonl`, counted from 0, of the messages that took part. `lost` is the time of
     the sentence after which the run nearly always fails, whatever the message delays; None if that is not known.
     `events` are the relevant events in detail, and `look_at` the positions of those to read first. `needs` are the
-    numbers of the faults without which the run did not fail in this way.
+    numbers of the faults without which the run did not fail in this way. `states` are the variables of the servers at
+    the end of a stall.
     """
 
     sentences: tuple[Sentence, ...]
@@ -101,6 +103,7 @@ class Story(msgspec.Struct, frozen=True, kw_only=True):
     events: tuple[Event, ...] = ()
     look_at: tuple[int, ...] = ()
     needs: tuple[int, ...] = ()
+    states: tuple[str, ...] = ()
 
     @property
     def turning(self) -> int:
@@ -132,11 +135,11 @@ def told_at(step: Step, text: str) -> Sentence:
 
 
 def shortened(sentences: Sequence[Sentence], others: int = 0) -> tuple[Sentence, ...]:
-    """As many as can be read beside `others`, in the order of time, none twice; asides go first, then what is old."""
-    distinct = {each.text: each for each in sentences}.values()
+    """As many as can be read beside `others`, in the order of time, none twice. Asides go first, faults last."""
+    distinct = {(each.text, "is killed" in each.text and each.time): each for each in sentences}.values()
     ordered = sorted((each for each in distinct if not _is_in(each, distinct)), key=lambda sentence: sentence.order)
     while len(ordered) > MOST - others:
-        ordered.remove(next((each for each in ordered if each.aside), ordered[0]))
+        ordered.remove(min(ordered, key=lambda each: (not each.aside, bool(each.faults))))
     return tuple(ordered)
 
 

@@ -1,17 +1,20 @@
 """Questions about the steps of a run: which way a request went, what became of a message, who knew of a value."""
 
+import json
 import re
-from bisect import bisect_right
+from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import cached_property
+from functools import cached_property, lru_cache
+from itertools import takewhile
 from typing import Final, cast
 
 import msgspec
 
 from ...histories.event import Invocation
 from ...histories.operation import Operation, Value
+from .services import is_control, is_packet
 from .steps import ABSENT, Change, FieldTuple, Sent, Step
 
 COUNTS: Final = frozenset(
@@ -85,8 +88,9 @@ class Trace:
         replies: dict[str, Step] = {}
         for step in self.of(begun.node, begun.position, done.position):
             if step.kind == "deliver" and type(step.subject) is type(done.subject):
-                asking = next((each for each in self.causes(step) if each is not step and each.node == step.node), None)
-                if asking and asking.position >= begun.position and len({dst for dst, _ in asking.sends}) > 1:
+                causes = takewhile(lambda each: each.position >= begun.position, self.causes(step))
+                asking = next((each for each in causes if each is not step and each.node == step.node), None)
+                if asking and len({dst for dst, message in asking.sends if not is_control(message)}) > 1:
                     replies[step.src] = step
         return sorted(replies.values(), key=lambda step: step.position) if len(replies) > 1 else ()
 
@@ -111,7 +115,7 @@ class Trace:
                 current[step.node] = step.subject.operation
             if step.node in current:
                 during[step.position] = current[step.node]
-            elif step.kind == "deliver" and step.caused_by in during:
+            elif step.kind == "deliver" and step.caused_by in during and not is_control(step.subject):
                 found.setdefault(during[step.caused_by], []).append(step)
         return found
 
@@ -149,7 +153,7 @@ class Trace:
 
     def since(self, node: str, position: int) -> Step | None:
         """The step with which the node took the role that it had at a position; None if it never had another."""
-        steps = [step for step in self._of[node] if step.position <= position]
+        steps = self.of(node, 0, position)
         role = steps[-1].role if steps else ""
         found = None
         for step in reversed(steps):
@@ -170,7 +174,7 @@ class Trace:
     def former(self, operation: Operation) -> Step | None:
         """Where the client asked for something else and got the answer to that, late: None if it did not."""
         begun, done = self._invoked.get(operation.index), self._answered.get(operation.index)
-        if begun is None or done is None or done.caused_by is None:
+        if begun is None or done is None or done.caused_by is None or done.kind != "deliver":
             return None
         asked = self.steps[done.caused_by].caused_by
         step = None if asked is None or asked >= begun.position else self.steps[asked]
@@ -188,6 +192,11 @@ class Trace:
     def is_overheard(self) -> bool:
         """Whether only the messages are known (message_steps.py): then nobody knows what servers have."""
         return any(step.kind == "send" for step in self.steps)
+
+    @cached_property
+    def has_programs(self) -> bool:
+        """Whether the nodes are asyncio services, whose messages are those of a simulated kernel."""
+        return any(is_packet(message) for step in self.steps for _, message in step.sends)
 
     @cached_property
     def is_readable(self) -> bool:
@@ -224,9 +233,17 @@ class Trace:
             fate for dst, message in begun.sends for fate in self.fates(begun, dst, message)
         )
 
-    def led_to(self, begun: Step, node: str) -> Iterator[Step]:
+    def led_to(self, begun: Step, node: str) -> Sequence[Step]:
         """The steps of a node that would not have been without another step: along messages and timers from there."""
-        return (step for step in self._of[node] if self._roots[step.position] == begun.position)
+        return self._by_root.get((begun.position, node), ())
+
+    @cached_property
+    def _by_root(self) -> dict[tuple[int, str], list[Step]]:
+        found: dict[tuple[int, str], list[Step]] = {}
+        for node, steps in self._of.items():
+            for step in steps:
+                found.setdefault((self._roots[step.position], node), []).append(step)
+        return found
 
     @cached_property
     def _roots(self) -> Sequence[int]:
@@ -240,7 +257,7 @@ class Trace:
     def before(self, node: str, position: int) -> Step | None:
         """The last step of a node up to a position."""
         steps = self._of[node]
-        place = bisect_right(steps, position, key=lambda step: step.position)
+        place = bisect_right(steps, position, key=_position)
         return steps[place - 1] if place else None
 
     def at(self, time: int) -> int:
@@ -252,9 +269,10 @@ class Trace:
         step = self.before(node, position)
         return "" if step is None else step.role
 
-    def of(self, node: str, first: int, last: int) -> Iterator[Step]:
+    def of(self, node: str, first: int, last: int) -> Sequence[Step]:
         """The steps of a node between two positions, both included."""
-        return (step for step in self._of[node] if first <= step.position <= last)
+        steps = self._of[node]
+        return steps[bisect_left(steps, first, key=_position) : bisect_right(steps, last, key=_position)]
 
     @cached_property
     def kills(self) -> Sequence[Step]:
@@ -263,7 +281,7 @@ class Trace:
 
     def killed(self, node: str, first: int, last: int) -> Step | None:
         """The last time that the node was killed between two positions."""
-        return next((step for step in reversed(list(self.of(node, first, last))) if step.kind == "kill"), None)
+        return next((step for step in reversed(self.of(node, first, last)) if step.kind == "kill"), None)
 
     def tells(self, thing: object, key: Value, value: Value) -> bool:
         """Whether a message says that the key has the value, or is to have it: not if it only has that number."""
@@ -326,7 +344,7 @@ class Trace:
                 place = (change.stored, change.path)
                 if change.added:
                     says = says or places.get(place, False)
-                elif places:
+                elif places and not (change.file and change.before is ABSENT):  # a new write replaces no other
                     length = len(change.path)
                     places = {
                         other: known
@@ -338,6 +356,10 @@ class Trace:
             if knew != any(places.values()):
                 knew = not knew
                 yield Turn(step, knew)
+
+
+def _position(step: Step) -> int:
+    return step.position
 
 
 def _at(change: Change, key: Value) -> Change | None:
@@ -388,7 +410,7 @@ def tells_of(thing: object, key: Value, value: Value) -> bool:
     if key is None:
         return mentions(thing, value)
     if isinstance(thing, bytes):
-        return reads(thing, key) and reads(thing, value)
+        return reads(thing, key) and reads(thing, value) and any(_has_both(each, key, value) for each in _parsed(thing))
     if isinstance(thing, dict):
         return any(
             mentions(item, value, NEAR) if is_place_of(place, key) else tells_of(item, key, value)
@@ -398,6 +420,36 @@ def tells_of(thing: object, key: Value, value: Value) -> bool:
     if any(is_place_of(part, key) for part in parts) and any(mentions(part, value, NEAR) for part in parts):
         return True
     return any(tells_of(part, key, value) for part in parts)
+
+
+@lru_cache(maxsize=1024)
+def _parsed(data: bytes) -> Sequence[object]:
+    """The lines of JSON in the bytes, with tuples for lists; the text itself if it is something else."""
+    try:
+        return [_frozen(json.loads(line)) for line in data.splitlines()]
+    except (ValueError, RecursionError):
+        return [data.decode(errors="replace")]
+
+
+def _frozen(thing: object) -> object:
+    if isinstance(thing, dict):
+        return FieldTuple(map(_frozen, thing.values()), tuple(thing))
+    return tuple(map(_frozen, thing)) if isinstance(thing, list) else thing
+
+
+def _has_both(thing: object, key: Value, value: Value) -> bool:
+    """Whether the key and the value stand together in parsed JSON, or in one of its texts."""
+    if isinstance(thing, str):
+        data = thing.encode(errors="replace")
+        return reads(data, key) and reads(data, value)
+    names = thing.names if isinstance(thing, FieldTuple) else ()
+    fields = zip(names, thing, strict=True) if isinstance(thing, FieldTuple) else ()
+    if any(is_place_of(name, str(key)) and mentions(item, value, NEAR) for name, item in fields):
+        return True
+    parts = _parts(thing)
+    if any(is_place_of(part, key) for part in parts) and any(mentions(part, value, NEAR) for part in parts):
+        return True
+    return any(_has_both(part, key, value) for part in parts)
 
 
 NEAR: Final = 2

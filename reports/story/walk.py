@@ -6,8 +6,9 @@ from itertools import islice
 from typing import Final
 
 from ...nemesis.cluster import PRIMARY_ROLES
-from .event_sentences import kind
+from .event_sentences import noun
 from .events import Narrator
+from .services import is_control
 from .steps import Step
 from .story import Sentence, Story, shortened
 
@@ -26,6 +27,7 @@ def back_from(narrator: Narrator, node: str, time: int, finding: str) -> Story:
         _sentence(step, narrator.brief(step, *_sent(step, after)), aside=step is not last)
         for step, after in zip(chain, [None, *chain], strict=False)
         if after is None or after.node != step.node or step.kind not in ("timer", "start")
+        if after is None or step.changes or not is_control(step.subject)
     ]
     return Story(
         sentences=shortened([*_earlier(narrator, chain, finding), *reversed(told)]),
@@ -50,9 +52,10 @@ def _earlier(narrator: Narrator, chain: Sequence[Step], finding: str) -> Iterato
 def _sent(step: Step, after: Step | None) -> list[str]:
     """The message that leads to the next step; for the last step, its first messages."""
     if after is None:
-        first = {kind(message): dst for dst, message in reversed(step.sends)}
+        first = {noun(message): dst for dst, message in reversed(step.sends) if not is_control(message)}
         return [f"sends {message} to {dst}" for message, dst in reversed(first.items())][:2]
-    return [f"sends {kind(after.subject)} to {after.node}"] if after.kind == "deliver" else []
+    is_sent = after.kind == "deliver" and not is_control(after.subject)
+    return [f"sends {noun(after.subject)} to {after.node}"] if is_sent else []
 
 
 def _sentence(step: Step, text: str, *, aside: bool) -> Sentence:

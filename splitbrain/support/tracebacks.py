@@ -1,11 +1,21 @@
-"""Finds the line of the user's code that raised an error."""
+"""Tells the code of a system from that of libraries and the bench, and finds its lines in a traceback."""
 
+import re
 import sysconfig
 import traceback
-from pathlib import Path
+from functools import cache
+from pathlib import Path, PurePath
+from types import FrameType
 
 _PACKAGE = str(Path(__file__).parents[1])
 _BENCH = str(Path(_PACKAGE, "bench"))
+_SYSTEMS = str(Path(_PACKAGE, "systems"))
+_CONTRACT = ("node.py", "system.py", "storage.py", "codec.py", "random_streams.py", "database.py", "services")
+"""The parts of `systems/` that belong to the bench, and to no system."""
+_MISTAKES = (
+    AttributeError, NameError, UnboundLocalError, TypeError, KeyError, IndexError, ZeroDivisionError, AssertionError,
+    ImportError, ModuleNotFoundError, NotImplementedError, RecursionError,
+)  # fmt: skip
 _LIBRARIES = tuple({sysconfig.get_path(name) for name in ("stdlib", "platstdlib", "purelib", "platlib")})
 
 
@@ -14,10 +24,7 @@ def line_of(error: BaseException) -> str:
 
     Of several it is the last outside of libraries and the bench, which is where its author looks first.
     """
-    first, seen = error, {id(error)}
-    while first.__cause__ is not None and id(first.__cause__) not in seen:  # `raise error from error` is a circle
-        first = first.__cause__
-        seen.add(id(first))
+    first = _first_cause(error)
     frames = [
         frame for frame in traceback.extract_tb(first.__traceback__) if not frame.filename.startswith((_BENCH, "<"))
     ]
@@ -26,3 +33,41 @@ def line_of(error: BaseException) -> str:
     for frame in reversed(theirs or own or frames):
         return f"{Path(frame.filename).name}:{frame.lineno}"
     return ""
+
+
+def is_mistake(error: BaseException) -> bool:
+    """Whether the error is one by which Python reports wrong code, such as a typo. No server's failure looks so."""
+    return type(error) in _MISTAKES
+
+
+def own_frames(error: BaseException) -> list[tuple[FrameType, int]]:
+    """The frames of a system's own code with their lines, in the traceback of the error that caused this one."""
+    frames = traceback.walk_tb(_first_cause(error).__traceback__)
+    return [(frame, line) for frame, line in frames if is_own(frame.f_code.co_filename)]
+
+
+@cache
+def is_own(filename: str) -> bool:
+    """Whether a file has code of the user or of a bundled system."""
+    if filename.startswith(_SYSTEMS):
+        return PurePath(filename).relative_to(_PACKAGE).parts[1] not in _CONTRACT
+    return not filename.startswith(("<", _PACKAGE, *_LIBRARIES)) and not re.search("(site|dist)-packages", filename)
+
+
+def file_of(frame: FrameType) -> str:
+    """The file of a frame from its top-level package on, as in `store/server.py`."""
+    return _file(frame.f_code.co_filename, str(frame.f_globals.get("__name__")))
+
+
+@cache
+def _file(filename: str, module: str) -> str:
+    depth = module.removeprefix("splitbrain.").count(".") + 1 + filename.endswith("__init__.py")
+    return "/".join(PurePath(filename).parts[-depth:])
+
+
+def _first_cause(error: BaseException) -> BaseException:
+    first, seen = error, {id(error)}
+    while first.__cause__ is not None and id(first.__cause__) not in seen:  # `raise error from error` is a circle
+        first = first.__cause__
+        seen.add(id(first))
+    return first

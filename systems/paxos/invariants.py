@@ -127,7 +127,9 @@ class ChosenByMajority:
             if len(proposal.voters) >= needed:
                 return state
         votes = "; ".join(f"{', '.join(sorted(p.voters))} in {shown(ballot)}" for ballot, p in proposals.items())
-        return Broken(f"{node_id} treats slot {slot} as chosen without the votes of a majority: {votes}")
+        return Broken(
+            f"{node_id} treats slot {slot} as chosen without the votes of a majority: {votes or 'nobody voted'}"
+        )
 
     @staticmethod
     def voted(state: Cast, accept: Accept, replica: PaxosReplica, node_id: str) -> Cast | Broken:

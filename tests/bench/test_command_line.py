@@ -312,7 +312,7 @@ def test_another_folder_is_never_overwritten(capsys: pytest.CaptureFixture[str])
 def test_1_for_a_crash_of_the_system_and_its_line_comes_first(capsys: pytest.CaptureFixture[str]) -> None:
     assert ping("faulty") == 1
     out, err = capsys.readouterr()
-    assert re.match(r"CRASHED  c0: Faulty.on_invoke at \d+ ns: ZeroDivisionError: .*\(faulty_systems.py:\d+\)\n", out)
+    assert re.match(r"CRASHED  c0: Faulty.on_invoke at [\d.]+ s: ZeroDivisionError: .*\(faulty_systems.py:\d+\)\n", out)
     assert "Traceback" not in out + err
     assert "raise ZeroDivisionError" in Path("runs/latest/nodes/c0.log").read_text()
     assert "ZeroDivisionError" in Path("runs/latest/report.html").read_text()
@@ -330,7 +330,7 @@ def test_what_cannot_be_written_as_it_was_said_is_escaped(capsys: pytest.Capture
 def test_an_invariant_that_raises_is_a_crash(capsys: pytest.CaptureFixture[str]) -> None:
     assert splitbrain("run", "faulty_systems:confused", "--faults", "kill", "--seed", 1) == 1
     line = capsys.readouterr().out.splitlines()[0]
-    assert re.match(r"CRASHED  s1: Confused.observe at \d+ ns: IndexError: never mind \(faulty_systems.py:\d+\)", line)
+    assert re.match(r"CRASHED  s1: Confused.observe at \S+ s: IndexError: never mind \(faulty_systems.py:\d+\)", line)
 
 
 def test_a_workload_that_raises_is_a_crash(capsys: pytest.CaptureFixture[str]) -> None:
@@ -393,7 +393,7 @@ def test_what_goes_wrong_after_the_start_is_a_crash_whenever_the_seed_asks_first
         ("undeployable", "deploy failed: ZeroDivisionError"),
         ("deploys_nothing", "deploy gave a NoneType"),
         ("exits_at_once", "called sys.exit"),
-        ("faulty_server", "s1: FaultyServer.start at 0 ns: ZeroDivisionError"),
+        ("faulty_server", "s1: FaultyServer.start at 0.000 s: ZeroDivisionError"),
     ],
 )
 def test_254_for_a_system_that_does_not_start(attribute: str, message: str, capsys: pytest.CaptureFixture[str]) -> None:

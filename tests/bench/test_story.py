@@ -39,7 +39,8 @@ def test_the_story_is_in_the_report(tmp_path: Path) -> None:
 def test_what_is_done_again_is_said_to_be(tmp_path: Path) -> None:
     result = run(Test(system="exactly_once", workload="kv", bug="volatile-table", seed=2), tmp_path / "run")
     texts = " ".join(sentence.text for sentence in told(result).sentences)
-    assert "is carried out again, since c1 had no answer and sent it again" in texts
+    assert "is carried out again, since c1 sent it again" in texts
+    assert texts.count("s1 is killed") == texts.count("s1 restarts") == 2
     assert 's1 sets store.data.z from "13 21 27 " to "13 21 27 27 "' in texts
     assert "s1 restarts, drops store.replies" in texts
 
@@ -94,7 +95,8 @@ def test_nothing_is_looked_for_where_nothing_is_wrong(tmp_path: Path, monkeypatc
 def test_without_time_it_says_so(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("splitbrain.bench.inquiry.inquiry.SECONDS", -1)
     result = run(Test(system=late_replicas, seed=1), tmp_path / "run", budget=None)
-    assert told(result).note == "There was no time left to find out how it came about."
+    assert told(result).note.startswith("There was no time left to find out how it came about.")
+    assert " reads z, and the system answers null" in told(result).sentences[-1].text
 
 
 @pytest.mark.parametrize(

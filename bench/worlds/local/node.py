@@ -22,6 +22,7 @@ from ....support.units import SECOND
 from ....systems.codec import Codec
 from ....systems.node import ClientNode, Message
 from ....systems.storage import Disk
+from ..crash import handler_error
 from ..machine.networks.valve import PACED
 from ..machine.networks.wires import LONGEST, Incoming, Outgoing, Place, new_socket
 from ..nodes.clock import MonotonicClock
@@ -285,9 +286,8 @@ class LocalNode:
         except Exception as error:
             for line in "".join(traceback.format_exception(error)).splitlines():
                 self.host.write(line)
-            reason = str(error) if isinstance(error, ContractError) else f"{type(error).__name__}: {error}"
             name = getattr(function, "__qualname__", str(function))
-            failure = ContractError(f"{self.host.name}: {name} at {self._clock.now} ns: {reason}")
+            failure = handler_error(self.host.name, name, self._clock.now, error)
             failure.__cause__ = error
             self._failed(failure)
 

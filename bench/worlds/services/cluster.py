@@ -1,28 +1,60 @@
 """The state that all nodes of one simulated run share."""
 
+from collections.abc import Iterable
 from dataclasses import dataclass, field
+from itertools import repeat
 
+from ....errors import UsageError
 from .import_path import Place
 from .machine.directories import Directories
 
 
 @dataclass(frozen=True)
 class Declaration:
-    """The code and the port of a service, as they were given to `service`."""
+    """The code and the port of a service, as they were given to `service`.
+
+    `ports` has a port for each server, if they were written to share one machine, and `port` is then the first of them.
+    """
 
     main: Place
     session: Place
     ready: Place | None
     port: int
     leads: Place | None = None
+    ports: tuple[int, ...] = ()
+
+    def require_ports(self, servers: int) -> None:
+        """Raises UsageError unless the ports fit this number of servers."""
+        if self.ports and servers != len(self.ports):
+            raise UsageError(f"the service has ports for {len(self.ports)} servers, and cannot run on {servers}")
+
+    def ports_of(self, servers: Iterable[str]) -> dict[str, int]:
+        """The port of each of these servers, which are all servers in their order."""
+        return dict(zip(servers, self.ports or repeat(self.port), strict=False))
 
 
 @dataclass
 class Cluster:
-    """`starting` is true while the first client waits for the servers to be ready."""
+    """`starting` is true while the first client waits for the servers to be ready.
+
+    `misaddressed` has a sentence for each server that used the loopback address in vain, and `linked` is whether any
+    server has reached another one.
+    """
 
     service: Declaration
     servers: tuple[str, ...]
     directories: Directories = field(default_factory=Directories)
     varies_task_order: bool = True
     starting: bool = False
+    misaddressed: dict[str, str] = field(default_factory=dict)
+    linked: bool = False
+
+    @property
+    def loopback_advice(self) -> str:
+        """The advice for servers that look for each other on one machine; "" if nothing suggests that they do."""
+        if self.linked or not self.misaddressed or self.service.ports:
+            return ""
+        return (
+            f"{next(iter(self.misaddressed.values()))}, but each server has a machine of its own: use the names in "
+            "`peers`, or give `service` the port of each server, as in port=(5001, 5002, 5003)"
+        )

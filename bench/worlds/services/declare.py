@@ -1,7 +1,7 @@
 """Declares an asyncio service as a system under test."""
 
 import sys
-from collections.abc import Callable, Coroutine, Mapping
+from collections.abc import Callable, Coroutine, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from importlib.util import find_spec
@@ -34,7 +34,7 @@ def service(
     workloads: str | tuple[str, ...] = ("read_write",),
     tolerance: Tolerance = MINORITY,
     servers: int = 3,
-    port: int = 7000,
+    port: int | Sequence[int] = 7000,
     ready: Ready | None = None,
     packages: str | tuple[str, ...] = (),
     summary: str = "",
@@ -49,7 +49,8 @@ def service(
     `main(name, port, peers, directory)` runs one server, and `session` is the class of its clients. `peers` are the
     host names of all servers, and `directory` outlives restarts. The run begins when `await ready(site)` has been true
     for each server. `leads()` is called in each server, and says whether it leads. Each simulated node gets its own
-    copy of your modules and of the installed `packages`. See `System` and `FaultModel` for the other arguments.
+    copy of your modules and of the installed `packages`. For servers that find each other at `localhost`, `port` is a
+    list with the port of each. See `System` and `FaultModel` for the other arguments.
 
     Raises UsageError if `main` or `session` cannot be imported by name, or if this is not Linux.
     """
@@ -64,7 +65,11 @@ def service(
         raise UsageError("leads is called inside each server, and must not wait: write `def leads() -> bool`")
     role = None if leads is None else place_of(leads, "leads")
     probe = None if ready is None else place_of(ready, "ready")
-    declared = Declaration(place_of(main, "main"), place_of(session, "session"), probe, port, role)
+    ports = () if isinstance(port, int) else tuple(port)
+    if not isinstance(port, int) and (not len(ports) == len({*ports}) == servers or {*map(type, ports)} != {int}):
+        raise UsageError(f"port is {port!r}: give one number, or another number for each of the {servers} servers")
+    first = port if isinstance(port, int) else ports[0]
+    declared = Declaration(place_of(main, "main"), place_of(session, "session"), probe, first, role, ports)
     for package in (packages,) if isinstance(packages, str) else packages:
         if not isinstance(package, str) or not package.isidentifier() or find_spec(package) is None:
             raise UsageError(f"packages: there is no top-level package {package!r}: give the name that `import` takes")
@@ -96,6 +101,7 @@ def _deploy(declared: "Declaration", servers: int, bug: str | None) -> Deploymen
     from .nodes import ServerNode, SessionNode
     from .platform import ServicePlatform
 
+    declared.require_ports(servers)
     names = tuple(f"s{number}" for number in range(1, servers + 1))
     cluster = Cluster(declared, names)
     return Deployment(

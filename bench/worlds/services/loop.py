@@ -5,7 +5,9 @@ import sys
 import weakref
 from asyncio import BaseEventLoop
 from asyncio.sslproto import SSLProtocol
+from collections.abc import Iterator
 from contextlib import suppress
+from types import FrameType
 from typing import Any, Final
 
 from ....support.tracebacks import line_of
@@ -85,6 +87,17 @@ def first_task(machine: Machine) -> Any:
     """The coroutine of the task that was made first, None if there is none."""
     task = machine.first_task and machine.first_task()
     return task and task.get_coro()
+
+
+def waiting_frames(machine: Machine) -> Iterator[list[FrameType]]:
+    """For each task of a node, the frames of its coroutine and of those that it waits for."""
+    for task in (task for loop in machine.loops for task in asyncio.all_tasks(loop)):
+        frames: list[FrameType] = []
+        coroutine: Any = task.get_coro()
+        while (frame := getattr(coroutine, "cr_frame", None)) is not None:
+            frames.append(frame)
+            coroutine = coroutine.cr_await
+        yield frames
 
 
 def abandon(machine: Machine) -> None:

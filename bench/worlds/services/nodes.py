@@ -2,6 +2,7 @@
 
 import asyncio
 import contextvars
+import sys
 from collections.abc import Callable
 from functools import partial
 from inspect import iscoroutine
@@ -38,10 +39,14 @@ class Service(Node):
 
     def start(self, ctx: Context) -> None:
         """Boot the machine, and begin the program in it."""
-        self.machine = machine = Machine(cast("Kernel", ctx), Addresses(self.servers))
+        self.machine = machine = Machine(cast("Kernel", ctx), Addresses(self.servers, self.cluster.service.ports))
         self.network = machine.network = Network(machine)
+        self.network.misaddressed = self._misaddressed
         self.scheduler = machine.scheduler = Scheduler(machine, self.run)
         self.scheduler.run()
+
+    def _misaddressed(self, what: str) -> None:
+        self.cluster.misaddressed.setdefault(self.machine.name, f"{self.machine.name} {what}")
 
     def run(self) -> None:
         """All that the process does."""
@@ -109,7 +114,7 @@ class ServerNode(Service):
 
     def _note_role(self, leads: Callable[[], object]) -> None:
         try:
-            self._leads = bool(leads())
+            self._leads = bool(_unfollowed(leads) if self.machine.is_followed else leads())
         except Exception as error:
             failure = ContractError(f"`leads` raised {error!r}; return False while the server is starting")
             failure.__cause__ = error
@@ -119,6 +124,7 @@ class ServerNode(Service):
         cluster = self.cluster
         if src in self.network.visitors and src not in self.servers and not cluster.starting:
             cluster.directories.in_use = True
+        cluster.linked = cluster.linked or (src in self.servers and src in self.network.visitors)
         if not self._visited:  # until now there was no request with which another could overlap
             self._visited = True
             seed = ctx.random.getrandbits(64)
@@ -133,7 +139,8 @@ class ServerNode(Service):
             main: Callable[..., Any] = self.load(self.cluster.service.main)
             if self.cluster.service.leads is not None:
                 self.scheduler.last = partial(self._note_role, self.load(self.cluster.service.leads))
-            running = main(machine.name, self.cluster.service.port, self.servers, str(machine.files.root))
+            port = self.cluster.service.ports_of(self.servers)[machine.name]
+            running = main(machine.name, port, self.servers, str(machine.files.root))
             if iscoroutine(running):
                 asyncio.run(running)
             self.scheduler.wait(None, self._has_no_threads)
@@ -174,6 +181,7 @@ class SessionNode(Service, ClientNode):
         for server in self.servers:
             while reason := await unready(self.load(ready), self.kind, self._site(server)):
                 if self.loop.time() > deadline:
+                    reason = "; ".join(filter(None, (reason, self.cluster.loopback_advice)))
                     raise ContractError(f"{server} is not ready after {STARTUP} simulated seconds: {reason}")
                 await asyncio.sleep(REST)
 
@@ -212,8 +220,18 @@ class SessionNode(Service, ClientNode):
         """The server that this client asks, and where it finds the others."""
         addresses = {name: self.machine.addresses.of(name) for name in self.servers}
         name = server or self.servers[int(self.machine.name[1:]) % len(self.servers)]
-        ports = dict.fromkeys(self.servers, self.cluster.service.port)
+        ports = self.cluster.service.ports_of(self.servers)
         return Site(name, addresses, Path("/data"), {}, {}, _dial, 1.0, ports=ports)
+
+
+def _unfollowed(function: Callable[[], object]) -> object:
+    """Call a function for the bench, so that its lines do not count as lines that the program ran."""
+    trace = sys.gettrace()
+    sys.settrace(None)
+    try:
+        return function()
+    finally:
+        sys.settrace(trace)
 
 
 def _dial(address: str, port: int, timeout: float) -> Any:

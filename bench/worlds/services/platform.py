@@ -3,23 +3,27 @@
 import gc
 import sys
 import warnings
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
+from types import FrameType
 from typing import Any, Final
 
+from ....reports.story.steps import FileWrite
+from ....support.tracebacks import file_of, is_own
 from ....systems.node import Context, Message, Node
 from ....systems.services.segments import refusal
 from ....systems.storage import without_numbers
 from ....systems.system import Remarks
 from .cluster import Cluster
-from .loop import first_task
+from .loop import first_task, waiting_frames
 from .machine import hashes
 from .machine.interpreter import bench
 from .machine.machine import Machine, here, outside
 from .machine.memory import data_of
 from .machine.native_code import unseeded
 from .machine.tree import GONE, Names
+from .machine.write_lines import WriteLines
 from .network.network import Network
-from .nodes import Service
+from .nodes import ServerNode, Service
 from .scheduler import Scheduler
 from .stand_ins import loggers
 from .stand_ins.printed import Input, Output
@@ -69,7 +73,37 @@ class ServicePlatform:
     def memory(self, node: Node) -> Mapping[str, object]:
         """The data that its program has."""
         assert isinstance(node, Service)
-        return data_of(node.machine.interpreter.modules(), first_task(node.machine))
+        modules = node.machine.interpreter.modules()
+        own = {name: each for name, each in modules.items() if self.is_own(getattr(each, "__file__", None) or "<")}
+        return data_of(own, first_task(node.machine) if isinstance(node, ServerNode) else None)
+
+    def is_own(self, filename: str) -> bool:
+        """Whether the file is the user's, or is in an installed package that has `main` or the session."""
+        service = self._cluster.service
+        packages = (place.module.partition(".")[0] for place in (service.main, service.session))
+        return is_own(filename) or any(f"-packages/{name}{end}" in filename for name in packages for end in "/.")
+
+    def at_line(self, node: Node, line: str) -> None:
+        """See `simulated.programs.Programs`, as for the next two methods."""
+        assert isinstance(node, Service)
+        node.machine.is_followed = True
+        if (files := node.machine.files) is not None:
+            files.lines = files.lines or WriteLines()
+            files.lines.at_line(line, files.open.values())
+
+    def file_write(self, node: Node, key: str) -> FileWrite | None:
+        assert isinstance(node, Service)
+        files = node.machine.files
+        return None if files is None or files.lines is None else files.lines.writes.get(key)
+
+    def waits(self, node: Node) -> Sequence[str]:
+        assert isinstance(node, Service)
+        innermost = ([*filter(self._has_own_code, frames)][-1:] for frames in waiting_frames(node.machine))
+        places = {(file_of(frame), frame.f_lineno, frame.f_code.co_name) for found in innermost for frame in found}
+        return [f"{function} ({file}:{line})" for file, line, function in sorted(places)]
+
+    def _has_own_code(self, frame: FrameType) -> bool:
+        return self.is_own(frame.f_code.co_filename)
 
     def kind_of_write(self, key: str, value: object) -> str:
         """The file operation that a note in a node's storage stands for, such as `rename log.tmp to log`."""
@@ -107,7 +141,7 @@ class ServicePlatform:
             f"a task of {name} ended with {error}, and the program went on; see the traceback in nodes/{name}.log"
             for error, name in unhandled.items()
         )
-        return Remarks((*stuck, *raised), unseeded(imports))
+        return Remarks((*stuck, *raised, *filter(None, [self._cluster.loopback_advice])), unseeded(imports))
 
 
 def _collect(nodes: list[Service]) -> None:

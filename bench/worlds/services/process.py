@@ -20,15 +20,16 @@ import msgspec
 
 from ....support.standard_output import keep_output
 from .import_path import Place
-from .machine.addresses import ANY
+from .machine.addresses import ANY, OWN
 
 LOOKUPS: Final = {name: vars(socket)[name] for name in ("getaddrinfo", "gethostbyname", "gethostbyname_ex")}
+RECEIVE_FROM: Final = socket.socket.recvfrom
 LOOK: Final = 0.05
 """Seconds between two calls of `leads`."""
 
 
 class Server(msgspec.Struct, frozen=True):
-    """What `main` is given. `addresses` are those of all servers by name."""
+    """What `main` is given. `addresses` are those of all servers by name, and `ports` those of `Declaration`."""
 
     main: Place
     name: str
@@ -36,6 +37,7 @@ class Server(msgspec.Struct, frozen=True):
     addresses: dict[str, str]
     directory: str
     leads: Place | None = None
+    ports: tuple[int, ...] = ()
 
 
 def lookups(addresses: Mapping[Any, str]) -> dict[str, Any]:
@@ -75,12 +77,17 @@ def live_at(server: Server) -> None:
     """Give this process the name and the address of the server."""
     own = server.addresses[server.name]
     addresses: dict[Any, str] = {**server.addresses, **dict.fromkeys((None, *ANY), own)}
+    owners = dict(zip(server.ports, server.addresses.values(), strict=False))
 
     def knowing(real: Any) -> Any:
         def method(end: socket.socket, *args: Any) -> Any:
             *before, address = args
-            if isinstance(address, tuple) and address[0] in addresses:
-                host = addresses[address[0]]
+            if isinstance(address, tuple) and address[0] in OWN and address[1] in owners and real.__name__ != "bind":
+                address = owners[address[1]], address[1]
+            elif isinstance(address, tuple) and address[0] in OWN and address[1] in owners:
+                address = "", address[1]
+            if isinstance(address, tuple) and address[0] in (*addresses, *owners.values()):
+                host = addresses.get(address[0], address[0])
                 if real.__name__ == "bind" and address[0] in ANY:
                     _share_address(end)
                 address = host if end.family == socket.AF_INET else f"::ffff:{host}", address[1]
@@ -91,6 +98,13 @@ def live_at(server: Server) -> None:
 
         return method
 
+    def receive_from(end: socket.socket, *args: Any) -> Any:
+        data, sender = RECEIVE_FROM(end, *args)
+        is_server = end.family == socket.AF_INET and sender is not None and owners.get(sender[1]) == sender[0]
+        return data, ("127.0.0.1", sender[1]) if is_server else sender
+
+    if owners:
+        setattr(socket.socket, "recvfrom", receive_from)  # noqa: B010 - a type checker refuses the assignment
     vars(socket).update(lookups(addresses), gethostname=lambda: server.name)
     for name in ("bind", "connect", "connect_ex", "sendto"):
         setattr(socket.socket, name, knowing(getattr(socket.socket, name)))

@@ -6,6 +6,7 @@ import socket
 import sys
 from collections.abc import Awaitable, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import TypeVar
 
 import msgspec
@@ -31,7 +32,8 @@ class ServiceProcesses(Database):
 
     def commands(self, site: Site) -> Sequence[Sequence[str]]:
         service = self.service
-        server = Server(service.main, site.name, service.port, dict(site.addresses), str(site.directory), service.leads)
+        port, addresses = self._with_port(site).port, dict(site.addresses)
+        server = Server(service.main, site.name, port, addresses, str(site.directory), service.leads, service.ports)
         return [[sys.executable, "-m", f"{__package__}.process", msgspec.json.encode(server).decode()]]
 
     def environment(self, site: Site) -> Mapping[str, str]:
@@ -42,7 +44,7 @@ class ServiceProcesses(Database):
         if service.ready is None:
             marker = udp_marker(site.directory)
             if not (marker.exists() and os.path.exists(f"/proc/{marker.read_text()}/fd/0")):
-                site.connect(service.port).close()
+                site.connect(self._with_port(site).port).close()
         else:
             _resolve_names(site)
             if reason := asyncio.run(unready(service.ready.load(), service.session.load(), self._with_port(site))):
@@ -54,7 +56,7 @@ class ServiceProcesses(Database):
         return Connection(self.service.session.load(), self._with_port(site))
 
     def _with_port(self, site: Site) -> Site:
-        return replace(site, ports=dict.fromkeys(site.addresses, self.service.port))
+        return replace(site, ports=self.service.ports_of(site.addresses))
 
 
 class LedProcesses(ServiceProcesses):
@@ -111,9 +113,10 @@ def as_processes(system: System, service: Declaration) -> System:
         servers=system.servers,
         defaults=system.defaults,
     )
-    return replace(made, deploy=_deploy)
+    return replace(made, deploy=partial(_deploy, service))
 
 
-def _deploy(servers: int, bug: str | None) -> Deployment:
+def _deploy(service: Declaration, servers: int, bug: str | None) -> Deployment:
+    service.require_ports(servers)
     names = [f"s{number}" for number in range(1, servers + 1)]
     return Deployment(servers=dict.fromkeys(names, Node), groups=dict.fromkeys(names, "server"), client=ClientNode)

@@ -16,6 +16,7 @@ from ....errors import ContractError, HistoryError
 from ....histories.event import Invocation
 from ....histories.operation import Value
 from ....histories.value import to_value
+from ....support.tracebacks import is_mistake
 from ....systems.database import Refused, Site, Unknown
 
 UNKNOWN: Final = (OSError, EOFError)
@@ -47,8 +48,8 @@ async def unready(ready: Ready, kind: type[Session], site: Site) -> str:
     except expected as error:
         return f"`ready` raised {error!r}"
     except Exception as error:
-        hint = "if that means that the server is not ready yet, catch it and return False"
-        raise ContractError(f"`ready` raised {error!r}; {hint}") from error
+        hint = "; if that means that the server is not ready yet, catch it and return False"
+        raise ContractError(f"`ready` raised {error!r}{'' if is_mistake(error) else hint}") from error
     return "" if answer else f"`ready` returned {answer!r}"
 
 
@@ -100,9 +101,11 @@ def _unknown(session: Session | type[Session]) -> tuple[type[Exception], ...]:
 
 
 def _unforeseen(session: Session, error: Exception) -> ContractError:
-    """Says how to list an exception that the session does not foresee."""
+    """Says how to list an exception that the session does not foresee, unless it shows a mistake in the code."""
     kind = type(error)
     name = kind.__qualname__ if kind.__module__ == "builtins" else f"{kind.__module__}.{kind.__qualname__}"
+    if is_mistake(error):
+        return ContractError(f"{type(session).__name__} raised {name}: {error}")
     known = ", ".join(each.__qualname__ for each in _unknown(session))
     return ContractError(
         f"{type(session).__name__} raised {name}: {error}; if nobody knows then whether the operation has happened, "

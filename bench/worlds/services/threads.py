@@ -98,6 +98,7 @@ class StartedThread(Thread):
             thread._daemonic = daemon
 
     def resume(self) -> None:
+        self._trace = sys.gettrace()
         try:
             self._resumed.release()
             while not ACQUIRE(self._suspended, timeout=0.5):
@@ -113,10 +114,15 @@ class StartedThread(Thread):
 
     def _suspend(self) -> None:
         self._suspended.release()
+        self._wait_for_turn()
+
+    def _wait_for_turn(self) -> None:
         ACQUIRE(self._resumed)
+        if self._machine is not None and self._machine.is_followed:
+            sys.settrace(self._trace)  # each thread has its own
 
     def _run(self, run: Callable[[], None]) -> None:
-        ACQUIRE(self._resumed)
+        self._wait_for_turn()
         here.machine = self._machine
         try:
             run()

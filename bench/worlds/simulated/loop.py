@@ -14,11 +14,13 @@ from ....systems.codec import Codec
 from ....systems.node import Message
 from ....systems.system import Monitor, Platform
 from ..actions import Completed, Reports
+from ..crash import NodeError, handler_error
 from ..nodes.host import SEND, SET, Handler, HandlerError, Held, Host, NodeContext, Outputs
 from ..nodes.links import JITTER, STEPS, Link, NetworkProfile, log_uniform, pick
 from .livelock import Pace
 from .log import CHUNK, EventLog
 from .monitors import Monitors
+from .programs import Programs
 
 
 class NativeContext(NodeContext):
@@ -397,12 +399,11 @@ class Loop:
         """One line for the user; the traceback goes to the node's log."""
         if isinstance(error, HandlerError):
             host.write(str(error))
-            return ContractError(str(error))
+            return NodeError(str(error), host.name)
         for line in "".join(traceback.format_exception(error)).splitlines():
             host.write(line)
-        reason = str(error) if isinstance(error, ContractError) else f"{type(error).__name__}: {error}"
-        name = getattr(function, "__qualname__", str(function))
-        return ContractError(f"{host.name}: {name} at {self.now} ns: {reason}")
+        name = "" if isinstance(self._platform, Programs) else getattr(function, "__qualname__", str(function))
+        return handler_error(host.name, name, self.now, error)
 
 
 def _type_of(event: object) -> str:

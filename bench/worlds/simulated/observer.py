@@ -5,35 +5,45 @@ the run, and the event log has the same hash.
 """
 
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
-from inspect import isfunction, unwrap
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
+from dataclasses import replace
+from functools import partial
 from math import inf
-from pathlib import PurePath
 from typing import Any, Final
 
 import msgspec
 
+from ....errors import ContractError
 from ....nemesis.family import Family
-from ....reports.story.steps import Change, Step
+from ....reports.story.steps import ABSENT, Change, FileWrite, LastState, Step
+from ....support.tracebacks import is_own
 from ....systems.node import Message, Node
-from ..nodes.host import ANSWER, SEND, SET, Host
+from ..nodes.host import ANSWER, SEND, SET, Handler, Host
 from .changes import changed, emptied, frozen
+from .line_tracer import Followed, LineTracer
+from .loop import MESSAGE
+from .programs import Programs
 from .records import Record
 from .simulator import Simulator
+
+Window = tuple[float, float]
 
 
 class Observation(msgspec.Struct, frozen=True, gc=False):
     """What a handler did, beside what the event log says."""
 
-    role: str
-    changes: tuple[Change, ...]
-    outputs: tuple[tuple[Any, ...], ...]
-    synced: bool
-    handler: str = ""
+    role: str = ""
+    changes: tuple[Change, ...] = ()
+    outputs: tuple[tuple[Any, ...], ...] = ()
+    synced: bool = False
     after_sync: tuple[str, ...] = ()
+    syncs: tuple[FileWrite, ...] = ()
+    code: Followed = Followed()
 
 
-NOTHING: Final = Observation("", (), (), False)
+NOTHING: Final = Observation()
+_BLANK: Final[tuple[object, ...]] = (ABSENT, None, (), {}, frozenset())
 
 
 class ObservedSimulator(Simulator):
@@ -44,86 +54,153 @@ class ObservedSimulator(Simulator):
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
         self.observations: dict[int, Observation] = {}
-        self.window: tuple[float, float] = (0, inf)
-        """States are compared only between these times (nanoseconds), because copying them takes most of the time."""
-        self._known: dict[str, tuple[dict[str, object], dict[str, object]]] = {}
+        self.windows: Sequence[Window] = ((0, inf),)
+        """States and lines are recorded only between these times (nanoseconds), because that takes most of the time."""
+        self.check: Callable[[], None] = lambda: None
+        """Is called before each event that the simulator handles, and may raise to end the run."""
+        self._programs = self._platform if isinstance(self._platform, Programs) else None
+        self._tracer = LineTracer(is_own if self._programs is None else self._programs.is_own)
+        self._known: dict[str, tuple[dict[str, object], dict[str, object]] | None] = {}
+        """The memory and the disk of each node after its last handler; None if that was outside of the windows."""
+        self._files: defaultdict[str, dict[object, FileWrite]] = defaultdict(dict)
+        """For each program, the file operations behind the keys of its storage."""
         self._begun: dict[str, int] = {}
         """The positions of events whose handlers go on after they have let something go, by node."""
+
+    def last_state(self, name: str) -> LastState:
+        """The state of a node now, and what it waits for."""
+        host = self._hosts[name]
+        if not host.up:
+            return LastState(name, is_up=False)
+        coming = sum(event[2] == MESSAGE and event[3].dst == name for event in self._heap) + len(host.backlog)
+        waits = () if self._programs is None else tuple(self._programs.waits(host.node))
+        return LastState(name, True, tuple(host.timers), coming, waits, self._frozen_memory(host))
 
     def kill(self, name: str, family: Family = "kill") -> None:
         """Note what memory and disk have lost, too."""
         host = self._hosts[name]
         disk = dict(host.disk.visible)
-        memory, _ = self._known.get(host.name, ({}, disk))
+        memory, _ = self._known.get(name) or ({}, disk)
         super().kill(name, family)
         left = emptied(memory)
-        lost = (*changed((), memory, left), *changed((), disk, dict(host.disk.visible), stored=True))
-        self._known[host.name] = (left, dict(host.disk.visible))
-        self.observations[len(self._log) - 1] = Observation("", lost, (), False)
+        self._known[name] = (left, dict(host.disk.visible))
+        lost = self._with_files(name, changed((), disk, dict(host.disk.visible), stored=True))
+        self.observations[len(self._log) - 1] = Observation(changes=(*changed((), memory, left), *lost))
 
     def let_go(self, host: Host) -> None:
         position = self._begun.setdefault(host.name, len(self._log) - 1)
         super().let_go(host)
         self._begun[host.name] = position
 
+    def _deliver(self, host: Host, src: str, message: Message, path: str, sent: int) -> None:
+        self.check()
+        with self._following(host):
+            super()._deliver(host, src, message, path, sent)
+
+    def _expire(self, host: Host, name: str, ticket: int) -> None:
+        self.check()
+        super()._expire(host, name, ticket)
+
+    def _handle(self, host: Host, function: Handler, *arguments: Any) -> None:
+        with self._following(host):
+            super()._handle(host, function, *arguments)
+
+    def _fire(self, *arguments: Any) -> None:
+        with self._tracer.resting():
+            super()._fire(*arguments)
+
     def _settle(self, host: Host, event: object) -> None:
         position = self._begun.pop(host.name, len(self._log) - 1)
-        if host.parts:
-            self._observe(host, position, event)
-        super()._settle(host, event)
+        with self._tracer.resting():
+            if host.parts:
+                self._observe(host, position, "" if host.is_client else host.believes())
+            if not self._letting_go:
+                self._take_lines(host, position)
+            super()._settle(host, event)
 
-    def _observe(self, host: Host, position: int, event: object) -> None:
-        found = self._changes(host)
-        role = "" if host.is_client else host.believes()
-        before = self.observations.get(position, NOTHING)
+    def _failed(self, host: Host, function: Callable[..., object], error: Exception) -> ContractError:
+        """Note what the handler has changed up to its exception. Its messages never leave."""
+        position = self._begun.pop(host.name, len(self._log) - 1)
+        with self._tracer.resting():
+            if host.parts and self._tracer.has_followed(host.name):
+                host.outputs, host.mark = [], None
+                self._observe(host, position, "")
+                self._take_lines(host, position)
+            return super()._failed(host, function, error)
+
+    @property
+    def _is_watching(self) -> bool:
+        return any(first <= self.now <= last for first, last in self.windows)
+
+    def _following(self, host: Host) -> AbstractContextManager[None]:
+        if not self._is_watching or not host.up:
+            return nullcontext()
+        programs = self._programs
+        return self._tracer.following(host.name, None if programs is None else partial(programs.at_line, host.node))
+
+    def _take_lines(self, host: Host, position: int) -> None:
+        code = self._tracer.take(host.name)
+        if code.calls and position in self.observations:
+            self.observations[position] = msgspec.structs.replace(self.observations[position], code=code)
+
+    def _observe(self, host: Host, position: int, role: str) -> None:
+        found, before = self._changes(host), self.observations.get(position, NOTHING)
+        has_synced = host.mark is not None and self._programs is None
         self.observations[position] = Observation(
             role,
-            before.changes + (found or ()),
+            before.changes + found,
             before.outputs + tuple(host.outputs),
-            before.synced or host.mark is not None,
-            "" if self._platform or found is None else _handler(host, event),
-            before.after_sync if host.mark is None else host.disk.written_after(host.mark),
+            before.synced or has_synced,
+            host.disk.written_after(host.mark or 0) if has_synced else before.after_sync,
+            before.syncs + tuple(self._synced_files(host)),
         )
 
-    def _changes(self, host: Host) -> tuple[Change, ...] | None:
-        """The changes of memory and disk since the node's last handler; None if they are not known."""
-        if not self.window[0] <= self.now <= self.window[1]:
-            self._known.pop(host.name, None)
-            return None
+    def _changes(self, host: Host) -> tuple[Change, ...]:
+        """The changes of memory and disk since the node's last handler, as far as they are known."""
+        if not self._is_watching:
+            self._known[host.name] = None
+            return ()
+        disk = dict(host.disk.visible)
+        known = self._known.get(host.name, ({}, disk))
+        # In the middle of a handler a program's variables cannot be seen, because its coroutines are running.
+        memory = known[0] if known is not None and self._letting_go and self._programs else self._frozen_memory(host)
+        self._known[host.name] = (memory, disk)
+        if known is None:
+            return ()
+        in_memory, stored = changed((), known[0], memory), tuple(changed((), known[1], disk, stored=True))
+        if self._programs is None:
+            return (*in_memory, *stored)
+        for change in stored:
+            if file := self._programs.file_write(host.node, str(change.path[0])):
+                self._files[host.name][change.path[0]] = file
+        # The objects of libraries are left out of a program's memory, which leaves blanks in their places.
+        filled = (each for each in in_memory if each.before not in _BLANK or each.after not in _BLANK)
+        return (*filled, *self._with_files(host.name, iter(stored)))
+
+    def _with_files(self, name: str, stored: Iterator[Change]) -> Iterator[Change]:
+        if self._programs is None:
+            return stored
+        files = self._files[name]
+        return (replace(each, file=files.get(each.path[0], FileWrite("write", "a file"))) for each in stored)
+
+    def _synced_files(self, host: Host) -> Iterator[FileWrite]:
+        files = self._files[host.name]
+        for key in () if host.mark is None or not files else host.disk.covered_by(host.mark):
+            if key in files and not files[key].syncing:
+                yield files[key]
+                files[key] = replace(files[key], syncing=True)
+
+    def _frozen_memory(self, host: Host) -> dict[str, object]:
         seen = {id(part.instance) for part in host.parts.values()}
-        memory: dict[str, object] = {
+        return {
             f"{path}/{name}" if path else name: frozen(value, seen)
             for path, part in host.parts.items()
             for name, value in self._memory(part.instance).items()
             if name != "subnodes"
         }
-        disk = dict(host.disk.visible)
-        is_first = host.name not in self._known and self.window[0] > 0
-        old_memory, old_disk = self._known.get(host.name, ({}, disk))
-        self._known[host.name] = (memory, disk)
-        if is_first:
-            return None
-        return (*changed((), old_memory, memory), *changed((), old_disk, disk, stored=True))
 
     def _memory(self, node: Node) -> Mapping[str, object]:
         return vars(node) if self._platform is None else self._platform.memory(node)
-
-
-def _handler(host: Host, event: object) -> str:
-    """Where the code is that handled an event, as in `store/server.py:92 on_Put`; "" if that is not certain."""
-    parts = host.parts.values()
-    functions: list[Any]
-    if isinstance(event, Message):
-        functions = [part.handlers[type(event)] for part in parts if type(event) in part.handlers]
-    else:
-        functions = [function for part in parts for name, function in part.timers.values() if name == event]
-        functions = functions or [getattr(type(host.node), "start" if event == "start" else "on_invoke", None)]
-    function = unwrap(functions[0]) if len(set(functions)) == 1 else None
-    if not isfunction(function):
-        return ""
-    depth = function.__module__.removeprefix("splitbrain.").count(".") + 1
-    file = "/".join(PurePath(function.__code__.co_filename).parts[-depth:])
-    return f"{file}:{function.__code__.co_firstlineno} {function.__name__}"
 
 
 def steps_of(records: Sequence[Record], observations: Mapping[int, Observation]) -> tuple[Step, ...]:
@@ -132,14 +209,14 @@ def steps_of(records: Sequence[Record], observations: Mapping[int, Observation])
     setters: dict[tuple[str, str], int] = {}
     steps: list[Step] = []
     for position, (time, kind, node, src, subject, sent) in enumerate(records):
-        seen = observations.get(position)
+        seen = observations.get(position, NOTHING)
         cause = None
         if isinstance(subject, Message) and src is not None:
             sending = senders.get((id(subject), src, node), ())
             cause = next((one for one in reversed(sending) if steps[one].time <= sent), None)
         elif kind == "timer":
             cause = setters.get((node, str(subject)))
-        outputs = () if seen is None else seen.outputs
+        outputs = seen.outputs
         for output in outputs:
             if output[0] == SEND:
                 senders[id(output[2]), node, output[1].dst].append(position)
@@ -155,13 +232,16 @@ def steps_of(records: Sequence[Record], observations: Mapping[int, Observation])
                 subject=subject,
                 sent=sent,
                 caused_by=cause,
-                role="" if seen is None else seen.role,
-                changes=() if seen is None else seen.changes,
+                role=seen.role,
+                changes=seen.changes,
                 sends=tuple((output[1].dst, output[2]) for output in outputs if output[0] == SEND),
                 answers=any(output[0] == ANSWER for output in outputs),
-                synced=seen is not None and seen.synced,
-                handler="" if seen is None else seen.handler,
-                after_sync=() if seen is None else seen.after_sync,
+                synced=seen.synced,
+                after_sync=seen.after_sync,
+                syncs=seen.syncs,
+                calls=seen.code.calls,
+                errors=seen.code.errors,
+                uncaught=seen.code.uncaught,
             )
         )
     return tuple(steps)

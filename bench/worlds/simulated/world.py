@@ -13,7 +13,7 @@ from ....nemesis.injector import ADMIN, LeverInjector
 from ....nemesis.levers import Levers
 from ....reports.record import Finding
 from ....reports.server_record import role_spans
-from ....reports.story.steps import MOST, Step
+from ....reports.story.steps import MOST, LastState, Step
 from ....support.garbage_collection import rare_collections
 from ....support.units import MILLISECOND
 from ....systems.codec import Codec
@@ -241,10 +241,16 @@ class Simulation(BaseWorld[LeverInjector]):
         """The events in order, as JSON-like records."""
         return self._log.records()
 
-    def observe_states(self, since: float, until: float) -> None:
-        """Limit the time (nanoseconds) in which an observed run records state changes."""
+    def observe_states(self, windows: Sequence[tuple[float, float]], check: Callable[[], None]) -> None:
+        """Limit the times (nanoseconds) in which an observed run records state changes. `check` may raise to end it."""
         assert isinstance(self._simulator, ObservedSimulator)
-        self._simulator.window = since, until
+        self._simulator.windows, self._simulator.check = windows, check
+
+    def last_states(self) -> tuple[LastState, ...]:
+        """The servers of an observed run as they are now."""
+        assert isinstance(self._simulator, ObservedSimulator)
+        with self._guard:
+            return tuple(self._simulator.last_state(name) for name, host in self._hosts.items() if not host.is_client)
 
     @property
     def steps(self) -> tuple[Step, ...]:

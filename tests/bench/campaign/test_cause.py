@@ -49,6 +49,7 @@ def test_particulars_do_not_count(one: str, other: str) -> None:
 
 
 def test_a_crash_is_named_by_its_place() -> None:
+    assert alike("s1: Server.on_Ask at 0.328 s: KeyError: 1 (nodes.py:34)") == "… Server.on_Ask: KeyError: …"
     assert alike("s1: Server.on_Ask at 328 ns: KeyError: 'z' (nodes.py:34)") == "… Server.on_Ask: KeyError: …"
 
 

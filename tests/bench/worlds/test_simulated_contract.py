@@ -50,7 +50,7 @@ class Calls(Node):
 def test_an_exception_in_a_handler_is_one_line_and_its_traceback_in_the_nodes_log() -> None:
     deployment = Deployment({"s1": Calls, "s2": Calls}, {}, Idle)
     sim = Simulation(deployment, 0, 1, model=MODEL)
-    with pytest.raises(ContractError, match=r"^s2: Calls\.on_Hello at \d+ ns: ValueError: no$"):
+    with pytest.raises(ContractError, match=r"^s2: Calls\.on_Hello at 0\.\d{3} s: ValueError: no$"):
         sim.advance(10 * MS)
     assert any("raise ValueError" in line for line in sim.logs["s2"])
 
@@ -185,7 +185,7 @@ def doing(act: Callable[[Context], object]) -> type[Node]:
 @pytest.mark.parametrize(
     ("act", "error"),
     [
-        (lambda ctx: ctx.send("s3", Hello(1)), r"s1: .*start at 0 ns: no node is called 's3': there are s1, s2, c0"),
+        (lambda ctx: ctx.send("s3", Hello(1)), r"s1: .*start at 0.000 s: no node is called 's3': there are s1, s2, c0"),
         (lambda ctx: ctx.send("s2", Hello(1)), r"s1 sent a Hello to s2, but .*Doer has no method on_Hello"),
         (lambda ctx: ctx.send("s2", "hello"), r"s1: .*: a str cannot be sent: it is not a Message"),
         (lambda ctx: ctx.set_timer("ring", 1), r"timer 'ring' would call .*Doer\.on_timer_ring, which does not exist"),
@@ -246,5 +246,5 @@ def test_messages_that_do_not_hold_what_they_say_are_found() -> None:
 
 def test_a_wrong_step_of_a_client_names_the_client() -> None:
     world = World()
-    with pytest.raises(ContractError, match=r"^c0: Teller\.on_invoke at 0 ns: no node is called 's9'"):
+    with pytest.raises(ContractError, match=r"^c0: Teller\.on_invoke at 0.000 s: no node is called 's9'"):
         world.tell("s9", "say hello")

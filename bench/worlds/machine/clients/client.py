@@ -9,6 +9,7 @@ from msgspec.structs import astuple
 
 from .....errors import ContractError, SplitbrainError, WorldError
 from .....histories.event import Invocation
+from .....support.tracebacks import is_mistake
 from .....systems.database import Site
 from ...actions import Completed
 from ...crash import out_of_files
@@ -98,6 +99,7 @@ class Client:
         if not isinstance(error, Exception) or isinstance(error, SplitbrainError) or out_of_files(error):
             return error
         advice = "raise Unknown where nobody knows whether the operation has happened, or name its class in `unknown`"
-        explained = ContractError(f"client {self.name}: {type(error).__name__}: {error}; {advice}")
+        said = f"client {self.name}: {type(error).__name__}: {error}"
+        explained = ContractError(said if is_mistake(error) else f"{said}; {advice}")
         explained.__cause__ = error
         return explained

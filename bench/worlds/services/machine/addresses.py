@@ -18,9 +18,17 @@ parsed: Final = cache(ip_address)
 
 @dataclass(frozen=True)
 class Addresses:
-    """Where nodes are found: servers at 10.0.0.1, 10.0.0.2, … in their order, clients at 10.1.0.1, 10.1.0.2, …"""
+    """Where nodes are found: servers at 10.0.0.1, 10.0.0.2, … in their order, clients at 10.1.0.1, 10.1.0.2, …
+
+    With `ports`, one for each server, the loopback address with such a port leads to its server from everywhere.
+    """
 
     servers: Sequence[str]
+    ports: Sequence[int] = ()
+
+    def owner(self, port: int) -> str:
+        """The server to which this port of the loopback address leads, "" if there is none."""
+        return self.servers[self.ports.index(port)] if port in self.ports else ""
 
     def of(self, node: str) -> str:
         """The address of a node."""

@@ -18,6 +18,7 @@ from .....systems.node import Storage
 from .machine import outside
 from .open_file import OpenFile
 from .tree import DIRECTORY, GONE, LINK, ROOT, Entry, Names, Tree
+from .write_lines import WriteLines
 
 Dates = tuple[int, int]
 """When a file was modified, as far as the program says, and when it was changed in fact, nanoseconds since 1970."""
@@ -41,6 +42,8 @@ class Files:
         self.root = root
         self.is_new = not storage.keys()
         """Whether this is the first boot, and no client has reached the service yet."""
+        self.lines: WriteLines | None = None
+        """The lines that have written, if the program's lines are followed."""
         self._in_use = in_use
         self.dates = dates
         self._below = f"{root}{os.sep}"
@@ -239,6 +242,8 @@ class Files:
         self._notes += 1
         key = f"{self._notes:012} {what}"
         self._storage.put(key, value)
+        if self.lines is not None:
+            self.lines.noted(key, value, numbers[0], self._tree)
         for number in numbers:
             self._unsynced[number].add(key)
 

@@ -102,6 +102,8 @@ class Machine:
         """How many objects of each class it has hashed (hashes.py)."""
         self.held: dict[int, tuple[object, int]] = {}
         """By address, the hashed objects that allow no weak reference, each with its number."""
+        self.is_followed = False
+        """Whether the bench follows the lines that its program runs."""
         self.loading = False
         """Whether it is in the middle of importing a library."""
         self.network: Any = None

@@ -3,6 +3,7 @@
 It looks at the globals of the program's modules and at the variables of `main`, and skips objects of libraries.
 """
 
+import re
 from collections import deque
 from collections.abc import Iterator, Mapping
 from enum import Enum
@@ -12,6 +13,8 @@ from typing import Any, Final
 DEEPEST: Final = 8
 """How far inside data is looked for."""
 
+_DIRECTORY: Final = re.compile(r"\S*/splitbrain-\d+/[\w-]+/")
+"""The temporary folder of a run, which has another name each time."""
 _PLAIN: Final = (int, float, str, bytes, type(None), Enum)
 
 
@@ -41,23 +44,25 @@ _LEFT_OUT: Final = object()
 
 def _copy(value: Any, own: frozenset[str], seen: set[int], depth: int) -> object:
     if isinstance(value, _PLAIN):
-        return value
+        return _DIRECTORY.sub("…/", value) if type(value) is str and "/splitbrain-" in value else value
     if not depth or id(value) in seen or isinstance(value, type):
         return _LEFT_OUT
     if isinstance(value, Mapping):
         items = [*value.items()]
     elif isinstance(value, list | tuple | deque):
-        parts = (_copy(each, own, seen, depth - 1) for each in value)
-        return tuple(part for part in parts if part is not _LEFT_OUT)
+        parts = tuple(part for each in value if (part := _copy(each, own, seen, depth - 1)) is not _LEFT_OUT)
+        return parts if parts or not value else _LEFT_OUT
     elif isinstance(value, set | frozenset):
-        return frozenset(each for each in value if isinstance(each, _PLAIN))
+        plain = frozenset(each for each in value if isinstance(each, _PLAIN))
+        return plain if plain or not value else _LEFT_OUT
     elif type(value).__module__ in own:
         seen.add(id(value))  # objects refer to each other
         items = [*_attributes(value)]
     else:
         return _LEFT_OUT
     copies = ((name, _copy(each, own, seen, depth - 1)) for name, each in items)
-    return {name: copied for name, copied in copies if copied is not _LEFT_OUT}
+    kept = {name: copied for name, copied in copies if copied is not _LEFT_OUT}
+    return kept if kept or not items else _LEFT_OUT
 
 
 def _attributes(value: Any) -> Iterator[tuple[str, Any]]:

@@ -74,6 +74,12 @@ class OpenFile:
         return start, content[start:end], size
 
     @property
+    def stamp(self) -> tuple[int, int] | None:
+        """Its size and date if it has changes that are not noted yet, else None."""
+        status = fstat(self._end)
+        return None if (status.st_size, status.st_mtime_ns) == self._seen else (status.st_size, status.st_mtime_ns)
+
+    @property
     def is_open(self) -> bool:
         """Whether somebody may still write to it."""
         if self._holders:

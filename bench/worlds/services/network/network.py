@@ -4,6 +4,7 @@ Data between two sockets of one node arrives at once. Data for other nodes trave
 """
 
 import os
+from collections.abc import Callable
 from errno import EADDRINUSE, EADDRNOTAVAIL, EALREADY, EBADF, ECONNREFUSED, EINPROGRESS, EINVAL, EISCONN
 from functools import partial
 from operator import index
@@ -47,6 +48,8 @@ class Network:
         self._connected = 0
         self.visitors: set[str] = set()
         """The nodes whose connections or datagrams have reached a socket."""
+        self.misaddressed: Callable[[str], None] = lambda _: None
+        """Is told when a connection or a datagram fails because the program has used the loopback address."""
         self.default_timeout: float | None = None
         """The timeout of new sockets in seconds."""
 
@@ -150,7 +153,8 @@ class Network:
 
     def _who(self, kind: int, host: str, port: int, remote: Any = None) -> Endpoint | None:
         """Who has that address: of several, the one that is connected to the sender, or else the first."""
-        there = [each for each in self._bound.get((kind, port), ()) if each.address[0] in (host, EVERYWHERE)]
+        hosts = (host, EVERYWHERE, LOOPBACK) if port in self.machine.addresses.ports else (host, EVERYWHERE)
+        there = [each for each in self._bound.get((kind, port), ()) if each.address[0] in hosts]
         if kind == SOCK_STREAM:
             return min(filter(_listens, there), key=lambda each: each.family == AF_INET6, default=None)
         there = [each for each in there if each.remote in (None, remote)]
@@ -175,8 +179,10 @@ class Network:
             return self.machine.addresses.of(node_at(self.machine, host)), port
         return str(getattr(number, "ipv4_mapped", None) or number), port
 
-    def _node(self, host: str) -> str:
+    def _node(self, host: str, port: int) -> str:
         """The node at an address, "" for this one."""
+        if host in (LOOPBACK, EVERYWHERE) and (owner := self.machine.addresses.owner(port)):
+            return "" if owner == self.machine.name else owner
         if host == self.machine.address or host == EVERYWHERE or host.startswith("127."):
             return ""
         return node_at(self.machine, host)
@@ -201,12 +207,12 @@ class Network:
             self._join(stream, listener, "")
             return
         host, port = self.resolve(address)
-        peer = self._node(host)
+        peer = self._node(host, port)
         if host == EVERYWHERE:
             host = LOOPBACK
         own = self.machine.address if peer or not host.startswith("127.") else host
         bound, source = stream.address or (EVERYWHERE, self._free_port(SOCK_STREAM))
-        if peer and bound.startswith("127."):
+        if peer and bound.startswith("127.") and not self.machine.addresses.ports:
             raise failed(EINVAL)
         stream.address, stream.remote = (own if bound == EVERYWHERE else bound, source), (host, port)
         stream.unconfirmed = True
@@ -224,6 +230,7 @@ class Network:
                 self._join(stream, listener, stream.address)
             else:
                 stream.fail(ECONNREFUSED)
+                self._nobody_at(host, port)
         raise failed(EINPROGRESS)
 
     def associate(self, endpoint: Datagrams, address: Any) -> None:
@@ -274,11 +281,11 @@ class Network:
         host, port = self.resolve(address)
         if not port:
             raise failed(EINVAL)
-        peer = self._node(host)
+        peer = self._node(host, port)
         if not endpoint.address:
             self.bind(endpoint, (EVERYWHERE, 0))
         if peer:
-            if endpoint.address[0].startswith("127."):
+            if endpoint.address[0].startswith("127.") and not self.machine.addresses.ports:
                 raise failed(EINVAL)
             self.send(peer, Datagram(port, endpoint.address[1], data))
             return
@@ -287,8 +294,18 @@ class Network:
         there = self._who(SOCK_DGRAM, host, port, source)
         if isinstance(there, Datagrams):
             there.arrive(data, source)
-        elif endpoint.remote:
+            return
+        self._nobody_at(host, port)
+        if endpoint.remote:
             endpoint.fail(ECONNREFUSED)
+
+    def _nobody_at(self, host: str, port: int) -> None:
+        if host == LOOPBACK:
+            self.misaddressed(f"looked for a server at {host}:{port}")
+
+    def _nobody_outside(self, kind: int, port: int) -> None:
+        if any(each.address[0] == LOOPBACK for each in self._bound.get((kind, port), ())):
+            self.misaddressed(f"listens only at {LOOPBACK}:{port}")
 
     def receive(self, source: str, segment: Segment) -> None:
         """Take in what has come for a connection."""
@@ -304,6 +321,7 @@ class Network:
         own = self.machine.address
         listener = self._who(SOCK_STREAM, own, syn.port)
         if not _listens(listener):
+            self._nobody_outside(SOCK_STREAM, syn.port)
             self.send(source, refusal(syn))  # type: ignore[arg-type]
             return
         stream = self.connections[syn.connection] = Stream(self, listener.family, syn.connection)
@@ -316,7 +334,8 @@ class Network:
 
     def receive_datagram(self, source: str, datagram: Datagram) -> None:
         """Take in a datagram, or the news that one has reached nobody."""
-        sender = self.machine.addresses.of(source), datagram.source
+        addresses = self.machine.addresses
+        sender = LOOPBACK if addresses.owner(datagram.source) == source else addresses.of(source), datagram.source
         there = self._who(SOCK_DGRAM, self.machine.address, datagram.port, sender)
         if type(datagram) is Unreachable:
             if there is not None and there.remote:
@@ -325,6 +344,7 @@ class Network:
             there.arrive(datagram.data, sender)
             self.visitors.add(source)
         else:
+            self._nobody_outside(SOCK_DGRAM, datagram.port)
             self.send(source, refusal(datagram))  # type: ignore[arg-type]
 
     def end(self) -> None:

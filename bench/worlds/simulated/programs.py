@@ -1,0 +1,28 @@
+"""The questions that an observer asks of a platform whose nodes are whole programs in this process."""
+
+from collections.abc import Sequence
+from typing import Protocol, runtime_checkable
+
+from ....reports.story.steps import FileWrite
+from ....systems.node import Node
+
+
+@runtime_checkable
+class Programs(Protocol):
+    """A `Platform` that knows the files and lines of its programs. Lines are texts such as `store.py:25`."""
+
+    def is_own(self, filename: str) -> bool:
+        """Whether the file has code of the program, and of no library."""
+        ...
+
+    def at_line(self, node: Node, line: str) -> None:
+        """Note that the node is about to run this line. It is "" when the program's own code is left."""
+        ...
+
+    def file_write(self, node: Node, key: str) -> FileWrite | None:
+        """The file operation that a key in the node's storage stands for; None if it was not followed."""
+        ...
+
+    def waits(self, node: Node) -> Sequence[str]:
+        """The places at which the node's tasks wait."""
+        ...
