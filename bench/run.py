@@ -400,10 +400,10 @@ class _Analysis:
 
     def _repeat(self) -> None:
         """Repeat a failed run of programs, before anybody is told that it replays exactly."""
-        from .inquiry.rerun import hash_of_repeat  # A valid run does without it.
+        from .inquiry.rerun import repeats  # A valid run does without it.
 
         trace = self._driven.played.world.trace
-        promise = again(self._prepared.test, trace, hash_of_repeat(self._prepared) == trace.hash)
+        promise = again(self._prepared.test, trace, repeats(self._prepared, trace.hash))
         with PRESSES.held():
             self._keep(msgspec.structs.replace(self.result.record, again=promise), self.judged)
 

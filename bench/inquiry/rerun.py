@@ -8,7 +8,6 @@ from math import inf
 from ...errors import ContractError
 from ...histories.event import Event
 from ...nemesis.fault import Fault
-from ...support.interrupts import PRESSES
 from ..driving.driver import Record, drive
 from ..driving.preparation import Prepared
 from ..driving.runner import Runner, Summary
@@ -46,16 +45,19 @@ def observed(
         return world, runner.summary
 
 
-def hash_of_repeat(prepared: Prepared) -> str:
-    """Repeat the very same run in a world that cannot be inspected, and return the hash of its events."""
+def repeats(prepared: Prepared, wanted: str) -> bool:
+    """Whether the run has the same hash of events when it is repeated, in a world that cannot be inspected."""
     test = prepared.test
     watch = Watch(prepared.workload.checkers, False) if test.stop_on_violation else None
     setting = Setting(test, prepared.system, prepared.deployment)
-    with closing(Record(None, watch)) as events, own_loop(), prepared.kind.open(setting) as world:
-        runner = Runner(test, prepared.system, prepared.workload, prepared.faults, events)
-        if drive(runner, world, watch, lambda _: PRESSES.hear(), prepared).interrupted:
-            raise KeyboardInterrupt
-    return world.record().trace.hash
+    try:
+        with closing(Record(None, watch)) as events, own_loop(), prepared.kind.open(setting) as world:
+            runner = Runner(test, prepared.system, prepared.workload, prepared.faults, events)
+            if drive(runner, world, watch, None, prepared).interrupted:
+                raise KeyboardInterrupt
+    except ContractError:
+        return False  # This time the nodes have not even started.
+    return world.record().trace.hash == wanted
 
 
 def varied(

@@ -32,6 +32,7 @@ AS_ON_LINUX = {
     "masked signal": "slept 0 at 2.0\nsignal 14 at 2.0\npolled Interrupted system call at 2.0\ntook 14 at 3.0\n",
     "select": "ready 1 at 3.0\nleft 2 at 3.0\nready 0 at 5.5\nset 0 at 5.5\n",
     "timerfd": "rang 1 at 2.0\nrang 2 at 4.5\n",
+    "timer_create": "rang 7 at 2.0\nrang 7 at 3.0\n",
     "socket timeout": "received Resource temporarily unavailable at 1.0\nsent a part 1 at 2.0\n",
     "children": "code 3 at 1.0\nsignal 9 at 2.0\npiped\nsystem 0 at 3.0\n",
     "first thread ends": "alone 0 at 1.0\n",

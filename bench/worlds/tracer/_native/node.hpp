@@ -2,6 +2,7 @@
 #pragma once
 #include <sys/user.h>
 
+#include <csignal>
 #include <functional>
 #include <list>
 #include <map>
@@ -73,11 +74,14 @@ struct Wait {
     Step interrupted;  // without it, the call ends as `restart` says
 };
 
+enum class TimerKind { alarm, file, posix };
+
 struct Timer {
     Deadline due;
     Time interval = 0;
     clockid_t clock = CLOCK_MONOTONIC;
-    Descriptor counter;  // the eventfd that the program has in place of a timerfd
+    Descriptor counter;  // a timerfd counts in the eventfd that the program has in its place
+    sigevent event{};    // other timers send a signal
 };
 
 struct Process {
@@ -85,8 +89,7 @@ struct Process {
     pid_t id, parent;
     Descriptor handle;
     pid_t lender = 0;  // the thread that waits in vfork until this process calls exec or ends
-    Timer alarm;
-    std::map<int, Timer> timers;  // by the program's descriptor
+    std::map<std::pair<TimerKind, int>, Timer> timers;  // by the program's descriptor, or the timer's id
 };
 
 struct Thread {

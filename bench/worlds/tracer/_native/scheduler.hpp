@@ -151,7 +151,7 @@ inline void jump_wall_clock(Node& node, Time wall_origin) {
     for (Thread& thread : node.threads)
         if (thread.wait) move(thread.wait->deadline);
     for (Process& process : node.processes)
-        for (auto& [descriptor, timer] : process.timers) move(timer.due);
+        for (auto& [name, timer] : process.timers) move(timer.due);
 }
 
 // Runs the node from `time` on, for one slice at most. Returns the time at which it wants to go on.

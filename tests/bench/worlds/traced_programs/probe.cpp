@@ -105,6 +105,16 @@ static std::map<std::string, void (*)()> cases = {
         timerfd_settime(timer, 0, &times, nullptr);
         read(timer, &count, 8), say("rang", count), usleep(2'500'000), read(timer, &count, 8), say("rang", count);
     }},
+    {"timer_create", [] {
+        timer_t timer;
+        sigevent event{};
+        itimerspec times{{1, 0}, {2, 0}};
+        event.sigev_notify = SIGEV_THREAD;
+        event.sigev_value.sival_int = 7;
+        event.sigev_notify_function = [](sigval value) { say("rang", value.sival_int); };
+        timer_create(CLOCK_MONOTONIC, &event, &timer), timer_settime(timer, 0, &times, nullptr);
+        usleep(3'500'000), timer_delete(timer), sleep(1);
+    }},
     {"socket timeout", [] {
         timeval timeout{1, 0};
         socketpair(AF_UNIX, SOCK_STREAM, 0, ends);

@@ -96,7 +96,7 @@ inline void on_execve(Thread& thread) {
     if (!load_program(thread)) return;
     Process& process = thread.process;
     process.node.threads.remove_if([&](Thread& other) { return &other.process == &process && &other != &thread; });
-    process.timers.clear();
+    process.timers.erase(process.timers.lower_bound({TimerKind::file, 0}), process.timers.end());  // the alarm stays
     thread.id = process.id;
     thread.id_address = 0;
     run_to_call_stop(thread);

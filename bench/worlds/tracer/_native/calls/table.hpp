@@ -51,7 +51,10 @@ inline const std::vector<Call> calls = {
     {{SYS_alarm}, on_alarm},
     {{SYS_setitimer, SYS_getitimer}, on_itimer},
     {{SYS_timerfd_create}, on_timerfd_create},
-    {{SYS_timerfd_settime, SYS_timerfd_gettime}, on_timerfd_time},
+    {{SYS_timerfd_settime, SYS_timerfd_gettime}, on_timer_time<TimerKind::file>},
+    {{SYS_timer_create}, on_timer_create},
+    {{SYS_timer_settime, SYS_timer_gettime}, on_timer_time<TimerKind::posix>},
+    {{SYS_timer_delete}, on_timer_delete},
     {{SYS_close}, on_close, 0},
 
     {{SYS_kill, SYS_tkill, SYS_tgkill, SYS_rt_sigqueueinfo, SYS_rt_tgsigqueueinfo, SYS_pidfd_send_signal}, on_kill},
@@ -77,7 +80,7 @@ inline const std::vector<Call> calls = {
     {{SYS_times}, on_times},
     {{SYS_sysinfo}, on_sysinfo},
 
-    {{SYS_timer_create}, not_simulated("timer_create")},
+    {{SYS_timer_getoverrun}, not_simulated("timer_getoverrun")},
     {{SYS_signalfd, SYS_signalfd4}, not_simulated("signalfd")},
     {{SYS_futex_waitv}, not_simulated("futex_waitv")},
     {{SYS_recvmmsg}, not_simulated("recvmmsg")},

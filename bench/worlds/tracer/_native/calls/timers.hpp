@@ -1,4 +1,4 @@
-// alarm, setitimer and timerfd. A program gets an eventfd in place of a timerfd, and the tracer counts it up.
+// alarm, setitimer, timerfd and POSIX timers. A program gets an eventfd in place of a timerfd.
 #pragma once
 #include <sys/eventfd.h>
 #include <sys/timerfd.h>
@@ -21,43 +21,71 @@ inline Word take_expirations(Timer& timer) {
     return count;
 }
 
+inline void send_timer_signal(Process& process, int id, const sigevent& event) {
+    siginfo_t signal{};
+    signal.si_signo = event.sigev_signo;
+    signal.si_code = SI_TIMER;
+    signal.si_timerid = id;
+    signal.si_value = event.sigev_value;
+    if (event.sigev_notify == SIGEV_THREAD_ID)
+        syscall(SYS_rt_tgsigqueueinfo, process.id, event._sigev_un._tid, signal.si_signo, &signal);
+    else if (event.sigev_notify != SIGEV_NONE)
+        syscall(SYS_rt_sigqueueinfo, process.id, signal.si_signo, &signal);
+    process.node.has_signals = true;
+}
+
 // Rings the timers that are due, and returns the time of the next one.
 inline Time ring_timers(Node& node) {
     Time next = never;
     for (Process& process : node.processes) {
-        if (take_expirations(process.alarm)) {
-            kill(process.id, SIGALRM);
-            node.has_signals = true;
-        }
-        next = std::min(next, process.alarm.due.time);
-        for (auto& [descriptor, timer] : process.timers) {
-            if (Word count = take_expirations(timer)) check(eventfd_write(*timer.counter, count), "a timer is lost");
+        for (auto& [name, timer] : process.timers) {
+            Word count = take_expirations(timer);
+            if (count && timer.counter) check(eventfd_write(*timer.counter, count), "a timer is lost");
+            if (count && !timer.counter) send_timer_signal(process, name.second, timer.event);
             next = std::min(next, timer.due.time);
         }
     }
     return next;
 }
 
-inline void set_alarm(Process& process, Time first, Time interval) {
+inline sigevent alarm_event(int value) {
+    sigevent event{};
+    event.sigev_notify = SIGEV_SIGNAL;
+    event.sigev_signo = SIGALRM;
+    event.sigev_value.sival_int = value;
+    return event;
+}
+
+// Sets a timer, or switches it off if `first` is 0.
+inline void set_timer(Timer& timer, Time first, Time interval, bool is_absolute = false) {
     if (first < 0 || interval < 0) throw Refusal{EINVAL};
-    process.alarm.due = after(first ? first : never);
-    process.alarm.interval = interval;
+    if (eventfd_t unread; timer.counter && timer.counter.is_ready(POLLIN)) eventfd_read(*timer.counter, &unread);
+    timer.due = !first ? Deadline{} : is_absolute ? when(timer.clock, first) : after(first);
+    timer.interval = interval;
+}
+
+inline Timer& alarm_of(Process& process) {
+    Timer& alarm = process.timers[{TimerKind::alarm, 0}];
+    alarm.event = alarm_event(0);
+    return alarm;
 }
 
 inline void on_alarm(Thread& thread) {
-    answer(thread, (time_left(thread.process.alarm, second) + second / 2) / second);
-    set_alarm(thread.process, uint32_t(thread.argument(0)) * second, 0);
+    Timer& alarm = alarm_of(thread.process);
+    answer(thread, (time_left(alarm, second) + second / 2) / second);
+    set_timer(alarm, uint32_t(thread.argument(0)) * second, 0);
 }
 
 inline void on_itimer(Thread& thread) {
     if (int(thread.argument(0)) != ITIMER_REAL) return refuse_as_absent(thread, "setitimer for processor time");
-    const Timer& alarm = thread.process.alarm;
+    Timer& alarm = alarm_of(thread.process);
     itimerval old{to_timeval(alarm.interval), to_timeval(time_left(alarm, microsecond))};
-    if (thread.call() == SYS_setitimer) {
+    bool sets = thread.call() == SYS_setitimer;
+    if (sets) {
         auto wanted = thread.argument(1) ? load<itimerval>(thread, thread.argument(1)) : itimerval{};
-        set_alarm(thread.process, nanoseconds(wanted.it_value), nanoseconds(wanted.it_interval));
+        set_timer(alarm, nanoseconds(wanted.it_value), nanoseconds(wanted.it_interval));
     }
-    store(thread, thread.argument(thread.call() == SYS_setitimer ? 2 : 1), old);
+    store(thread, thread.argument(sets ? 2 : 1), old);
     answer(thread, 0);
 }
 
@@ -65,28 +93,43 @@ inline void on_timerfd_create(Thread& thread) {
     static_assert(int(TFD_NONBLOCK) == EFD_NONBLOCK && int(TFD_CLOEXEC) == EFD_CLOEXEC);
     int descriptor = execute(thread, SYS_eventfd2, {{0, 0}});
     if (descriptor < 0) return;
-    thread.process.timers[descriptor] = {{}, 0, clockid_t(thread.argument(0)), copy_of(thread, descriptor)};
+    clockid_t clock = thread.argument(0);
+    thread.process.timers[{TimerKind::file, descriptor}] = {{}, 0, clock, copy_of(thread, descriptor)};
 }
 
-inline void set_timer(Timer& timer, itimerspec wanted, bool is_absolute) {
-    Time first = nanoseconds(wanted.it_value), interval = nanoseconds(wanted.it_interval);
-    if (first < 0 || interval < 0) throw Refusal{EINVAL};
-    if (eventfd_t unread; timer.counter.is_ready(POLLIN)) eventfd_read(*timer.counter, &unread);
-    timer.due = !first ? Deadline{} : is_absolute ? when(timer.clock, first) : after(first);
-    timer.interval = interval;
+inline void on_timer_create(Thread& thread) {
+    auto& timers = thread.process.timers;
+    int id = 0;
+    while (timers.count({TimerKind::posix, id})) id++;
+    sigevent event = thread.argument(1) ? load<sigevent>(thread, thread.argument(1)) : alarm_event(id);
+    store(thread, thread.argument(2), id);
+    timers[{TimerKind::posix, id}] = {{}, 0, clockid_t(thread.argument(0)), Descriptor(), event};
+    answer(thread, 0);
 }
 
-inline void on_timerfd_time(Thread& thread) {
-    auto found = thread.process.timers.find(thread.argument(0));
+// Sets or reads a timerfd or a POSIX timer, whose calls have the same arguments.
+template <TimerKind kind>
+void on_timer_time(Thread& thread) {
+    static_assert(TFD_TIMER_ABSTIME == TIMER_ABSTIME);
+    auto found = thread.process.timers.find({kind, thread.argument(0)});
+    if (found == thread.process.timers.end() && kind == TimerKind::posix) throw Refusal{EINVAL};
     if (found == thread.process.timers.end()) return refuse_as_absent(thread, "timerfd_settime on a copied descriptor");
     Timer& timer = found->second;
     itimerspec old{to_timespec(timer.interval), to_timespec(time_left(timer, 1))};
-    bool sets = thread.call() == SYS_timerfd_settime;
-    if (sets) set_timer(timer, load<itimerspec>(thread, thread.argument(2)), thread.argument(1) & TFD_TIMER_ABSTIME);
+    bool sets = thread.call() == SYS_timerfd_settime || thread.call() == SYS_timer_settime;
+    if (sets) {
+        auto wanted = load<itimerspec>(thread, thread.argument(2));
+        bool is_absolute = thread.argument(1) & TIMER_ABSTIME;
+        set_timer(timer, nanoseconds(wanted.it_value), nanoseconds(wanted.it_interval), is_absolute);
+    }
     store(thread, thread.argument(sets ? 3 : 1), old);
     answer(thread, 0);
 }
 
-inline void on_close(Thread& thread) { thread.process.timers.erase(thread.argument(0)); }
+inline void on_timer_delete(Thread& thread) {
+    answer(thread, thread.process.timers.erase({TimerKind::posix, thread.argument(0)}) ? 0 : -EINVAL);
+}
+
+inline void on_close(Thread& thread) { thread.process.timers.erase({TimerKind::file, thread.argument(0)}); }
 
 }  // namespace tracer
