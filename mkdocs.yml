@@ -31,6 +31,7 @@ nav:
       - how-to/own-service.md
       - how-to/own-server.md
       - how-to/maelstrom.md
+      - how-to/any-language.md
       - how-to/own-nodes.md
       - how-to/workloads.md
       - how-to/databases.md

@@ -121,9 +121,10 @@ def faults_by_world() -> str:
         worlds: dict[str, tuple[Sequence[str], dict[str, Any]]] = {
             "simulated nodes": (nodes, {}),
             "simulated service": (("tested:system",), {}),
+            "simulated Maelstrom": (("maelstrom_restarts",), {"binaries": {"": sys.executable}, "world": "simulated"}),
             "local nodes": (nodes, {"world": "local", "network": "namespaces"}),
             "local database": (("etcd",), {"network": "namespaces"}),
-            "Maelstrom": (("maelstrom_restarts",), {"binaries": {"": sys.executable}}),
+            "local Maelstrom": (("maelstrom_restarts",), {"binaries": {"": sys.executable}}),
             "remote nodes": (nodes, hosts),
             "remote database": (("etcd",), {**hosts, "network": "proxies"}),
             "running cluster": ((str(cluster),), {}),

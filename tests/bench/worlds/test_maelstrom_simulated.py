@@ -4,7 +4,9 @@ import json
 import re
 import runpy
 import shlex
+import subprocess
 import sys
+from collections.abc import Callable
 from itertools import pairwise
 from pathlib import Path
 from typing import Any
@@ -43,6 +45,14 @@ def _in_own_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
 
 
+@pytest.fixture
+def toolchain(request: pytest.FixtureRequest) -> Callable[[str], None]:
+    """Skips the test unless its compiler is installed, and `-m` asks for the tests marked `servers`."""
+    if "servers" not in request.config.option.markexpr:
+        pytest.skip("`pytest -m servers` builds programs in other languages")
+    return require
+
+
 def simulated(program: str, directory: str | None = None, **options: Any) -> RunResult:
     options = {"seed": 1, "servers": 2, "time": "1s", "faults": "none", **options}
     return splitbrain.run("maelstrom", directory, binaries={"node": program}, world="simulated", **options)
@@ -69,10 +79,8 @@ def under(family: str, **amounts: Any) -> RunResult:
 @pytest.mark.servers
 @pytest.mark.slow
 @pytest.mark.parametrize("language", languages.TOOLS)
-def test_twenty_runs_of_a_seed_are_equal_to_the_byte(language: str, request: pytest.FixtureRequest) -> None:
-    if "servers" not in request.config.option.markexpr:
-        pytest.skip(f"{language}: `pytest -m servers` runs it")
-    require(languages.TOOLS[language])
+def test_twenty_runs_of_a_seed_are_equal_to_the_byte(language: str, toolchain: Callable[[str], None]) -> None:
+    toolchain(languages.TOOLS[language])
     program = languages.build(language, Path.cwd())
     results = [simulated(program, faults="partition") for _ in range(20)]
     assert {(result.grade, result.record.warnings) for result in results} == {("valid", ())}
@@ -172,10 +180,8 @@ def test_a_failure_in_real_time_suggests_the_simulator(capsys: pytest.CaptureFix
 
 @pytest.mark.servers
 @pytest.mark.slow
-def test_a_bug_in_a_raft_in_go_is_found_shrunk_explained_and_emitted(request: pytest.FixtureRequest) -> None:
-    if "servers" not in request.config.option.markexpr:
-        pytest.skip("go: `pytest -m servers` runs it")
-    require("go")
+def test_a_bug_in_a_raft_in_go_is_found_shrunk_explained_and_emitted(toolchain: Callable[[str], None]) -> None:
+    toolchain("go")
     program = languages.build_go(PROGRAMS / "raft.go", Path("raft").absolute(), "-ldflags=-X main.bug=reads-locally")
     given = ("--workload", "lin_kv", "--world", "simulated", "--servers", "3", "--time", "10s", "--seed", "1")
     assert command(["run", "maelstrom", "--bin", program, *given, "--until-failure", "--no-shrink"]) == 1
@@ -193,3 +199,16 @@ def test_a_bug_in_a_raft_in_go_is_found_shrunk_explained_and_emitted(request: py
         emitted()
     languages.build_go(PROGRAMS / "raft.go", Path("raft").absolute())
     emitted()
+
+
+@pytest.mark.servers
+@pytest.mark.slow
+def test_the_guide_leads_from_a_go_program_to_a_shrunk_failure(toolchain: Callable[[str], None]) -> None:
+    toolchain("go")
+    guide = (Path(__file__).parents[3] / "docs" / "how-to" / "any-language.md").read_text()
+    source, commands = re.findall(r"```(?:go|sh)\n(.*?)```", guide, re.DOTALL)
+    Path("main.go").write_text(source)
+    build, search, *others = map(shlex.split, commands.splitlines())
+    subprocess.run(build, check=True)
+    assert [command(words[1:]) for words in ([*search, "--seed", "1", "--no-shrink"], *others)] == [1, 1, 1]
+    assert re.search(r"copy .* is lost", " ".join(Path("test_node.py").read_text().split()))
