@@ -2,16 +2,19 @@
 
 python benchmarks/labs.py reference [--seeds 50] [LAB[:CASE] …]     every case must pass
 python benchmarks/labs.py bugs [LAB[:BUG] …]                        every bug must fail a case on a public seed
+python benchmarks/labs.py mutants [--count 100] [NUMBER …]          the random bugs that keep full points
 """
 
 import json
 import sys
+from functools import partial
 from pathlib import Path
 from time import process_time
 
 import click
+from mutants import HANGS, draw, hunt, warm_up, with_mutant
 
-from splitbrain import run
+from splitbrain import ContractError, run
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.labs.grading import failure
 from splitbrain.bench.labs.lab import LABS, PUBLIC_SEEDS, Case, cases_of
@@ -59,6 +62,39 @@ def bugs(names: tuple[str, ...]) -> None:
                     break
             click.echo(f"{lab}:{bug}  {caught.get(f'{lab}:{bug}', 'MISSED')}  {text:.200}")
     CAUGHT.write_text(json.dumps(caught, indent=0, sort_keys=True) + "\n")
+
+
+@main.command()
+@click.argument("numbers", nargs=-1, type=int)
+@click.option("--seed", default=1)
+@click.option("--count", default=100)
+@click.option("--limit", default=1.0, help="CPU seconds in which random faults must show that a mutant is a bug.")
+def mutants(numbers: tuple[int, ...], seed: int, count: int, limit: float) -> None:
+    """Run the cases on each mutant that fails under random faults, with the invariants of its system; or on NUMBERS."""
+    warm_up()
+    results = []
+    for number, mutant in enumerate(draw(seed, count)):
+        if numbers and number not in numbers:
+            continue
+        lab = mutant.system
+        randomly = partial(hunt, [lab], limit, ["kv"] * (lab != "sharded"))
+        if numbers or with_mutant(mutant, limit + HANGS, randomly)[0]:
+            caught, where = with_mutant(mutant, 60, partial(first_failure, lab))
+            results.append(caught)
+            click.echo(f"{number:3} {where}: {mutant}")
+    click.echo(f"{sum(results)} of {len(results)} bugs lose points")
+
+
+def first_failure(lab: str) -> tuple[bool, str]:
+    """Whether the reference fails a case on a public seed, and the first such case."""
+    for seed in PUBLIC_SEEDS:
+        for case in cases_of(lab):
+            try:
+                if reason(case, seed):
+                    return True, f"{case.name}:{seed}"
+            except ContractError:
+                return True, "does not start"
+    return False, "FULL POINTS"
 
 
 if __name__ == "__main__":

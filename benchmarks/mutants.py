@@ -13,12 +13,12 @@ import multiprocessing
 import random
 import signal
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import partial
 from importlib import import_module
 from importlib.machinery import SourceFileLoader
 from itertools import cycle, product
-from multiprocessing.connection import Connection
 from pathlib import Path
 from types import CodeType
 
@@ -132,9 +132,23 @@ def changes_at(node: ast.AST, *, constructs: bool) -> Iterator[Change]:
 
 def search(mutant: Mutant, limit: float) -> tuple[bool, str]:
     """Whether the mutant is found within the limit of CPU seconds, and how, in words."""
+    return with_mutant(mutant, limit + HANGS, partial(hunt, VARIANTS.get(mutant.system, [mutant.system]), limit))
+
+
+def with_mutant(mutant: Mutant, seconds: float, test: Callable[[], tuple[bool, str]]) -> tuple[bool, str]:
+    """The result of a test in a forked process that has the mutant, and may use these CPU seconds."""
     context = multiprocessing.get_context("fork")
     answers, to_parent = context.Pipe(duplex=False)
-    child = context.Process(target=_search_here, args=(mutant, limit, to_parent))
+
+    def here() -> None:
+        load = SourceFileLoader.get_code
+        SourceFileLoader.get_code = lambda loader, name: (  # type: ignore[assignment, method-assign]
+            mutant.code() if Path(loader.path) == mutant.path else load(loader, name)
+        )
+        signal.setitimer(signal.ITIMER_PROF, seconds)
+        to_parent.send(test())
+
+    child = context.Process(target=here)
     child.start()
     child.join()
     if child.exitcode == -signal.SIGPROF:
@@ -145,26 +159,27 @@ def search(mutant: Mutant, limit: float) -> tuple[bool, str]:
     return found, words
 
 
-def _search_here(mutant: Mutant, limit: float, to_parent: Connection) -> None:
-    load = SourceFileLoader.get_code
-    SourceFileLoader.get_code = lambda loader, name: (  # type: ignore[assignment, method-assign]
-        mutant.code() if Path(loader.path) == mutant.path else load(loader, name)
-    )
-    workloads = import_module(f"splitbrain.systems.{mutant.system}.system").system.workloads
-    signal.setitimer(signal.ITIMER_PROF, limit + HANGS)
+def hunt(systems: Sequence[str], limit: float, workloads: Sequence[str] = ()) -> tuple[bool, str]:
+    """Run the systems with these workloads (default: all) until a run fails or the CPU seconds are used up."""
+    workloads = workloads or import_module(f"splitbrain.systems.{systems[0]}.system").system.workloads
     begun = time.process_time()
-    for seed, (workload, system) in enumerate(
-        cycle(product(workloads, VARIANTS.get(mutant.system, [mutant.system]))), 1
-    ):
+    for seed, (workload, system) in enumerate(cycle(product(workloads, systems)), 1):
         try:
             found_by = splitbrain.run(splitbrain.Test(system=system, workload=workload, seed=seed)).found_by
         except splitbrain.ContractError:
             found_by = ("crash",)
         spent = time.process_time() - begun
-        if found_by or spent > limit:
-            words = f"{', '.join(found_by)} in run {seed}, {spent:.2f} s" if found_by else f"SURVIVED {seed} runs"
-            to_parent.send((bool(found_by), words))
-            return
+        if found_by:
+            return True, f"{', '.join(found_by)} in run {seed}, {spent:.2f} s"
+        if spent > limit:
+            break
+    return False, f"SURVIVED {seed} runs"
+
+
+def warm_up() -> None:
+    """Load the bench, but none of the mutated systems, before the time counts."""
+    for workload in ("kv", "register"):
+        splitbrain.run(splitbrain.Test(system="exactly_once", workload=workload, seed=1))
 
 
 @click.command()
@@ -174,8 +189,7 @@ def _search_here(mutant: Mutant, limit: float, to_parent: Connection) -> None:
 @click.option("--limit", default=5.0, show_default=True, help="CPU seconds for each mutant.")
 def main(numbers: tuple[int, ...], seed: int, count: int, limit: float) -> None:
     """Search for each mutant, and print the rate."""
-    for workload in ("kv", "register"):  # loads the bench, but none of the mutated systems, before the time counts
-        splitbrain.run(splitbrain.Test(system="exactly_once", workload=workload, seed=1))
+    warm_up()
     chosen = [(number, mutant) for number, mutant in enumerate(draw(seed, count)) if number in numbers or not numbers]
     total = 0
     for number, mutant in chosen:

@@ -26,12 +26,13 @@ class Peers:
         self._proposed: defaultdict[int, list[str]] = defaultdict(list)
         run.watchers.append(self._check)
 
-    def begin(self, instance: int, peers: Sequence[str] = (), padding: int = 0) -> None:
+    def begin(self, instance: int, peers: Sequence[str] = (), padding: int = 0, *, wait: bool = True) -> None:
         """Let these peers (default: all) propose different values."""
         for name in peers or self.run.servers:
             self._proposed[instance].append(value := f"{name}:{self.run.word()}{'v' * padding}")
             self.run.invoke("begin", name, (instance, value), self.run.servers.index(name))
-        self.run.finish()
+        if wait:
+            self.run.finish()
 
     def done(self, instance: int, peers: Sequence[str] = ()) -> None:
         for name in peers or self.run.servers:
@@ -98,7 +99,7 @@ def competing_proposers(run: Scenario) -> None:
     peers.decide(range(30))
 
 
-@case(LOG, 4, servers=5, clients=5)
+@case(LOG, 3, servers=5, clients=5)
 def minority_decides_nothing(run: Scenario) -> None:
     """Two peers are cut off, or hear no other peer. They decide nothing, and later learn the majority's decision."""
     peers, few, many = Peers(run), run.servers[:2], run.servers[2:]
@@ -116,7 +117,7 @@ def minority_decides_nothing(run: Scenario) -> None:
         peers.decide([instance])
 
 
-@case(LOG, 4, clients=3)
+@case(LOG, 3, clients=3)
 def forgetting(run: Scenario) -> None:
     """Five values of 20 kB are decided. They are kept until every peer is done and has proposed again. A peer may then
     hold at most 15 kB, and ignores `begin` for a forgotten instance."""
@@ -137,7 +138,7 @@ def forgetting(run: Scenario) -> None:
     run.require_small(run.servers, 15, "after all were done with the large values")
 
 
-@case(LOG, 4, servers=5, clients=5)
+@case(LOG, 3, servers=5, clients=5)
 def peers_are_cut_off_and_restart(run: Scenario) -> None:
     """All peers propose in 30 instances while partitions move and peers restart. After the faults all propose again."""
     peers = Peers(run)
@@ -203,14 +204,14 @@ speed = case(STORE, 3, servers=5)(replicated.speed)
 unreliable = case(STORE, 3, servers=5, clients=5)(stores.unreliable)
 late_duplicates = case(STORE, 3, clients=3)(stores.late_duplicates)
 progressive_failure = case(STORE, 2)(replicated.progressive_failure)
-minority_waits = case(STORE, 4, servers=5, clients=3)(replicated.minority_waits)
-one_server_switches_sides = case(STORE, 4, servers=5)(replicated.one_server_switches_sides)
+minority_waits = case(STORE, 3, servers=5, clients=3)(replicated.minority_waits)
+one_server_switches_sides = case(STORE, 3, servers=5)(replicated.one_server_switches_sides)
 paused_leader = case(STORE, 2, clients=7)(replicated.paused_leader)
 old_leader_rejoins = case(STORE, 4, clients=4)(replicated.old_leader_rejoins)
 moving_partitions = case(STORE, 3, servers=5, clients=3)(replicated.moving_partitions)
 
 
-@case(STORE, 3)
+@case(STORE, 2)
 def promises_survive(run: Scenario) -> None:
     """After 1 s of rest all servers restart. None may begin with a lower promise than it had."""
     stores.appends(run)
@@ -255,3 +256,58 @@ def peers_are_killed_between_writes(run: Scenario) -> None:
     for instance in range(10, 40):
         peers.begin(instance)
     peers.decide(range(10, 40))
+
+
+@case(STORE, 3)
+def promises_are_synced(run: Scenario) -> None:
+    """All servers restart at the moment when one begins to lead, 12 times. A majority must still have its promise.
+    Then a server misses phase 1, is needed for an append, and restarts. It must have promised the new ballot."""
+    for _ in range(12):
+        elected = replicated.frozen_at_election(run)
+        ballot = run.probes(SERVER)[elected]["promised"]
+        run.kill()
+        run.heal()
+        promises = {name: probe["promised"] for name, probe in run.probes(SERVER).items()}
+        run.require(
+            2 * sum(each >= ballot for each in promises.values()) > len(promises),
+            f"{elected} began to lead with the ballot {ballot}, but after a restart the promises are {promises}",
+        )
+    leader, absent = replicated.misses_an_election(run)
+    ballot = run.probes(SERVER)[leader]["promised"]
+    stores.appends(run)
+    run.restart(absent)
+    kept = run.probes(SERVER)[absent]["promised"]
+    run.require(kept >= ballot, f"{absent} voted with {ballot} or more, but restarted with the promise {kept}", absent)
+    stores.recover(run)
+
+
+@case(LOG, 3, clients=3)
+def acceptors_remember(run: Scenario) -> None:
+    """s1 and s3 cannot reach each other, so s2 alone keeps them from deciding two values. s2 restarts right after one
+    of them has decided, and later between all steps of their competing proposals."""
+    peers = Peers(run)
+    for instance in range(8):
+        cut = run.cut("s3")
+        peers.begin(instance, ["s1"], wait=False)
+        for _ in range(1000):
+            if instance not in peers.chosen:
+                run.wait(0.25)  # less than a message takes, so that s2 does not hear of the decision
+        away = run.cut("s1")
+        run.restart("s2")
+        run.finish()
+        run.heal(cut)
+        peers.begin(instance, ["s3"])
+        peers.decide([instance], ["s3"])
+        run.heal(away)
+    run.separate(["s1"], ["s3"])
+    for first in (8, 16, 24):
+        held = run.inject("messages.hold", rate=1.0, shape="servers")
+        for instance in range(first, first + 8):
+            peers.begin(instance, ["s1", "s3"])
+        for _ in range(5):
+            run.heal(held)
+            held = run.inject("messages.hold", rate=1.0, shape="servers")
+            run.wait(10)
+            run.restart("s2")
+        run.heal(held)
+        peers.decide(range(first, first + 8), ["s1", "s3"])

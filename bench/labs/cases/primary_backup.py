@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from ....support.units import SECOND
 from ..lab import Part, case, numbered
 from ..scenario import Scenario
 from . import stores
@@ -160,7 +161,7 @@ def clients_remember_the_view(run: Scenario) -> None:
     stores.appends(run, 3)
 
 
-@case(STORE, 8)
+@case(STORE, 6)
 def failovers(run: Scenario) -> None:
     """The primary or the backup is killed, a client appends at once, and the server comes back; six times."""
     for victim in (0, 1, 0, 0, 1, 0):
@@ -195,7 +196,7 @@ def all_state_is_lost(run: Scenario) -> None:
         run.heal()
 
 
-@case(STORE, 8, clients=6)
+@case(STORE, 7, clients=6)
 def old_members_are_cut_off(run: Scenario) -> None:
     """The primary, and later the backup, is cut off together with some clients. These clients must wait."""
     for victim in (0, 1):
@@ -233,7 +234,7 @@ def replies_are_lost_over_two_failovers(run: Scenario) -> None:
     stores.reads(run, "x")
 
 
-@case(STORE, 8, clients=4)
+@case(STORE, 6, clients=4)
 def kills_under_load(run: Scenario) -> None:
     """The primary is killed while four clients are busy, five times."""
     for _ in range(5):
@@ -245,7 +246,7 @@ def kills_under_load(run: Scenario) -> None:
         stores.recover(run)
 
 
-@case(STORE, 8, servers=2, clients=3)
+@case(STORE, 6, servers=2, clients=3)
 def late_duplicates(run: Scenario) -> None:
     """Messages arrive a second time, up to 1 s later, while a new backup gets the state. Then the primary dies."""
     for _ in range(3):
@@ -269,3 +270,47 @@ def repeated_crashes(run: Scenario) -> None:
         run.kill(run.random.choice(_members(run)))
         stores.reads(run)
         run.heal()
+
+
+@case(VIEWS, 3, clients=4)
+def dead_primary_and_late_pings(run: Scenario) -> None:
+    """A dead primary gets no backup until it pings again. The backup acknowledges that view, and is promoted although
+    its later pings say `synced=False`. Late pings of an earlier incarnation change nothing."""
+    servers = Pingers(run)
+    servers.ping(200, A)
+    run.wait(400)
+    servers.ping(400, B, synced=False)
+    servers.expect(A, None, "while the primary c0 was silent", 1)
+    servers.ping(200, A, B, stuck=(A,))
+    servers.expect(A, B, "after c0 came back", 2)
+    servers.ping(400, B, synced=False)
+    servers.expect(B, None, "after c1 had been synced, and c0 was silent for 400 ms", 3)
+    run.duplicate(1.0, 1000, "requests")
+    servers.ping(400, B, C)
+    run.heal()
+    servers.restart(C)
+    servers.ping(400, B, C)
+    number = servers.views[B]
+    servers.ping(1000, B, C)
+    servers.expect(B, C, "after c2 restarted, and late copies of its old pings arrived", number)
+
+
+@case(STORE, 4)
+def old_acknowledgements_arrive(run: Scenario) -> None:
+    """The backup dies, and the primary cannot reach the next one for 2 s. Meanwhile copies of the messages of the first
+    transfer arrive. Later the primary dies."""
+    stored = ",".join(run.servers[1:])
+    for _ in range(8):
+        run.inject("messages.duplicate", f"{stored} > {stored}", rate=1.0, delay=4 * SECOND)
+    stores.appends(run)
+    run.wait(300)
+    run.heal()
+    primary, backup = _members(run)
+    cut = run.separate([primary], run.others("vs", primary, backup))
+    run.kill(backup)
+    run.append()
+    run.wait(2000)
+    run.heal(cut)
+    run.finish()
+    run.kill(_members(run)[0])
+    stores.reads(run, "x")

@@ -121,7 +121,7 @@ old_leader_rejoins = case(STORE, 4, clients=4)(replicated.old_leader_rejoins)
 moving_partitions = case(STORE, 4, servers=5, clients=3)(replicated.moving_partitions)
 
 
-@case(STORE, 4)
+@case(STORE, 2)
 def term_and_vote_survive(run: Scenario) -> None:
     """After 1 s of rest all servers restart. Each must begin with the term and the vote that it had."""
     stores.appends(run)
@@ -143,7 +143,30 @@ all_crash_under_load = case(STORE, 2, servers=5, clients=5)(replicated.all_crash
 leaders_crash = case(STORE, 4, servers=5, clients=4)(replicated.leaders_crash)
 old_votes_arrive = case(STORE, 3)(replicated.old_votes_arrive)
 slow_network = case(STORE, 3, servers=5, clients=3)(replicated.slow_network)
-log_stays_short = case(STORE, 5)(replicated.log_stays_short)
+log_stays_short = case(STORE, 4)(replicated.log_stays_short)
 far_behind = case(STORE, 5)(replicated.far_behind)
 killed_while_compacting = case(STORE, 4)(torn.killed_while_compacting)
 killed_while_catching_up = case(STORE, 4, clients=4)(torn.killed_while_catching_up)
+
+
+@case(STORE, 3)
+def votes_are_synced(run: Scenario) -> None:
+    """All servers restart at the moment when one is elected, 12 times. A majority must still have its vote for it.
+    Then a server misses an election, is needed for an append, and restarts. It must still have the new term."""
+    for _ in range(12):
+        elected = replicated.frozen_at_election(run)
+        term = run.probes(PROBE)[elected]["term"]
+        run.kill()
+        run.heal()
+        votes = {name: (probe["term"], probe["vote"]) for name, probe in run.probes(PROBE).items()}
+        run.require(
+            2 * sum(vote == (term, elected) or vote[0] > term for vote in votes.values()) > len(votes),
+            f"{elected} was elected in term {term}, but after a restart the terms and votes are {votes}",
+        )
+    leader, absent = replicated.misses_an_election(run)
+    term = run.probes(PROBE)[leader]["term"]
+    stores.appends(run)
+    run.restart(absent)
+    kept = run.probes(PROBE)[absent]["term"]
+    run.require(kept >= term, f"{absent} stored an entry in term {term} or later, but restarted in term {kept}", absent)
+    stores.recover(run)

@@ -22,6 +22,24 @@ def leader(run: Scenario) -> str:
     return run.only("leader")
 
 
+def frozen_at_election(run: Scenario) -> str:
+    """Restart all servers, and pause them at the moment when one becomes the leader. Returns that one."""
+    run.restart()
+    run.inject("pause", at=Trigger(moment="role", type="leader"))
+    return run.only("leader")
+
+
+def misses_an_election(run: Scenario) -> tuple[str, str]:
+    """Elect a leader while a server is down, and then leave only these two up. Returns the leader and that server."""
+    absent = run.others(leader(run))[0]
+    down = run.kill(absent)
+    run.restart(*run.others(absent))
+    elected = leader(run)
+    run.kill(*run.others(elected, absent))
+    run.heal(down)
+    return elected, absent
+
+
 def turmoil(run: Scenario, rounds: int, kinds: Sequence[str], most: int = 2) -> None:
     """Apply faults of these kinds in quick succession, most often to a leader. At most `most` are active at once."""
     random, active = run.random, []
