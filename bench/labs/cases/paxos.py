@@ -262,6 +262,7 @@ def peers_are_killed_between_writes(run: Scenario) -> None:
 def promises_are_synced(run: Scenario) -> None:
     """All servers restart at the moment when one begins to lead, 12 times. A majority must still have its promise.
     Then a server misses phase 1, is needed for an append, and restarts. It must have promised the new ballot."""
+    run.restart()
     for _ in range(12):
         elected = replicated.frozen_at_election(run)
         ballot = run.probes(SERVER)[elected]["promised"]

@@ -153,6 +153,7 @@ killed_while_catching_up = case(STORE, 4, clients=4)(torn.killed_while_catching_
 def votes_are_synced(run: Scenario) -> None:
     """All servers restart at the moment when one is elected, 12 times. A majority must still have its vote for it.
     Then a server misses an election, is needed for an append, and restarts. It must still have the new term."""
+    run.restart()
     for _ in range(12):
         elected = replicated.frozen_at_election(run)
         term = run.probes(PROBE)[elected]["term"]

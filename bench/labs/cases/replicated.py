@@ -23,8 +23,7 @@ def leader(run: Scenario) -> str:
 
 
 def frozen_at_election(run: Scenario) -> str:
-    """Restart all servers, and pause them at the moment when one becomes the leader. Returns that one."""
-    run.restart()
+    """Pause all servers, which have just started, at the moment when one becomes the leader. Returns that one."""
     run.inject("pause", at=Trigger(moment="role", type="leader"))
     return run.only("leader")
 

@@ -6,7 +6,7 @@ import socket
 import sys
 import traceback
 from collections.abc import Collection
-from functools import cache, partial
+from functools import partial
 from typing import Any, Final
 
 import msgspec
@@ -35,7 +35,7 @@ class Guest:
         self.now = 0
         self._name = name
         self._actions: list[wire.Action] = []
-        self._packer = Packer(signature_of, cache(class_of))
+        self._packer = Packer(signature_of, class_of)
         self._probed: object = None
         self._encoded = b""
         self._offers_probe = False

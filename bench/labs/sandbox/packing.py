@@ -4,8 +4,8 @@ A message becomes an extension of msgpack, with the signature of its class and i
 most of them travel many times, as the entries of a log do. So each is translated once, and then remembered.
 """
 
-from collections.abc import Callable
-from functools import lru_cache
+from collections.abc import Callable, Sequence
+from functools import cache, lru_cache
 from typing import Any, Final
 
 from msgspec.msgpack import Decoder, Ext, encode
@@ -44,7 +44,7 @@ class Packer:
 
     def __init__(self, signature: Callable[[type[Message]], str], class_of: Callable[[str], type[Message]]) -> None:
         self._signature = signature
-        self._class_of = class_of
+        self._class_of = cache(class_of)
         self._by_identity: dict[int, tuple[Ext, Message]] = {}
         self._by_content: dict[bytes, Message] = {}
         self._size = 0
@@ -58,7 +58,9 @@ class Packer:
         if not isinstance(value, Message):
             check_value(value, "a value" if owner is None else f"a field of {type(owner).__name__}")
             return value
-        fields = [each if type(each) in _SCALARS else self.packed(each, value) for each in astuple(value)]
+        fields: Sequence[object] = astuple(value)
+        if not _SCALARS.issuperset(map(type, fields)):
+            fields = [each if type(each) in _SCALARS else self.packed(each, value) for each in fields]
         try:
             packed = Ext(_MESSAGE, encode((self._signature(type(value)), fields)))
         except OverflowError:
@@ -83,13 +85,18 @@ class Packer:
             return repr(value)
 
     def unpacked(self, data: Any, depth: int = 0) -> Any:
-        """The inverse of `packed` and `described`. Raises an exception for any other data."""
+        """The inverse of `packed` and `described`. It uses the data up, and raises an exception for any other data."""
         kind = type(data)
         if kind is Ext:
             known = self._by_content.get(data.data)
             return self._extension(data, depth + 1) if known is None else known
         if kind is list:
-            return tuple([each if type(each) in _SCALARS else self.unpacked(each, depth) for each in data])
+            for place, each in enumerate(data):
+                if type(each) is Ext and (known := self._by_content.get(each.data)) is not None:
+                    data[place] = known
+                elif type(each) not in _SCALARS:
+                    data[place] = self.unpacked(each, depth)
+            return tuple(data)
         if kind in _SCALARS:
             return data
         return dict(zip(self.unpacked(data["keys"], depth), self.unpacked(data["values"], depth), strict=True))
@@ -100,7 +107,9 @@ class Packer:
         if data.code == _SET:
             return frozenset(self.unpacked(_decode(data.data), depth))
         signature, fields = _decode(data.data)
-        message = self._class_of(signature)(*self.unpacked(fields, depth))
+        if not _SCALARS.issuperset(map(type, fields)):
+            fields = self.unpacked(fields, depth)
+        message = self._class_of(signature)(*fields)
         self._remember(message, data)
         return message
 

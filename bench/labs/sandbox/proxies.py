@@ -70,11 +70,11 @@ class Sandbox:
 
     def close(self, nodes: Iterable[Node]) -> Remarks:
         """End all processes."""
-        while self._channels:
-            self._channels.popitem()[1].close()
         if self._launcher is not None:
             self._launcher.release()
             self._launcher = None
+        while self._channels:
+            self._channels.popitem()[1].close()
         self.packer = Packer(_signature_of, partial(self.class_of, ""))
         while self._classes:
             del functions_of(Proxy)[self._classes.popitem()[1]]
@@ -184,8 +184,7 @@ class Proxy(ClientNode, metaclass=_AnyTimer):
         if self._sandbox.traffic > TRAFFIC:
             raise self._line.failure(f"the nodes have sent, stored and printed more than {TRAFFIC >> 20} MB in all")
         try:
-            for action in effects.actions:
-                self._act(ctx, action)
+            self._act(ctx, effects.actions)
         except Exception as error:
             raise self._line.failure(str(error) if isinstance(error, ContractError) else _GARBLED) from None
         if effects.error:
@@ -194,36 +193,34 @@ class Proxy(ClientNode, metaclass=_AnyTimer):
             ctx.cancel_timer(name)
             self._timers.remove(name)
 
-    def _act(self, ctx: Context, action: wire.Action) -> None:
+    def _act(self, ctx: Context, actions: Iterable[wire.Action]) -> None:
         unpacked = self._sandbox.packer.unpacked
-        if type(action) is wire.Send:
-            message = unpacked(action.message)
-            if action.path:
-                nested = self._sandbox.class_of(action.path, _signature_of(type(message)))
-                message = nested(*msgspec.structs.astuple(message))
-            if self._storms():
-                raise _storm(f"{type(message).__name__} to {action.dst}")
-            ctx.send(action.dst, message)
-        elif type(action) is wire.Timer:
-            if self._storms():
-                raise _storm(f"the timer {action.name} with a delay of {action.delay:,} ns")
-            self._timers.add(action.name)
-            ctx.set_timer(action.name, action.delay, action.name)
-        elif type(action) is wire.Sync:
-            ctx.storage.sync()
-        elif type(action) is wire.Put:
-            ctx.storage.put(action.key, unpacked(action.value))
-        elif type(action) is wire.Delete:
-            ctx.storage.delete(action.key)
-        elif type(action) is wire.Log:
-            ctx.log(action.text)
-        elif type(action) is wire.Complete and self._op is not None and self._op.operation == action.operation:
-            ctx.complete(self._op, action.outcome, unpacked(action.output), action.error)
-
-    def _storms(self) -> bool:
-        """Count a message or a timer, and tell whether there are too many."""
-        self._outputs += 1
-        return self._outputs > STORM
+        for action in actions:
+            if type(action) is wire.Send:
+                message = unpacked(action.message)
+                if action.path:
+                    nested = self._sandbox.class_of(action.path, _signature_of(type(message)))
+                    message = nested(*msgspec.structs.astuple(message))
+                self._outputs += 1
+                if self._outputs > STORM:
+                    raise _storm(f"{type(message).__name__} to {action.dst}")
+                ctx.send(action.dst, message)
+            elif type(action) is wire.Timer:
+                self._outputs += 1
+                if self._outputs > STORM:
+                    raise _storm(f"the timer {action.name} with a delay of {action.delay:,} ns")
+                self._timers.add(action.name)
+                ctx.set_timer(action.name, action.delay, action.name)
+            elif type(action) is wire.Sync:
+                ctx.storage.sync()
+            elif type(action) is wire.Put:
+                ctx.storage.put(action.key, unpacked(action.value))
+            elif type(action) is wire.Delete:
+                ctx.storage.delete(action.key)
+            elif type(action) is wire.Log:
+                ctx.log(action.text)
+            elif type(action) is wire.Complete and self._op is not None and self._op.operation == action.operation:
+                ctx.complete(self._op, action.outcome, unpacked(action.output), action.error)
 
 
 def _storm(last: str) -> ContractError:

@@ -75,12 +75,14 @@ def send(channel: socket.socket, data: object) -> None:
 
 def receive(read: Callable[[int], bytes], largest: int = 1 << 32) -> bytes:
     """Read one frame, which is all that the other side sends in its turn. Raises EOFError or OverflowError."""
-    data: bytes | bytearray = read(1 << 16)
+    first = read(1 << 16)
+    if len(first) == 4 + int.from_bytes(first[:4]):
+        return first[4:]
+    data = bytearray(first)
     while len(data) < 4 + (size := int.from_bytes(data[:4])):
         if size > largest:
             raise OverflowError
         if not (more := read(1 << 16)):
             raise EOFError
-        data = data if isinstance(data, bytearray) else bytearray(data)
         data += more
     return bytes(data[4:])
