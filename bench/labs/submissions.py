@@ -93,8 +93,10 @@ def _chosen(files: Collection[PurePosixPath], lab: str, read: Callable[[PurePosi
         return folder / MARKER not in files or lab_in(read(folder / MARKER)) != lab, len(folder.parts)
 
     ranks = {each.parent: rank(each.parent) for each in files if each.name == SOLUTION}
-    best = min(ranks.values(), default=None)
-    first, *others = sorted(folder for folder in ranks if ranks[folder] == best) or [None]
+    if not ranks:
+        return None
+    best = min(ranks.values())
+    first, *others = sorted(folder for folder in ranks if ranks[folder] == best)
     if others:
         raise UsageError(f"it has a {SOLUTION} in {str(first)!r} and in {str(others[0])!r}: hand in only one")
     return first

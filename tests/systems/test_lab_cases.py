@@ -29,6 +29,13 @@ def test_the_reference_passes_with_its_invariants(system: str, case: Case) -> No
     assert failure(run(case.test(name, seed=1))) == ""
 
 
+@pytest.mark.parametrize("lab", LABS)
+def test_the_manual_has_the_cases_and_the_points(lab: str) -> None:
+    page = (Path(__file__).parents[2] / "docs/how-to/labs.md").read_text()
+    [row] = (line for line in page.splitlines() if line.startswith(f"| `{lab}` |"))
+    assert row.endswith(f"| {len(cases_of(lab))} | {sum(case.points for case in cases_of(lab))} |")
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(("lab", "bug"), [(lab, bug) for lab in LABS for bug in catalogue.system(lab).bugs])
 def test_each_planted_bug_fails_a_case_without_invariants(lab: str, bug: str) -> None:

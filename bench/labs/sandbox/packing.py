@@ -92,16 +92,17 @@ class Packer:
             return self._extension(data, depth + 1) if known is None else known
         if kind is list:
             for place, each in enumerate(data):
-                if type(each) is Ext and (known := self._by_content.get(each.data)) is not None:
+                kind = type(each)
+                if kind is Ext and (known := self._by_content.get(each.data)) is not None:
                     data[place] = known
-                elif type(each) not in _SCALARS:
+                elif kind not in _SCALARS:
                     data[place] = self.unpacked(each, depth)
             return tuple(data)
         if kind in _SCALARS:
             return data
         return dict(zip(self.unpacked(data["keys"], depth), self.unpacked(data["values"], depth), strict=True))
 
-    def _extension(self, data: Ext, depth: int) -> object:
+    def _extension(self, data: Any, depth: int) -> object:
         if depth * len(data.data) > COPIES:
             raise ContractError("a large message lies inside too many others")
         if data.code == _SET:
@@ -113,7 +114,7 @@ class Packer:
         self._remember(message, data)
         return message
 
-    def _remember(self, message: Message, packed: Ext) -> None:
+    def _remember(self, message: Message, packed: Any) -> None:
         self._size += len(packed.data)
         if self._size > REMEMBERED:
             self._by_identity.clear()
