@@ -39,6 +39,7 @@ class Expansion:
         keys = self._keys(plain)
         self.unclear = {key for key, _ in self.repeated} | {key for key in keys if self._first(key) is not None}
         """The keys of which a read may not identify its writer."""
+        self.again = {key for key, value in self.repeated if value is not None}
         self.open: dict[tuple[Value, Hashable], OpenRead] = {}
         scans = Scans(keys, phantoms=phantoms)
         self.steps = []
@@ -88,7 +89,9 @@ class Expansion:
         doubtful = [
             at
             for at, step in enumerate(steps)
-            if (step[1] in unclear or type(step[2]) is Unmatched) and step[0] in READS and self._is_doubtful(step)
+            if (step[1] in unclear if step[2] is None else step[1] in self.again or type(step[2]) is Unmatched)
+            and step[0] in READS
+            and (step[2] is None or self._is_doubtful(step))
         ]
         if not doubtful:
             return steps

@@ -1,7 +1,8 @@
 """Readers and writers of registers, and the dependencies that follow although the order of writes is not recorded."""
 
+from array import array
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import cached_property
 from itertools import pairwise, product
 from typing import Final, TypeAlias
@@ -26,7 +27,7 @@ Implied = dict[Edge, int]
 """Pairs of transactions of which the first must come before the second, each with the reader that shows it."""
 
 
-class Read(Struct, frozen=True):
+class Read(Struct, frozen=True, gc=False):
     """A transaction has read a key from the writer of what it found."""
 
     reader: int
@@ -54,18 +55,15 @@ class Registers:
         rivals = sorted({t for group in found.unread for t in group})
         for t in range(len(given)) if UNORDERED in given.ordered else rivals:
             if found.happened[t]:
-                self._look_at(t, range(given.first[t], given.last[t]))
+                self._look_at(t, slice(given.first[t], given.last[t]))
 
-    def _look_at(self, t: int, steps: Iterable[int]) -> None:
+    def _look_at(self, t: int, steps: slice) -> None:
         given, used = self.given, set()
-        for step in steps:
-            k, at = given.key[step], given.place[step]
-            if given.ordered[k] != UNORDERED and (at or given.kind[step] == READ):
+        for kind, k, at in zip(given.kind[steps], given.key[steps], given.place[steps], strict=True):
+            if at < 0 or (given.ordered[k] != UNORDERED and (at or kind == READ)):
                 continue
-            if given.kind[step] != READ:
+            if kind != READ:
                 self.writers[k][t] = at
-            elif at < 0:
-                continue
             elif k not in used:
                 writer = given.writers[given.versions[k] + at - 1] if at else INITIAL
                 if writer >= 0 or not at:
@@ -104,14 +102,21 @@ class Registers:
     @cached_property
     def certain(self) -> Edges:
         """Reads before writes: of the initial value, of a value that the writer read too, or of an older version."""
-        pairs = {(t, b) for k, a, b in self.reported for t in self.readers.get((k, a), ()) if t != b}
-        for k, writers in self.writers.items():
-            pairs |= {(t, writer) for t in self.readers.get((k, INITIAL), ()) for writer in writers if t != writer}
-        for read in self.reads:
-            if read.reader in self.writers.get(read.key, ()) and read.writer != INITIAL:
-                others = self.readers[read.key, read.writer]
-                pairs |= {(t, read.reader) for t in others if t != read.reader}
-        return Edges.of(sorted(pairs))
+        later: dict[int, list[int]] = defaultdict(list)
+        for k, a, b in self.reported:
+            for t in self.readers.get((k, a), ()):
+                later[t].append(b)
+        for (k, writer), readers in self.readers.items():
+            writers = self.writers.get(k, ())
+            replacing = writers if writer == INITIAL else [t for t in readers if t in writers]
+            for t in readers if replacing else ():
+                later[t] += replacing
+        edges = Edges(array("i"), array("i"))
+        for t in sorted(later):
+            targets = sorted({*later[t]} - {t})
+            edges.source.extend([t] * len(targets))
+            edges.target.extend(targets)
+        return edges
 
 
 def implied_writes(

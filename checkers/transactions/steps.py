@@ -33,8 +33,8 @@ def are_transactions(history: History) -> bool:
     columns = history.columns
     if not len(columns) or not all(are_steps(columns.values[given]) for given in columns.input[:100]):
         return False
-    steps = [are_steps(value) for value in columns.values]
-    return all(steps[given] for given in columns.input) and any(columns.values[given] for given in columns.input[:1000])
+    inputs = [columns.values[given] for given in dict.fromkeys(columns.input)]
+    return all(map(are_steps, inputs)) and any(columns.values[given] for given in columns.input[:1000])
 
 
 def signatures_in(history: History) -> Signatures:
@@ -240,7 +240,7 @@ class _Reader:
         return [step for step in asked if step[0] not in QUERIES]
 
     def _normal(self, steps: Any) -> list[Any]:
-        return [(STEPS[f], key, *(rest or [None])) for f, key, *rest in steps]
+        return [s if len(s) > 2 and STEPS[s[0]] == s[0] else (STEPS[s[0]], s[1], *(s[2:] or [None])) for s in steps]
 
     def _from_empty(self, steps: Any) -> list[Any]:
         """The steps with None for each initial value."""

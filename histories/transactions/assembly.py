@@ -121,10 +121,10 @@ class Assembly:
         """The number of a register's value."""
         slots = self.slots[k]
         assert slots is not None
-        slot = slots.setdefault(value, len(slots) + 1)
-        if slot > len(self.found[k]):
+        if value not in slots:
+            slots[value] = len(slots) + 1
             self.found[k].append(value)
-        return slot
+        return slots[value]
 
     def _open(self, t: int, read: OpenRead) -> int:
         self.open.append((t, len(self.kind), read))

@@ -10,6 +10,7 @@ The condition of an update or a delete is a scan too. An update does not show th
 """
 
 import re
+from functools import lru_cache
 from typing import Any, Final
 
 from ...errors import HistoryError
@@ -40,6 +41,7 @@ _FORMS: Final = (
 )
 
 
+@lru_cache(1024)
 def kind_of(text: str) -> str | None:
     """The kind of a statement; None if the text is no SQL that is known."""
     return next((kind for form, kind in _KINDS.items() if _match(form, text)), None)
