@@ -12,6 +12,7 @@ from itertools import count
 from typing import Any
 
 from ...errors import OperationError
+from ...histories.formats.notations.forms import key_of
 from ...histories.initial import of_keys
 from ...histories.operation import Value
 from ...histories.transactions.columns import APPEND, DELETE, FAIL, IF_EMPTY, OK, READS, SCAN, WRITES
@@ -157,6 +158,8 @@ def _unconditional(steps: Sequence[Any], outcome: int, row: int) -> Iterator[Any
     """The steps with deletes and conditional writes as plain writes, and without reads that have no answer."""
     rows = None
     for step in steps:
+        if type(step[1]) is not int and step[0] != SCAN:  # a dictionary would take 1, 1.0 and true for one key
+            step = (step[0], key_of(step[1]), *step[2:])
         f, key, value = step[:3]
         if f == SCAN:
             if len(step) == 4:  # its bounds are not in a list

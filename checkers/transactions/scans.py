@@ -7,6 +7,7 @@ from typing import Any, Final
 from msgspec import Struct
 
 from ...errors import AnswerError, OperationError
+from ...histories.formats.notations.forms import key_of
 from ...histories.operation import Value
 from ...histories.transactions.columns import LEFT_OUT
 from ...histories.transactions.predicates import Comparison, Predicate, meets, parse
@@ -94,7 +95,7 @@ class Scans:
 
     def _key(self, key: Value, asked: _Range, operation: int) -> Value:
         """The key of a row. An object of JSON has made a text of each number."""
-        key = self.named.get(key, key) if isinstance(key, str) and key not in asked.keys else key
+        key = self.named.get(key, key) if isinstance(key, str) and key not in asked.keys else key_of(key)
         if not asked.has(key):
             what = f"key {show(key)}, which is outside of its range (that ends before the upper bound)"
             raise AnswerError(f"operation {operation}: a scan returned {what}", operation)

@@ -123,6 +123,10 @@ def test_values_may_repeat_beside_deletes() -> None:
     assert check(serial(*again[:2], [("r", 1, 5)], again[2])).validity == "invalid"
 
 
+def test_true_and_one_are_two_keys() -> None:
+    assert check(serial([("w", 1, 5)], [("delete", True, None)], [("r", 1, None)])).validity == "invalid"
+
+
 def test_scans_read_lists() -> None:
     appends = [("append", 1, 1)], [("append", 1, 2)]
     assert check(serial(*appends, [("scan", None, ((1, (1, 2)),))])).validity == "valid"
