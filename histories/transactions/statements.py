@@ -52,7 +52,7 @@ _KINDS: Final = {
     APPEND: APPEND,
 }
 _REFUSED: Final = (
-    r"(?i)serializ|deadlock|conflict|duplicate key|unique|abort|roll(?:ed)? ?back|\b(?:40001|40P01|1213)\b"
+    r"(?i)serializ|deadlock|conflict|duplicate (?:key|entry)|violat|abort|roll(?:ed)? ?back|\b(?:40001|40P01|1213)\b"
 )
 _UNSURE: Final = r"(?i)time[d ]*out|connection|unknown|indeterminate"
 
@@ -82,6 +82,9 @@ def read(name: str, data: bytes, options: Options) -> History | None:
     if not has_ends and len({*ids}) == len(ids) and ("fields", "txn") not in options:
         return None
     unused = tuple(dict.fromkeys(field for record in records for field in record if field not in fields.values()))
+    if fields.keys().isdisjoint(("client", "txn")) and any(("none", each) not in options for each in unused):
+        advice = f"say --fields client=FIELD or txn=FIELD, or none={'+'.join(unused)} if there is one session"
+        raise HistoryError(f"no field says whose a statement is: {advice}", name)
     warnings = [*source.warnings, *sorted(log.table.warnings), *_passed_over(unused, options, name)]
     history = history_of(statements, name, warnings, unit=log.unit)
     named = {meaning: (field,) for meaning, field in fields.items()}
@@ -135,17 +138,17 @@ def _fields(records: Sequence[Record], options: Options) -> dict[str, str]:
     names = [name for name in dict.fromkeys(n for each in records for n in each) if ("none", name) not in options]
 
     def values(name: str) -> list[Any]:
-        return [each[name] for each in records[:BEGINNING] if each.get(name) is not None]
+        return [each[name] for each in records if each.get(name) is not None]
 
     def fits(meaning: str, name: str) -> bool:
         if meaning == "f":
-            return any(_kind(each, options) in STEPS for each in values(name))
+            return any(_kind(each, options) in STEPS for each in values(name)[:BEGINNING])
         if meaning == "type":
-            return any(isinstance(each, str) and normal(each)[0] in INVOKE for each in values(name))
+            return any(isinstance(each, str) and normal(each)[0] in INVOKE for each in values(name)[:BEGINNING])
         if meaning == "outcome":
             is_answer = not suggested(name).keys().isdisjoint(("output", "value"))
             are_words = all(isinstance(each, str) and known_meaning(each) for each in values(name))
-            return (are_words or not is_answer) and not fits("type", name)
+            return ((are_words and bool(values(name))) or not is_answer) and not fits("type", name)
         return True
 
     for meaning in (*NAMES, *SHARED):
@@ -213,7 +216,7 @@ class _Log:
         if self.times:
             call, end = nanoseconds(asked[self.times[0]], self.unit), answer and answer[self.times[1]]
             return_ = None if never_came(end) else nanoseconds(end, self.unit)
-        outcome = "info" if self.times and return_ is None else self._outcome(kind, said)
+        outcome = "info" if self.times and return_ is None and kind != BEGIN else self._outcome(kind, said)
         steps = self._steps(kind, name, said, outcome) if kind in STEPS else ()
         if self.has_tables:
             if any(f == SCAN for f, _, _ in steps):
@@ -223,7 +226,9 @@ class _Log:
         return Statement(line, said.get("client"), said.get("txn"), kind, steps, outcome, call, return_, error)
 
     def _outcome(self, kind: str, said: Record) -> Outcome:
-        """A statement with an error had no effect. A commit may have, unless the error says otherwise."""
+        """A statement with an error may have had its effect, unless the error says that it was refused."""
+        if not said.get("error") and said.get("outcome") is None:
+            said = said | {"error": _error_in(said.get("output", said.get("value") if kind == COMMIT else None), kind)}
         error = None if known_meaning(said.get("error")) in ("null", "ok") or not said.get("error") else said["error"]
         word = said.get("outcome") if error is None else error
         meaning = self.options.get(("answers", str(word))) or known_meaning(word)
@@ -231,23 +236,29 @@ class _Log:
             return "ok"
         if meaning == "fail" or ("answers", str(word)) in self.options:
             return "fail" if meaning == "fail" else "info"
-        if re.search(_UNSURE, str(word)) or word == "info":
-            return "info"
-        if error is None and meaning is None and not re.search(_REFUSED, str(word)):
+        if re.search(_REFUSED, str(word)) and not re.search(_UNSURE, str(word)):
+            return "fail"
+        if error is None and meaning is None:
             raise HistoryError(f"the outcome {word!r} is not known: say --answers {word}=ok, =fail or =info")
-        return "fail" if kind != COMMIT or re.search(_REFUSED, str(word)) else "info"
+        return "info"
 
     def _steps(self, kind: str, name: str, said: Record, outcome: Outcome) -> tuple[Any, ...]:
         is_read = kind in ("r", SCAN)
         values = ("output", "value", "rows") if is_read else ("input", "value")
+        if is_read and type(said.get("rows")) is int:  # their number says nothing that the result does not
+            said = said | {"rows": None if said["rows"] else ()}
+            if said["rows"] is None and said.get("output") is None and said.get("value") is None:
+                raise HistoryError("this read found rows, but no field has them: name it with --fields output=FIELD")
         is_sql = sql.kind_of(name) is not None and " " in name.strip()
         if self.fields.keys().isdisjoint(values) and (is_read or (kind != DELETE and not is_sql)):
             what = "results of reads" if is_read else "values of writes"
             raise HistoryError(f"no field has the {what}: name it with --fields {values[0]}=FIELD")
         value = next((said[each] for each in values if said.get(each) is not None), None)
         if is_sql:
-            rows = next((said[each] for each in ("rows", "output", "value") if said.get(each) is not None), None)
-            return self.table.steps(name, _decoded(rows), outcome)
+            results = [_decoded(said[each]) for each in ("rows", "output", "value") if said.get(each) is not None]
+            result = next((each for each in results if isinstance(each, tuple)), results[0] if results else None)
+            result = 0 if not is_read and result in ("UPDATE 0", "DELETE 0") else result
+            return self.table.steps(name, None if is_read and outcome != "ok" else result, outcome)
         key = said.get("key")
         if kind == SCAN or (kind == "r" and key is None and any(said.get(each) for each in ("low", "high", "where"))):
             bounds = _decoded(key) if isinstance(_decoded(key), tuple) else (said.get("low", key), said.get("high"))
@@ -256,13 +267,22 @@ class _Log:
             return ((SCAN, (*bounds, said["where"]) if said.get("where") else bounds, _decoded(value) or ()),)
         if "key" not in said and isinstance(value, tuple) and len(value) == 2:
             key, value = value  # as Jepsen has it
-        elif key is None and "key" in said:
-            raise HistoryError(f"this {name} has no key")
+        elif key is None:
+            raise HistoryError(f"this {name} has no key: name the field of keys with --fields key=FIELD")
         if said.get("where"):
             raise HistoryError(f"this {name} has a predicate: record a scan, and a step for each row that it changed")
         if outcome == "ok" and not is_read and 0 in (said.get("rows"), kind != DELETE or said.get("output")):
             return () if name.lower() == "insert" else (("r", key, None),)  # it found a row, or none to change
         return ((kind, key, None if kind == DELETE else value),)
+
+
+def _error_in(result: object, kind: str) -> str | None:
+    """The error that stands in the place of a result. A read may also find any text."""
+    if kind in ("r", SCAN):
+        return result if isinstance(result, str) and re.match(r"ERROR\b", result) else None
+    if isinstance(result, str) or (kind == COMMIT and result is False):
+        return str(result) if known_meaning(result) in ("fail", "info") or re.search(_REFUSED, str(result)) else None
+    return None
 
 
 def _decoded(cell: Any) -> Any:

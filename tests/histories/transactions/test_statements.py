@@ -80,6 +80,24 @@ def test_errors_decide_the_outcome(write: str, commit: str, outcome: str, loaded
     assert history[0].outcome == outcome
 
 
+@pytest.mark.parametrize(
+    ("result", "outcome"), [("COMMIT", "ok"), ("ROLLBACK", "fail"), ("ERROR 40001", "fail"), ("timeout", "info")]
+)
+def test_an_error_may_stand_in_the_place_of_a_result(result: str, outcome: str, loaded: Any) -> None:
+    history = loaded(sql(("begin", "BEGIN"), ("insert into t values (1, 2)", "INSERT 0 1"), ("commit", result)))
+    assert history[0].outcome == outcome
+
+
+def test_a_single_statement_with_an_unclear_error_may_have_committed(loaded: Any) -> None:
+    history = loaded("session,op,key,value,error | 1,write,x,1,EOF | 2,begin,,, | 2,read,x,1, | 2,commit,,,")
+    assert check(history).validity == "valid"
+
+
+def test_a_number_of_rows_is_no_value(loaded: Any) -> None:
+    history = loaded("txn,op,key,value,rows | 1,read,x,,0 | 1,write,x,5,1 | 1,read,x,5,1")
+    assert check(history).validity == "valid"
+
+
 def test_real_time_counts_only_with_starts_and_ends(loaded: Any) -> None:
     rows = "1,A,write,x,1,1,2 | 1,A,write,y,1,3,4 | 2,B,read,x,,5,6"
     assert check(loaded(f"session,txn,op,key,value,start,end | {rows}")).validity == "invalid"
@@ -127,6 +145,8 @@ def test_sql_with_names_of_its_own(loaded: Any) -> None:
         ("op,key,value | begin,, | write,x,1 | begin,,", ":4: a transaction begins inside another one"),
         ("session,op,key,value,limit | 1,begin,,, | 1,read,x,1,5", "--fields none=limit"),
         ("session,op,key,value,status | 1,begin,,,ok | 1,write,x,1,zork", ":3: the outcome 'zork' is not known"),
+        ("session,op,id,value | 1,begin,, | 1,read,x,1", ":3: this read has no key"),
+        ("zork,op,key,value | 1,write,x,1 | 2,commit,,", "no field says whose a statement is"),
         ("session,op,key,zork | 1,begin,, | 1,read,x,1", "no field has the results of reads"),
         ("session,op,key,zork | 1,begin,, | 1,write,x,1", "no field has the values of writes"),
         ("tx,op,key,value,error | 1,write,x,1,timeout | 1,write,y,1, | 1,commit,,,", ":2: nobody knows whether"),
