@@ -57,6 +57,7 @@ type Node struct {
 	next, match      map[string]int
 	deadline         time.Time
 	store            map[any]any
+	applied          map[int]bool
 	output           *json.Encoder
 }
 
@@ -133,7 +134,11 @@ func (n *Node) advance() {
 func (n *Node) apply(commit int) {
 	for n.commit < commit {
 		n.commit++
-		n.carryOut(n.log[n.commit].Request)
+		// The network may duplicate a request that was passed on. The bench gives no two requests the same number.
+		if request := n.log[n.commit].Request; !n.applied[request.MsgID] {
+			n.applied[request.MsgID] = true
+			n.carryOut(request)
+		}
 	}
 }
 
@@ -254,7 +259,7 @@ func (n *Node) handle(message Message) {
 
 func main() {
 	rand.Seed(time.Now().UnixNano())
-	node := &Node{log: []Entry{{}}, store: map[any]any{}, output: json.NewEncoder(os.Stdout)}
+	node := &Node{log: []Entry{{}}, store: map[any]any{}, applied: map[int]bool{}, output: json.NewEncoder(os.Stdout)}
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		var message Message
 		if err := json.Unmarshal(lines.Bytes(), &message); err != nil {
