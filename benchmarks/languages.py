@@ -46,7 +46,7 @@ def speeds(command: str, world: str, length: str) -> tuple[float, float]:
     """The seconds of a run for each second of CPU time, and for each second of the wall clock."""
     used, began = processor_time(), time.monotonic()
     result = splitbrain.run("maelstrom", binaries={"node": command}, world=world, seed=1, time=length)
-    assert result, result
+    assert not result.found_by, result
     seconds = result.record.ended_at / SECOND
     return seconds / (processor_time() - used), seconds / (time.monotonic() - began)
 
@@ -60,6 +60,7 @@ def table(languages: list[str]) -> Iterator[str]:
             continue
         with tempfile.TemporaryDirectory() as folder:
             command = build(language, Path(folder))
+            speeds(command, "simulated", "1s")  # loads the bench's modules
             figures = (*speeds(command, "simulated", "60s"), *speeds(command, "local", "10s"))
         yield f"| {language} | {' | '.join(f'{figure:.1f}' for figure in figures)} |"
 

@@ -8,6 +8,7 @@ import msgspec
 from ...checkers.checker import Budget
 from ...errors import ContractError
 from ...reports.cause import alike, cause
+from ...support.processor_time import processor_time
 from ...support.tracebacks import line_of
 from ..definition.test import Test
 from ..driving.replay_command import command
@@ -57,7 +58,7 @@ def carry_out(
 
 
 def _timed(job: Job, progress: Callable[[Progress], None] | None, tell: Callable[[RunResult], None] | None) -> Row:
-    started, begun, cpu = time.time(), time.monotonic(), time.process_time()
+    started, begun, cpu = time.time(), time.monotonic(), processor_time()
     try:
         result = run(
             job.test,
@@ -78,7 +79,7 @@ def _timed(job: Job, progress: Callable[[Progress], None] | None, tell: Callable
         row,
         started=round(started, 3),
         seconds=round(time.monotonic() - begun, 4),
-        cpu=round(time.process_time() - cpu, 4),
+        cpu=round(processor_time() - cpu, 4),
     )
 
 

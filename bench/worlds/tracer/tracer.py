@@ -75,7 +75,7 @@ class Tracer:
 
         `wall` is the time that the node's wall clock shows at time 0.
         """
-        words = b"".join(os.fsencode(word) + b"\0" for word in (directory, log.absolute(), *command))
+        words = b"".join(os.fsencode(word) + b"\0" for word in (directory, str(log.absolute()), *command))
         self._ask(_Command.START, node, 0, wall, seed % (1 << 64), words)
 
     def advance(self, node: int, time: int, wall: int, data: bytes = b"") -> Slice:
@@ -133,5 +133,5 @@ def _native_module() -> str:
         raise UsageError(f"the tracer needs Linux on x86-64, and this is {sys.platform} on {platform.machine()}")
     found = find_spec("._native._tracer", __package__)
     if found is None or found.origin is None:
-        raise UsageError("the tracer was not built, because Splitbrain was installed without a C++ compiler")
+        raise UsageError("Splitbrain was installed without its tracer, which needs a C++ compiler")
     return found.origin
