@@ -375,7 +375,8 @@ class _Analysis:
             elif self.result.found_by:
                 from .inquiry.messages import story_of  # A valid run does without its many modules.
 
-                story = story_of(played, self._driven.events, verdicts)
+                minimal = self._recording is not None and self._recording.minimal
+                story = story_of(played, self._driven.events, verdicts, minimal=minimal)
                 if prepared.kind.repeatable and not trace.forced:
                     self._repeat()
             story = story or outline(played.history, verdicts, servers)

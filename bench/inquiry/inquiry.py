@@ -136,7 +136,7 @@ class Inquiry:
         found = self._with_repeat(found, trace)
         if minimal:
             causes = self._in_time(seen.effects, evidence)
-            found = replace(found, needs=tuple(each.unit for each in causes), note=_all_needed(causes, clock))
+            found = replace(found, needs=tuple(each.unit for each in causes), note=all_needed(causes, clock))
         is_steered = prepared.test.trace or prepared.workload.script
         if tried and not is_steered and (self._verdicts or self._record.findings or self._record.crashes):
             found = self._confirmed(found, seen.effects, minimal)
@@ -308,7 +308,7 @@ class Inquiry:
         return replace(story, sentences=tuple(left), note=note, lost=lost, needs=needs)
 
 
-def _all_needed(effects: Sequence[Effect], clock: TimeFormat) -> str:
+def all_needed(effects: Sequence[Effect], clock: TimeFormat) -> str:
     """The note on the faults of a run from which no fault can be removed."""
     names = [f"{each.family} {each.detail} ({clock.between(each.started, each.stopped)})" for each in effects]
     if not names:

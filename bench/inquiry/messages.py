@@ -18,21 +18,25 @@ from ...reports.story.suspects import named_operations, one_key_of, proven
 from ...reports.story.trace import Trace
 from ...reports.times import TimeFormat
 from ..driving.driver import Played
+from .inquiry import all_needed
 
 NOTE: Final = "This account rests on messages alone. For the state of the nodes, read their logs."
 FORGETFUL: Final = ("seq-kv", "lww-kv")
 """Services that may answer with what was there before, as Maelstrom's do."""
 
 
-def story_of(played: Played, events: Sequence[Event], verdicts: Sequence[Verdict]) -> Story | None:
+def story_of(
+    played: Played, events: Sequence[Event], verdicts: Sequence[Verdict], *, minimal: bool = False
+) -> Story | None:
     """What led to the first violation that can be told of; None if there is none, or there were too many messages.
 
-    `events` are those of the history.
+    `events` are those of the history. `minimal` says that shrinking has shown all faults to be needed.
     """
     invalid = [verdict for verdict in verdicts if verdict.validity is Validity.INVALID]
     messages = list(played.world.trace.events()) if invalid else []
     if not messages or len(messages) > MOST:
         return None
+    clock = TimeFormat(played.summary.started_at)
     heard = overheard(messages, events, {**_in_transactions(events), **played.world.trace.keys})
     begun = {each.node for each in heard.steps if each.kind == "invoke"}
     trace = Trace(heard.steps, sorted({each.node for each in heard.steps} - begun))
@@ -40,12 +44,17 @@ def story_of(played: Played, events: Sequence[Event], verdicts: Sequence[Verdict
         evidence = one_key_of(whole)
         if evidence is None:
             continue
-        account = Account(trace, Fates(trace, played.summary.units, played.effects, TimeFormat()))
+        account = Account(trace, Fates(trace, played.summary.units, played.effects, clock))
         if told := account.of(evidence):
             lines = (heard.lines[position] for position in account.messages if position in heard.lines)
             node = told[-1].node
             note = f"{node} may answer with an old state, as it does in Maelstrom. {NOTE}"
-            story = Story(sentences=told, note=note if node in FORGETFUL else NOTE, messages=tuple(sorted(lines)))
+            note = note if node in FORGETFUL else NOTE
+            effects = played.effects if minimal else ()
+            needed = [each for each in effects if each.started is not None and each.started <= told[-1].time]
+            note = f"{all_needed(needed, clock)} {note}" if minimal else note
+            needs = tuple(each.unit for each in needed)
+            story = Story(sentences=told, note=note, needs=needs, messages=tuple(sorted(lines)))
             return detailed(story, Narrator(trace, ""), played.history, evidence.operations, ())
     return None
 

@@ -25,7 +25,8 @@ public class Heartbeat {
 
     static void beat(String own, String[] all) {
         String note = System.currentTimeMillis() + " " + System.nanoTime() + " " + Math.random() + " "
-            + UUID.randomUUID() + " " + new Object().hashCode() + " " + Thread.currentThread().getName() + " " + heard.size();
+            + UUID.randomUUID() + " " + new Object().hashCode() + " "
+            + Thread.currentThread().getName() + " " + heard.size();
         for (String other : all)
             if (!other.equals(own)) send(own, other, "\"type\":\"beat\",\"note\":\"" + note + "\"");
     }

@@ -194,6 +194,7 @@ def test_a_bug_in_a_raft_in_go_is_found_shrunk_explained_and_emitted(toolchain: 
     assert len(record.effects) <= 3
     assert record.story is not None
     assert record.story.sentences
+    assert record.story.note.startswith("One fault is needed: partition")
     (emitted,) = (value for name, value in runpy.run_path("test_raft.py").items() if name.startswith("test_"))
     with pytest.raises(AssertionError, match="not linearizable"):
         emitted()

@@ -98,10 +98,10 @@ struct Thread {
     user_regs_struct registers{};  // as they were when its latest call began
     bool is_entering = false;      // the kernel has not begun that call yet
     std::optional<Wait> wait;
-    int signal = 0;        // is delivered when the thread goes on
-    int spins = 0;         // how often it has polled or yielded since it last waited
-    int naps = 0;          // how often in a row it has slept for a moment only
-    Word id_address = 0;   // a futex that is cleared when the thread ends
+    int signal = 0;       // is delivered when the thread goes on
+    int spins = 0;        // how often it has polled or yielded since it last waited
+    int naps = 0;         // how often in a row it has slept for a moment only
+    Word id_address = 0;  // a futex that is cleared when the thread ends
     std::optional<std::pair<Word, Deadline>> interrupted;  // a call with a timeout that may go on after a signal
 
     Node& node() const { return process.node; }

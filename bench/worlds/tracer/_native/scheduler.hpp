@@ -4,10 +4,10 @@
 
 namespace tracer {
 
-constexpr int looks_per_turn = 1000;           // looks at the clock after which a thread yields
-constexpr Time longest_turn = millisecond;     // a thread that has made calls for so long gives way
-constexpr int stops_per_turn = 20'000;         // the same for calls that take no time
-constexpr Time time_slice = 500 * microsecond; // a node gets no input for so long at most
+constexpr int looks_per_turn = 1000;            // looks at the clock after which a thread yields
+constexpr Time longest_turn = millisecond;      // a thread that has made calls for so long gives way
+constexpr int stops_per_turn = 20'000;          // the same for calls that take no time
+constexpr Time time_slice = 500 * microsecond;  // a node gets no input for so long at most
 
 // Takes a step of a call. If the kernel would refuse the call, so does the tracer.
 template <class Step>
@@ -132,7 +132,8 @@ inline std::vector<Candidate> candidates(Node& node) {
     auto next = polled.begin();
     for (Thread& thread : node.threads) {
         bool has_signal = has_signals && is_signalled(thread), is_ready = !thread.wait || thread.wait->is_over;
-        for (size_t left = thread.wait ? thread.wait->watches.size() : 0; left; left--) is_ready |= next++->revents != 0;
+        size_t watches = thread.wait ? thread.wait->watches.size() : 0;
+        for (auto end = next + watches; next != end; next++) is_ready |= next->revents != 0;
         if (is_ready)
             found.push_back({&thread, &Wait::ready});
         else if (has_signal)

@@ -57,7 +57,8 @@ inline void open_text(Thread& thread, int place, const std::string& text) {
 // open and openat.
 inline void on_open(Thread& thread) {
     int place = thread.call() == SYS_openat ? 1 : 0;
-    if (auto text = proc_file(thread, load_text(thread, thread.argument(place)))) return open_text(thread, place, *text);
+    std::string path = load_text(thread, thread.argument(place));
+    if (auto text = proc_file(thread, path)) return open_text(thread, place, *text);
     if (!(thread.argument(place + 1) & (O_CREAT | O_TRUNC))) return;
     int descriptor = execute(thread, thread.call());
     struct stat file;
