@@ -67,6 +67,11 @@ def picked(column: "array[int]", rows: "array[int]") -> "array[int]":
     return found
 
 
+def among(rows: "array[int]", column: "array[int]", numbers: Set[int]) -> "array[int]":
+    """Those of the rows in which the column holds one of the numbers."""
+    return picked(rows, rows_with(picked(column, rows), numbers))
+
+
 def grouped(column: "array[int]", groups: int) -> "tuple[array[int], array[int]]":
     """All rows in the order of their numbers, which are below `groups`, and where the rows of each number end."""
     if NATIVE:

@@ -1,10 +1,11 @@
 """Selects operations from a long history without creating `Operation` objects for the rest."""
 
-from collections import Counter
+import re
 from collections.abc import Collection, Iterable, Mapping, Set
+from itertools import compress, count
 from typing import Final
 
-from .column_functions import distinct
+from .column_functions import among, distinct, pairs, rows_with
 from .history import History
 from .operation import Operation, Value
 
@@ -14,9 +15,9 @@ READS: Final = frozenset({"read", "get"})
 
 def sizes(history: History) -> Mapping[Value, int]:
     """How many operations there are on each key, by the order of first use."""
-    found: dict[Value, int] = {}
-    for number, many in Counter(history.columns.key).items():
-        key = history.columns.values[number]
+    columns, found = history.columns, dict[Value, int]()
+    for (number, _), many in pairs(columns.key, columns.outcome).items():
+        key = columns.values[number]
         found[key] = found.get(key, 0) + many
     return found
 
@@ -25,14 +26,14 @@ def on_keys(history: History, keys: Collection[Value]) -> Mapping[Value, list[Op
     """The operations on these keys, by the order of first use."""
     numbers = _numbers(history, keys)
     found: dict[Value, list[Operation]] = {}
-    for operation in history.at([row for row, key in enumerate(history.columns.key) if key in numbers] if keys else ()):
+    for operation in history.at(rows_with(history.columns.key, numbers)):
         found.setdefault(operation.key, []).append(operation)
     return found
 
 
 def _numbers(history: History, keys: Iterable[Value]) -> Set[int]:
     wanted = {*keys}
-    return {number for number in set(history.columns.key) if history.columns.values[number] in wanted}
+    return {number for number in distinct(history.columns.key) if history.columns.values[number] in wanted}
 
 
 def concerning(
@@ -50,14 +51,12 @@ def concerning(
         return value in wanted or str(value) in wanted or (isinstance(value, tuple) and any(map(concerns, value)))
 
     columns = history.columns
+    simple = wanted | {int(each) for each in wanted if type(each) is str and re.fullmatch(r"-?[0-9]{1,99}", each)}
+    are_simple = {*map(type, columns.values)} <= {int, str, type(None)}
+    concerned = {*compress(count(), map(simple.__contains__ if are_simple else concerns, columns.values))}
+    nothing = {number for number in concerned if columns.values[number] is None}
     reads = {number for number in distinct(columns.f) if columns.values[number] in READS}
-    nothing = {number for number, value in enumerate(columns.values) if value is None}
-    concerned = {number for number, value in enumerate(columns.values) if value is not None and concerns(value)}
-    keys = _numbers(history, (key,))
-    rows = enumerate(zip(columns.f, columns.key, columns.input, columns.output, strict=True))
-    found = {
-        row
-        for row, (f, on, given, answer) in rows
-        if (given in concerned or answer in concerned or (answer if f in reads else given) in nothing) and on in keys
-    }
-    return history.at(sorted(found.union(places)))
+    asking, others = (rows_with(columns.f, each) for each in (reads, distinct(columns.f) - reads))
+    rows = among(asking, columns.output, concerned) + among(asking, columns.input, concerned - nothing)
+    rows += among(others, columns.input, concerned) + among(others, columns.output, concerned - nothing)
+    return history.at(sorted({*among(rows, columns.key, _numbers(history, (key,))), *places}))

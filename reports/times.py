@@ -89,12 +89,12 @@ class TimeFormat(Struct, frozen=True):
 
 def format_of(history: History, origin: int | None = None) -> TimeFormat:
     """The format for the times of a history. Those of a run count from `origin`, or else from its first event."""
-    labels, (first, _) = history.labels, history.span
+    labels = history.labels
     origin = history.began if origin is None else origin
-    if labels.times == "nanoseconds" and (first >= LONGEST or not has_durations(history)):
+    if labels.times == "nanoseconds" and (history.span[0] >= LONGEST or not has_durations(history)):
         labels = replace(labels, times="numbers")
     if labels.times == "clock":
-        return TimeFormat(first if origin is None else origin)
+        return TimeFormat(history.span[0] if origin is None else origin)
     return TimeFormat(-1 if labels.times == "positions" else 0, labels=labels)
 
 

@@ -138,7 +138,7 @@ def maelstrom_workload(history: History, store: Store, chosen: "Workload | None"
 def _is_kafka(history: History) -> bool:
     if functions(history).isdisjoint(("send", "poll", "txn")) or transactions.are_transactions(history):
         return False
-    from ...histories.formats.jepsen.value_conventions import are_kafka_steps
+    from ...histories.formats.jepsen.kafka_steps import are_kafka_steps
 
     return are_kafka_steps(history.columns)
 

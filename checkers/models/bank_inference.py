@@ -5,7 +5,7 @@
 
 from collections.abc import Mapping, Sequence, Set
 from dataclasses import replace as with_hints
-from functools import partial
+from functools import lru_cache, partial
 from typing import Any, Final, TypeAlias, cast
 
 from msgspec import Struct
@@ -118,7 +118,8 @@ class _Accounts(Struct, frozen=True):
         if operation.f == "read":
             if not unknown:
                 return [Instruction(Do.IS, *pair) for pair in _found(operation)]
-            return [Instruction(Do.COUNT, name, held + credit, (name, "known")) for name, held in _found(operation)]
+            count = Do.COUNT  # the members of an enum are slow to look up
+            return [Instruction(count, name, held + credit, (name, "known")) for name, held in _found(operation)]
         instructions = []
         for name, change in _changes(operation):
             if unknown and operation.f == "transfer":
@@ -199,16 +200,23 @@ def _plain(operation: Operation) -> Operation:
     if operation.f != "read" or operation.outcome != "ok":
         return operation
     answer, asked = operation.output, operation.input
+    if isinstance(answer, tuple) and {*map(type, answer)} == {int}:
+        return replace(operation, output=tuple(zip(_accounts(asked, len(answer)), answer, strict=True)))
     if isinstance(answer, tuple):
         answer = tuple(map(_pair, answer))
         if not all(isinstance(each, tuple) and len(each) == 2 for each in answer):
-            names = asked if isinstance(asked, tuple) and len(asked) == len(answer) else range(len(answer))
-            answer = tuple(zip(names, answer, strict=True))
+            answer = tuple(zip(_accounts(asked, len(answer)), answer, strict=True))
         if all(isinstance(each, tuple) and type(each[1]) is int for each in answer):
             pairs = cast("tuple[tuple[Value, int], ...]", answer)
             return replace(operation, output=tuple([(_account(name), held) for name, held in pairs]))
     what = f"operation {operation.index}: the output of a read is what each account holds"
     raise OperationError(f"{what}, not {operation.output!r}", operation.index)
+
+
+@lru_cache(64)
+def _accounts(asked: Value, number: int) -> Sequence[Value]:
+    """The accounts of a list of balances: those that the read asked for, or else 0, 1, …"""
+    return [*map(_account, asked)] if isinstance(asked, tuple) and len(asked) == number else range(number)
 
 
 def _pair(row: Any) -> Value:

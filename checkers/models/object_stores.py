@@ -34,6 +34,9 @@ from .values import canonical, same, show
 
 NAMES: Final = {"read": "get", "write": "put"}
 
+LONG: Final = 50
+"""With more operations on a key, evidence does not rest on the contents of numbers that may come again."""
+
 
 class Stored(NamedTuple):
     """The state of one key. While its `tag` is None, `excluded` has the tags that it is known not to be.
@@ -58,9 +61,9 @@ def object_store(initial: Value = None) -> Model:
         initial=first if tag is None else _Tags().with_tag(first, tag),
         step=step,
         is_read=lambda operation: operation.f == "get" and (operation.outcome != "ok" or operation.output is None),
-        observes=observes,
+        observes=lambda operation, mutator: observes(operation, mutator) or _frees_number(operation, mutator),
         blind=blind,
-        among=lambda operations: with_hints(specialised(initial, operations), is_read=is_read),
+        among=partial(_for_evidence, initial),
         specialised=partial(specialised, initial),
         beside=lambda operation: canonical(operation.output) if operation.outcome == "ok" else ANY,
         adapt=adapt,
@@ -143,10 +146,23 @@ def specialised(initial: Value, operations: Sequence[Operation]) -> Model:
     shown = {canonical(each.content): each.tag for each in requests if each.shows_pair and is_register}
     tags = _Tags(contents, shown)
     state = Stored(first.puts, content, shown.get(canonical(content), tag) if first.puts else None)
-    model = with_hints(plain, initial=state, step=tags.step, is_reset=is_reset)
+    model = with_hints(plain, initial=state, step=tags.step, is_reset=is_reset, observes=observes)
     if is_register:
         return with_hints(model, is_read=is_read, access=partial(_access, tags, state))
     return with_hints(model, is_read=is_read) if is_certain else model
+
+
+def _for_evidence(initial: Value, operations: Sequence[Operation]) -> Model:
+    """The model with all hints. In a long history, one that forgets tags finds evidence among the last operations."""
+    model = specialised(initial, operations)
+    if model.step is step and len(operations) > LONG:
+        model = with_hints(model, step=_forgetful_step, is_reset=is_reset, observes=observes)
+    return with_hints(model, is_read=is_read)
+
+
+def _forgetful_step(state: Stored, operation: Operation) -> tuple[Step, ...]:
+    """A step that allows more than `step` does, so whatever it refutes is wrong."""
+    return step(state._replace(contents=frozenset()), operation)
 
 
 def _is_register(requests: Sequence[Request], contents: Mapping[Hashable, Hashable], pairs: int) -> bool:
@@ -209,12 +225,18 @@ def observes(operation: Operation, mutator: Operation) -> bool:
     if request.refused:
         return change.puts or change.deletes
     if change.deletes:
-        return request.expects is None or _is_number(request.tag) or _is_number(request.expects)
+        return request.expects is None
     if not change.puts or request.expects is None or request.expects is ANY:
         return False
     if operation.f == "get" and request.content is not None:
         return same(request.content, change.content)
     return request.needed_tag is None or change.tag is None or same(request.needed_tag, change.tag)
+
+
+def _frees_number(operation: Operation, mutator: Operation) -> bool:
+    """Whether a delete may have allowed the number of the operation to come again."""
+    request = request_of(operation)
+    return request_of(mutator).deletes and (_is_number(request.tag) or _is_number(request.expects))
 
 
 def blind(operation: Operation) -> Operation | None:

@@ -9,7 +9,7 @@ A program says nothing that the step does not: where there is no native code the
 
 from collections.abc import Callable, Mapping, Sequence
 from enum import IntEnum
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 
 from msgspec import Struct
 
@@ -50,7 +50,7 @@ class Do(IntEnum):
     FAIL = 13
 
 
-class Instruction(NamedTuple):
+class Instruction(Struct, frozen=True, gc=False):
     """What is done, to which cell, and with what value or which other cell."""
 
     do: Do

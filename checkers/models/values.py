@@ -1,6 +1,7 @@
 """Equality of values. Python holds that True == 1 == 1.0; a database that confuses them has lost what was written."""
 
 from collections.abc import Hashable, Sequence
+from itertools import chain
 from typing import Final
 
 
@@ -23,7 +24,7 @@ def canonical(value: Hashable) -> Hashable:
     if isinstance(value, float):
         return "float", value if value == value else "nan"
     if isinstance(value, tuple):
-        return ("tuple", *value) if _SIMPLE.issuperset(map(type, value)) else ("tuple", *map(canonical, value))
+        return ("tuple", *value) if SIMPLE.issuperset(map(type, value)) else ("tuple", *map(canonical, value))
     if isinstance(value, frozenset):
         return "frozenset", frozenset(map(canonical, value))
     return type(value).__name__, value
@@ -31,10 +32,20 @@ def canonical(value: Hashable) -> Hashable:
 
 def all_canonical(values: Sequence[Hashable]) -> Sequence[Hashable]:
     """The stand-ins of many values: the very same sequence if each of them is its own."""
-    return values if _SIMPLE.issuperset(map(type, values)) else [*map(canonical, values)]
+    return values if SIMPLE.issuperset(map(type, values)) else [*map(canonical, values)]
 
 
-_SIMPLE: Final = frozenset((int, str, type(None)))
+def keys_of(values: Sequence[Hashable]) -> Sequence[Hashable]:
+    """Stand-ins that are equal exactly if the values are the `same`. They are quicker to make than `canonical` ones.
+
+    A simple value stands for itself, and so does a tuple of these if all tuples are such.
+    """
+    are_flat = SIMPLE.issuperset(map(type, chain.from_iterable(each for each in values if type(each) is tuple)))
+    plain = SIMPLE | {tuple} if are_flat else SIMPLE
+    return [each if type(each) in plain else (canonical(each),) for each in values]
+
+
+SIMPLE: Final = frozenset((int, str, type(None)))
 
 
 def on_key(key: object) -> str:

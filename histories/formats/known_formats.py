@@ -122,8 +122,9 @@ def _line_at(data: bytes, place: int) -> bytes:
 
 def _are_parts(value: Any, kind: str) -> bool:
     """Whether this is the list of the inputs of a cas or a transfer, and no map of them."""
-    is_list = type(value) is tuple and (kind != "cas" or len(value) == 2)
-    return is_list and not all(type(v) is tuple and len(v) == 2 and type(v[0]) is str for v in value)
+    if type(value) is not tuple or not value or (kind == "cas" and len(value) != 2):
+        return False
+    return type(value[0]) is not tuple or not all(type(v) is tuple and len(v) == 2 and type(v[0]) is str for v in value)
 
 
 def read_natively(data: bytes, format: str) -> History | None:

@@ -199,6 +199,14 @@ def test_nobody_waits_for_what_a_valid_history_does_not_need() -> None:
     assert loaded.isdisjoint({*heavy, *(f"splitbrain.{each}" for each in others)})
 
 
+def test_a_valid_file_of_pairs_loads_no_other_notation() -> None:
+    write("h.jsonl", '{"client": 0, "op": "write", "in": 3, "call": 1, "return": 2}\n')
+    command = [sys.executable, "-X", "importtime", "-m", "splitbrain", "check", "h.jsonl"]
+    loaded = subprocess.run(command, capture_output=True, text=True, check=True).stderr
+    assert "formats.excerpts" not in loaded
+    assert not kernel.NATIVE or "notations.edn" not in loaded
+
+
 def test_answers_of_our_own_runs_are_values_whatever_they_say() -> None:
     """Other recorders write `timeout` where there was no answer; ours would have said so."""
     assert check(write("h.jsonl", OURS.replace('"output":1', '"output":"timeout"'))) == 1

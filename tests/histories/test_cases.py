@@ -15,9 +15,9 @@ WITH_OPTIONS = {"bank-below-zero.edn": "--model bank:overdraft"}
 
 
 def rows():
-    """The name, the options and the right exit codes of each case. Those of cause G ask for what is not there yet."""
+    """The name, the options and the right exit codes of each case."""
     text = (CASES / "README.md").read_text() if CASES.is_dir() else ""
-    found = re.findall(r"(?m)^\| (?!G-)([\w.-]+)(?: `([^`]*)`)? \| (\d+(?:,\d+)*)", text)
+    found = re.findall(r"(?m)^\| ([\w.-]+)(?: `([^`]*)`)? \| (\d+(?:,\d+)*)", text)
     return [pytest.param(name, WITH_OPTIONS.get(name, options), codes, id=name) for name, options, codes in found]
 
 
@@ -32,4 +32,4 @@ def test_exit_code(name, options, codes):
 @pytest.mark.skipif(not CASES.is_dir(), reason=f"{CASES} does not exist")
 def test_no_row_is_missed():
     lines = (CASES / "README.md").read_text().splitlines()
-    assert len(rows()) == sum(line.startswith("| ") and not line.startswith(("| G-", "| file ")) for line in lines)
+    assert len(rows()) == sum(line.startswith("| ") and not line.startswith("| file ") for line in lines)

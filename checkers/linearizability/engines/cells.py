@@ -1,8 +1,9 @@
 """Operations translated for native code: each becomes a short program on cells of integers (models/programs.py)."""
 
 from array import array
+from collections import defaultdict
 from collections.abc import Hashable, Sequence
-from itertools import chain
+from itertools import chain, count
 from typing import Final
 
 from msgspec import Struct
@@ -68,7 +69,7 @@ class _Numbers:
 
     def __init__(self, most_added: int) -> None:
         self._most_added = most_added
-        self.cells: dict[object, int] = {}
+        self.cells: dict[object, int] = defaultdict(count().__next__)
         self.elements = array("i")
         self.list_ends = array("i", [0])
         self._values: dict[Hashable, int] = {}
@@ -79,17 +80,19 @@ class _Numbers:
         """Four numbers for each instruction."""
         numbers: list[int] = []
         cells = self.cells
-        for do, cell, value, other in instructions:
+        for each in instructions:
+            do, cell, value, other = each.do, each.cell, each.value, each.other
             if do is _TAKE:
                 number = self._element(value)
+            elif type(value) is int and 0 <= value < LARGEST:
+                number = value
             else:
                 number = 0 if value is None and do in _WITHOUT_VALUE else self.value(value)
             if do in _ADDING:
                 self._added += abs(number)
                 if self._added >= self._most_added:
                     raise NoProgramError
-            first = 0 if cell is None else cells.setdefault(cell, len(cells))
-            numbers += do, first, number, 0 if other is None else cells.setdefault(other, len(cells))
+            numbers += do, 0 if cell is None else cells[cell], number, 0 if other is None else cells[other]
         return tuple(numbers)
 
     def value(self, value: object) -> int:

@@ -6,7 +6,7 @@ For a long history those would take longer than the check, and a valid verdict d
 import itertools
 from array import array
 from collections.abc import Hashable, Iterator, Sequence
-from typing import Final
+from typing import Any, Final
 
 from msgspec import Struct
 
@@ -15,7 +15,7 @@ from ....histories.columns import OUTCOMES, Columns
 from ....histories.operation import Value
 from ...models.model import Model
 from ...models.registers import register
-from ...models.values import all_canonical, canonical
+from ...models.values import SIMPLE, keys_of
 from . import kernel
 from .columns import CAS, DIFFERS, NOWHERE, READ, WRITE, RegisterColumns, Times
 from .meter import NO_LIMITS, Limits, Meter
@@ -84,36 +84,29 @@ class Numbers:
 
     def __init__(self, history: Columns, initial: Hashable) -> None:
         values, many = history.values, len(history.values)
-        forms = all_canonical(values)
-        are_simple = forms is values
-        if are_simple and initial is None and len({*values}) == many:  # each has one number, and None the first
-            numbers: dict[Hashable, int] = {}
-            self.same = grouped(array("i", [0]) * many, 1)[0]  # 0, 1, 2, … without an object for each
-        else:
-            numbers = dict(zip(dict.fromkeys((canonical(initial), *forms)), itertools.count(), strict=False))
-            self.same = array("i", map(numbers.__getitem__, forms))
-
-        def number(value: Value) -> int:
-            return numbers.setdefault(canonical(value), len(numbers))
-
+        types = [*map(type, values)]
         kind, truth = bytearray([_NONE]) * many, bytearray([2]) * many
         for place in distinct(history.f):
             kind[place] = _KINDS.get(str(values[place]), _NONE)
-        self.first, self.second = array("i", [NOWHERE]) * many, array("i", [NOWHERE]) * many
-        for place, value in enumerate(() if are_simple else values):
-            if type(value) is bool:
-                truth[place] = value
-            elif type(value) is tuple and len(value) == 2:
-                self.first[place], self.second[place] = map(number, value)
+        present = {*types}
+        for place in _places(types, bool) if bool in present else ():
+            truth[place] = bool(values[place])
         self.kind, self.truth = bytes(kind), bytes(truth)
-        self.count = len(numbers) or many
-        self._numbers, self._values = numbers, values
+        self.first, self.second = array("i", [NOWHERE]) * many, array("i", [NOWHERE]) * many
+        if present <= SIMPLE and initial is None and len({*values}) == many:  # each has one number, and None the first
+            self.same, self.count = grouped(array("i", [0]) * many, 1)[0], many  # 0, 1, 2, … without an object for each
+            return
+        listed: Sequence[Any] = values
+        places = [place for place in _places(types, tuple) if len(listed[place]) == 2]
+        forms = keys_of([initial, *values, *itertools.chain.from_iterable(map(listed.__getitem__, places))])
+        numbers = array("i", map(dict[Hashable, int]().setdefault, forms, itertools.count()))
+        self.same, self.count = numbers[1 : many + 1], len(numbers)
+        for place, first, second in zip(places, numbers[many + 1 :: 2], numbers[many + 2 :: 2], strict=True):
+            self.first[place], self.second[place] = first, second
 
-    def of(self, text: str) -> int:
-        """The number of a text; NOWHERE if no value is or has it."""
-        if self._numbers:
-            return self._numbers.get(text, NOWHERE)
-        return self._values.index(text) if text in self._values else NOWHERE
+
+def _places(types: Sequence[type], wanted: type) -> list[int]:
+    return [place for place, each in enumerate(types) if each is wanted]
 
 
 def _native(history: Columns, values: Numbers, limits: Limits) -> Registers | tuple[()]:

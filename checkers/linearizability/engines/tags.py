@@ -5,10 +5,11 @@ order that fits these tags is a linearization. If there is none, other tags may 
 """
 
 from array import array
-from collections.abc import Set
-from itertools import compress
+from collections.abc import Sequence, Set
+from operator import itemgetter
+from typing import Any
 
-from ....histories.column_functions import distinct, grouped, kinds, picked, rows_with
+from ....histories.column_functions import among, distinct, grouped, kinds, picked, rows_with
 from ....histories.columns import Columns
 from ...models.object_requests import EXISTS
 from . import kernel
@@ -75,12 +76,12 @@ class _Rows:
         def part(of_values: "array[int]", column: "array[int]", rows: "array[int]") -> "array[int]":
             return picked(of_values, picked(column, rows))
 
-        gets = _among(self._named("get"), history.outcome, {OK})
-        found = _unless(gets, answer, _MISSING)
+        gets = among(self._named("get"), history.outcome, {OK})
+        found = _filled(gets, answer)
         whole, replacing, deleting = self._named("put", "create"), self._named("put-if"), self._named("delete-if")
-        puts = self._named("put") + _among(self._named("create", "put-if"), truth, {1, 2})
-        puts = _unless(puts, history.outcome, FAIL)
-        tagged = _among(_among(puts, history.outcome, {OK}), truth, {2})
+        puts = self._named("put") + among(self._named("create", "put-if"), truth, {1, 2})
+        puts = among(puts, history.outcome, history.outcomes - {FAIL})
+        tagged = among(among(puts, history.outcome, {OK}), truth, {2})
         contents = part(numbers.first, history.output, found)
         conditions = part(numbers.first, history.input, replacing) + part(numbers.same, history.input, deleting)
         tags = part(numbers.second, history.output, found)
@@ -88,21 +89,26 @@ class _Rows:
             plain = picked(answer, found)
             contents = array("i", [each if each != NOWHERE else own for each, own in zip(contents, plain, strict=True)])
             tags = array("i", [max(each, _MISSING) for each in tags])
-        has_tags = min(conditions, default=1) > _MISSING and numbers.of(EXISTS) not in conditions
-        self.are_regular = has_tags and all(map(max, contents, tags))
+        has_tags = min(conditions, default=1) > _MISSING and not self._has_wildcard(replacing, deleting)
+        self.are_regular = has_tags and not among(rows_with(contents, {_MISSING}), tags, {_MISSING})
         written = part(numbers.same, history.input, whole) + part(numbers.second, history.input, replacing)
         self.content = _with(nothing, found + whole + replacing, contents + written)
         self.tag = _with(nothing, found + tagged, tags + picked(answer, tagged))
         self.expected = _with(nothing, replacing + deleting, conditions)
-        self.with_content = puts + _unless(found, self.content, _MISSING) if self.are_regular else puts
+        self.with_content = puts + _filled(found, self.content) if self.are_regular else puts
 
     def _named(self, *names: str) -> "array[int]":
         history = self._history
         return rows_with(history.f, {number for number in distinct(history.f) if history.values[number] in names})
 
+    def _has_wildcard(self, replacing: "array[int]", deleting: "array[int]") -> bool:
+        values: Sequence[Any] = self._history.values
+        pairs, tags = (map(values.__getitem__, picked(self._history.input, rows)) for rows in (replacing, deleting))
+        return EXISTS in map(itemgetter(0), pairs) or EXISTS in tags
+
     def split(self, rows: "array[int]") -> "tuple[array[int], array[int]]":
         """Those of the rows that have a tag, and the others."""
-        return _unless(rows, self.tag, _MISSING), _among(rows, self.tag, {_MISSING})
+        return _filled(rows, self.tag), among(rows, self.tag, {_MISSING})
 
     def with_second_content(self, rows: "array[int]") -> "array[int]":
         """Those of the rows whose tag has another content in an earlier one."""
@@ -116,14 +122,12 @@ def _every(size: int) -> "array[int]":
     return grouped(array("i", [0]) * size, 1)[0]
 
 
-def _among(rows: "array[int]", column: "array[int]", numbers: Set[int]) -> "array[int]":
-    """Those of the rows in which the column has one of the numbers."""
-    return picked(rows, rows_with(picked(column, rows), numbers))
-
-
-def _unless(rows: "array[int]", column: "array[int]", number: int) -> "array[int]":
-    """Those of the rows in which the column has another number."""
-    return array("i", compress(rows, map(number.__ne__, picked(column, rows))))
+def _filled(rows: "array[int]", column: "array[int]") -> "array[int]":
+    """Those of the rows in which the column does not hold null."""
+    is_filled = array("B", [1]) * len(rows)
+    for place in rows_with(picked(column, rows), {_MISSING}):
+        is_filled[place] = 0
+    return picked(rows, rows_with(is_filled, {1}))
 
 
 def _with(column: "array[int]", rows: "array[int]", cells: "array[int]") -> "array[int]":

@@ -27,7 +27,7 @@ NEAR: Final = SIZES[-1] + 2 * LOOK_BACK
 
 def is_read_and_written(register: Register) -> bool:
     """Whether nothing else is done to the register."""
-    return {*register.columns.kind} <= {READ, WRITE}
+    return not register.columns.kind.tobytes().translate(None, bytes((READ, WRITE)))
 
 
 def culprit_in(history: History, register: Register, clock: Deadline) -> Operation | None:

@@ -70,8 +70,8 @@ def _refused(
     model: Model, operations: Sequence[Operation], evidence: Evidence, clock: Deadline
 ) -> tuple[str, tuple[Operation, ...]] | None:
     """Whether the evidence would be linearizable if operations that were refused could have taken effect."""
-    if model.access is not None:
-        return None  # Registers name this themselves.
+    if model.access is not None or model.name == "objects":
+        return None  # Registers and object stores name this themselves.
     end = when(evidence)
     refused = [each for each in operations if each.call < end and _changed_nothing(model, each)]
     if not refused:

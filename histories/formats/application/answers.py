@@ -5,7 +5,7 @@ from array import array
 from collections.abc import Iterator, Set
 from contextlib import suppress
 from functools import cached_property
-from itertools import count
+from itertools import chain, count
 from typing import Any
 
 import msgspec
@@ -18,9 +18,10 @@ from ...operation import Value, is_of_lock
 from ...reading import ALL, ECHO, MEANINGS, Reading
 from ...value import ATOMS, to_value
 from ..rows.numbering import combinations, recoded
-from ..vocabulary import COMPARING, COUNTING, READING
+from ..vocabulary import COMPARING, CONDITIONAL, COUNTING, READING
 
 _STORES = ({"read", "write"}, {"get", "put"}, {"get", "append"}, {"get", "put", "append"})
+_OF_OBJECTS = CONDITIONAL | {"get", "put", "delete"}
 
 
 class Answers:
@@ -92,6 +93,17 @@ class Answers:
             if not any(pieces.isdisjoint((each, each[:1], each[:2])) for each in beginnings):
                 return True
         return False
+
+    def are_all_tags(self) -> bool:
+        """Whether these are the operations of an object store in our words, and no answer looks like a word."""
+        names = self.names
+        if "put-if" not in names or any(f != kind or f not in _OF_OBJECTS for f, kind in names.items()):
+            return False
+        found = {*map(type, map(self.values.__getitem__, self.of("get", self.columns.output)))}
+        said = (map(self.values.__getitem__, self.of(f, self.columns.output)) for f in names.keys() - {"get"})
+        texts = "\n".join([each for each in chain.from_iterable(said) if type(each) is str])
+        has_words = any(sign in texts for sign in " :(") or re.search(r"\n[^0-9\n]*+\n", f"\n{texts}\n")
+        return found <= {tuple, type(None)} and not has_words
 
     @cached_property
     def are_numbers(self) -> bool:

@@ -93,7 +93,7 @@ def as_lines(events: Iterable[Event]) -> bytes:
 
 def invocations_of(events: Sequence[Event]) -> Iterator[Event]:
     """The invocation of each completion, without what reads found. Values are `[key value]` if all can be."""
-    values = [(operation(str(each.get("f"))), each.get("value")) for each in events]
+    values: list[tuple[str, Any]] = [(operation(str(each.get("f"))), each.get("value")) for each in events]
     are_keyed = all(_is_pair(value) and (f != "cas" or _is_pair(value[1])) for f, value in values)
     for event, (f, value) in zip(events, values, strict=True):
         if f == "txn":

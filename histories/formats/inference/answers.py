@@ -10,7 +10,7 @@ from ....errors import HistoryError
 from ...history import History
 from ...reading import ALL, ECHO, Doubt, word
 from ..application.answers import Answers
-from ..jepsen.value_conventions import are_kafka_steps
+from ..jepsen.kafka_steps import are_kafka_steps
 from ..vocabulary import (
     CHANGING,
     COMPARING,
@@ -46,7 +46,8 @@ def infer_answers(draft: Draft, history: History) -> None:
         return
     has_conditions = bool(draft.having("ifabsent", "ifmatch", "expected"))  # then some writes have other names now
     draft.name({*history.columns.functions, *(draft.names if has_conditions else ())})
-    if draft.options or not Answers(history, draft.reading()).are_all_written():
+    answers = Answers(history, draft.reading())
+    if draft.options or not (answers.are_all_written() or answers.are_all_tags()):
         search = _Search(draft, history)
         search.require_inputs()
         for step in (search.echoes, search.spelling, search.previous, search.words, search.blanks):

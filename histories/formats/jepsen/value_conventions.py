@@ -13,7 +13,6 @@ from typing import Any, Final, TypeGuard
 from msgspec.structs import replace
 
 from ....errors import HistoryError
-from ...column_functions import distinct, rows_with
 from ...columns import Columns
 from ...event import Event, Invocation, NemesisEvent
 from ...history import History
@@ -21,13 +20,12 @@ from ...operation import Value
 from ..notations.forms import key_of
 from ..rows.numbering import combinations, recoded
 from ..vocabulary import COUNTING, READING, REFUSABLE, WRITING, operation
+from .kafka_steps import are_kafka_steps
 
 MOST: Final = 1_000_000
 """How many operations may be made of those without a key."""
 
 _SILENT: Final = (("read", None), ("get", None))
-_KAFKA_STEPS: Final = ((("send",), 3), (("poll",), 1), (("poll",), 2))
-"""The name and the length of each."""
 
 
 def understood(said: History, stated: Sequence[int], has_keys: bool, names: Mapping[str, str] = {}) -> History:
@@ -46,17 +44,6 @@ def understood(said: History, stated: Sequence[int], has_keys: bool, names: Mapp
         columns = _with_answers(columns if has_keys else _with_transactions(columns), stated, names)
     history = said.with_columns(columns)
     return _on_every_key(history) if are_keyed and not all(columns.key) else history
-
-
-def are_kafka_steps(columns: Columns) -> bool:
-    """Whether these are operations of Jepsen's Kafka workload, with inputs such as `[[:send log 1] [:poll]]`.
-
-    Their values hold no keys and no words.
-    """
-    named = {number for number in distinct(columns.f) if columns.values[number] in ("send", "poll", "txn")}
-    first = columns.values[columns.input[rows_with(columns.f, named)[0]]] if named else None
-    steps = first if isinstance(first, tuple) else ()
-    return bool(steps) and all(type(s) is tuple and (s[:1], len(s)) in _KAFKA_STEPS for s in steps)
 
 
 def _have_keys(said: Columns) -> bool:

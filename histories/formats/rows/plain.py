@@ -15,7 +15,7 @@ from ....errors import HistoryError
 from ..._native import NATIVE as NATIVE
 from ...column_functions import distinct
 from ...columns import Columns
-from ...value import ATOMS, require_key, to_value
+from ...value import require_key, to_value
 from ..notations.lines import RawValue
 
 if NATIVE:
@@ -23,6 +23,10 @@ if NATIVE:
 
 NOT_PLAIN: Final = (HistoryError, msgspec.DecodeError, UnicodeDecodeError, RecursionError)
 """The errors after which a file is read line by line."""
+
+_SCALAR: Final[Any] = bool | int | float | str | None
+_SHALLOW: Final[Any] = list[_SCALAR | tuple[_SCALAR | tuple[_SCALAR, ...], ...]]
+"""A list of values that are at most two lists deep. The decoder makes their tuples, which is quicker than Python."""
 
 
 def read(format: str, data: bytes, begin: int = 0) -> Any:
@@ -42,8 +46,10 @@ def read_ours(data: bytes, begin: int) -> tuple[Columns, list[bytes]] | None:
 
 def to_columns(raw: Sequence[bytes]) -> Columns:
     """The columns that native code gave, with the values that their numbers stand for. Raises one of `NOT_PLAIN`."""
-    values = msgspec.json.decode(raw[-1], type=list[RawValue])
-    values = values if ATOMS.issuperset(map(type, values)) else [*map(to_value, values)]
+    try:
+        values = msgspec.json.decode(raw[-1], type=_SHALLOW)
+    except msgspec.ValidationError:
+        values = [*map(to_value, msgspec.json.decode(raw[-1], type=list[RawValue]))]
     fields: list[Any] = [*map(array, "qiiiiBiiqqii", raw), values]
     return Columns(*fields)
 

@@ -78,6 +78,20 @@ def test_anomalies_have_names(anomaly, rows):
     assert bool(verdict) == (not anomaly)
 
 
+def test_evidence_in_a_long_history_of_versions_and_deletes():
+    rows = []
+    for n in range(1, 60):
+        rows += [
+            ("delete", None, None),
+            ("create", f"a{n}", 1),
+            ("put-if", (1, f"b{n}"), 2),
+            ("get", None, (f"b{n}", 2)),
+        ]
+    assert check(in_turn(*rows))
+    (evidence,) = check(in_turn(*rows, ("put-if", (1, "c"), 3))).evidence
+    assert len(evidence.operations) <= 3
+
+
 def test_an_object_may_be_there_at_first():
     history = in_turn(("get", None, ("a", "t0")), ("put-if", ("t0", "b"), "t1"), ("get", None, ("b", "t1")))
     assert not check(history)
