@@ -104,3 +104,38 @@ def test_events_have_the_condition_in_the_invocation_and_the_tag_in_the_completi
         events += [event | {"type": "invoke", "if_match": condition}, event | {"type": "ok", "etag": tag}]
     assert check(events[:4])
     assert check(events).validity == "invalid"
+
+
+def test_an_error_beside_a_failure_of_jepsen_may_be_a_refusal():
+    asked = {"process": 0, "f": "put", "key": "k", "value": 1, "type": "invoke"}
+    events = [asked, asked | {"type": "ok", "etag": "t1"}, asked | {"value": 2, "if-match": "t1"}]
+    assert check([*events, asked | {"type": "fail", "error": "throttled"}])
+    assert check([*events, asked | {"type": "fail", "error": "precondition-failed"}]).validity == "invalid"
+
+
+def test_tags_among_headers():
+    rows = records(
+        ("PUT", "a", 200, {"reply": {"n": 1, "headers": {"ETag": "t1"}}}), ("PUT", "b", 412, {"if_match": "t1"})
+    )
+    assert check(rows).validity == "invalid"
+
+
+def test_tags_are_enough_without_contents():
+    rows = [("put", None, 200, {"if_match": old, "etag": f"t{n}"}) for n, old in enumerate((None, "t0", "t0"))]
+    assert check(records(*rows[:2]))
+    assert check(records(*rows)).validity == "invalid"
+
+
+def test_redis_answers_nil_if_the_key_exists():
+    rows = [("SET", value, None, {"nx": True, "reply": reply}) for value, reply in (("a", "OK"), ("b", None))]
+    assert check(records(*rows, ("GET", None, None, {"reply": "a"})))
+
+
+def test_any_text_is_a_tag_in_the_words_of_the_model():
+    rows = [("put", "a", "abc"), ("put-if", ["abc", "b"], "def"), ("put-if", ["def", "c"], False)]
+    pairs = [
+        {"client": 0, "op": f, "in": i, "out": o, "call": 2 * n, "return": 2 * n + 1}
+        for n, (f, i, o) in enumerate(rows)
+    ]
+    assert check(pairs[:2])
+    assert check(pairs).validity == "invalid"

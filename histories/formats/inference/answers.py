@@ -117,7 +117,8 @@ class _Search(Answers):
             self.rename(f, "add" if self.has_lists else "write", *["create"] * is_repeated)
 
     def require_inputs(self) -> None:
-        writes = [] if self.draft.is_given("input") else self.named(WRITING)
+        has_only_tags = bool(self.draft.having("tag")) and self.read <= {None}
+        writes = [] if self.draft.is_given("input") or has_only_tags else self.named(WRITING)
         is_lost = writes and not any(any(self.of(f, self.columns.input, ok=False)) for f in writes)
         if is_lost and all(known_meaning(each) for f in writes for each in self.said[f]):
             why = "every write writes null: say which field has the value, as in --fields input=NAME"
@@ -286,7 +287,8 @@ class _Search(Answers):
             is_only = not any(each in (None, True) or _known(each) == "ok" for each in said)
             return ["ok" if is_only and value.lower() == "locked" else "fail"]
         is_appended = kind == "append" and any(value[at:] in self.written for at in range(len(value)))
-        if is_appended or value in self.written or (re.search(r"\d", value) and " " not in value):
+        is_tag = "put-if" in self.kinds and not self.draft.having("ifmatch") and not is_negative(value)
+        if is_appended or is_tag or value in self.written or (re.search(r"\d", value) and " " not in value):
             return ["value"]
         plain = self.named(CHANGING - REFUSABLE | {"release"})
         alike = [name for name in plain if {w for w in self.said[name] if _known(w) not in ("fail", "info")} == {value}]
@@ -299,7 +301,7 @@ class _Search(Answers):
         kind, others = self.names[f], [*islice((w for w in self.said[f] if not is_blank(w) and w != value), 50)]
         is_confirmed = any(each is True or _known(each) == "ok" for each in others)
         if kind in CONDITIONAL and is_confirmed:  # Redis answers nil
-            return ["false", "info", "ok"] if self.has_outcomes else ["info", "false", "ok"]
+            return ["false", "info"]
         if kind == "cas":
             return ["ok"] if self.has_outcomes and not is_confirmed else ["info", "ok", "false"]
         if kind == "acquire" and (is_confirmed or int in types(others)):

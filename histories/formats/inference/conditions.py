@@ -36,13 +36,18 @@ class Conditions(Sample):
         return is_flag and not any(map(is_set, field.inputs({"delete"})))
 
     def _named_tags(self) -> list[Field]:
-        return [each for each in self.free() if each.stem in TAGS and each.answers()]
+        """The fields named like tags, also those in a map that has no meaning, such as `headers`."""
+        inner = [
+            name for name in self.draft.free(self.table.raw) if name.rpartition(".")[0] in self.draft.free(self.leaves)
+        ]
+        fields = [*self.free(), *map(self.field, inner)]
+        return [each for each in fields if each.stem in TAGS and each.answers()]
 
     def _tags(self, conditions: Field) -> None:
         """The field whose values the conditions name. Under an unknown name it is a question."""
         named, wanted = self._named_tags(), _tags_in(conditions.inputs())
-        sharing = [each for each in self.free() if wanted & _tags_in(each.answers())]
-        sure = [each for each in named if each in sharing] or named
+        sharing = [each for each in named or self.free() if wanted & _tags_in(each.answers())]
+        sure = named and (sharing or named)
         are_apart = all(
             sum(tag is not None for tag in row) <= 1 for row in zip(*(f.answered for f in sure), strict=True)
         )

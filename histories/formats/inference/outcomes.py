@@ -23,9 +23,11 @@ def infer_outcomes(draft: Draft, table: Table) -> None:
     draft.names |= {name: name for name in sorted({*cells.renamed.values()})}
     if not (endings := [*cells.endings()]):
         return
-    if "error" not in dict(endings) and draft.options:  # beside Jepsen's types, only the user's errors count
+    if "error" not in dict(endings) and (draft.options or cells.renamed):
+        # Beside Jepsen's types, an error counts only if the user names it, or if it tells of a condition.
         for f, error in dict.fromkeys(zip(cells.f, cells.errors(), strict=True)):
-            if error not in (None, "ok", "fail", "info") and (meant := draft.given_meaning(f, word(error))):
+            usual = "false" if f in CONDITIONAL and re.search(UNMET, str(error)) else None
+            if error not in (None, "ok", "fail", "info") and (meant := draft.given_meaning(f, word(error)) or usual):
                 draft.outcomes.setdefault(f, {})[word(error)] = meant
     evidence = _Evidence(cells, dict(endings).get("error", ()))
     for meaning, values in endings:
