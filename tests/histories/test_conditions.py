@@ -114,9 +114,8 @@ def test_an_error_beside_a_failure_of_jepsen_may_be_a_refusal():
 
 
 def test_tags_among_headers():
-    rows = records(
-        ("PUT", "a", 200, {"reply": {"n": 1, "headers": {"ETag": "t1"}}}), ("PUT", "b", 412, {"if_match": "t1"})
-    )
+    tagged = {"headers": {"ETag": "t1", "Server": "s"}}
+    rows = records(("PUT", "a", 200, tagged), ("GET", "a", 200, tagged), ("PUT", "b", 412, {"if_match": "t1"}))
     assert check(rows).validity == "invalid"
 
 
