@@ -53,7 +53,7 @@ def calls(test: Test, random: random.Random) -> Calls:
         faults=PerKey(random, {key: ConditionalWrites(random, contents) for key in key_names(test)}),
         probes=(
             lambda: request("get", next(keys), None, contents),
-            lambda: request("put", f"new-{next(keys)}", None, contents),
+            lambda: request("put", next(keys), None, contents),
             lambda: request("put-if", next(keys), NO_TAG, contents),
         ),
         final=tuple(Request("get", key) for key in key_names(test)),
