@@ -67,7 +67,12 @@ class _Listener:
 
     def all(self) -> Overheard:
         """Everything that happened."""
-        happened = [(event.time, -1, 0, partial(self._event, event)) for event in self._events]
+        # In virtual time a client gets an answer and asks again in the same nanosecond. The lines have the order.
+        lines = {(message["src"], message["sent"]): line for line, message in enumerate(self._messages)}
+        happened = []
+        for event in self._events:
+            asks = lines.get((event.node, event.time), -1) if isinstance(event, Invocation) else -1
+            happened.append((event.time, asks, -1, partial(self._event, event)))
         for line, message in enumerate(self._messages):
             happened.append((message["sent"], line, 0, partial(self._send, line)))
             happened.append((message["time"], line, 1, partial(self._arrive, line)))

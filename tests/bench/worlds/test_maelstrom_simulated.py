@@ -16,7 +16,7 @@ import pytest
 from traced import PROGRAMS, needs_tracer, require
 
 import splitbrain
-from splitbrain import Fault
+from splitbrain import Fault, Request
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.directories.directory import read_record, read_results
 from splitbrain.bench.run import RunResult
@@ -159,6 +159,18 @@ def test_a_drift_changes_the_pace_of_timers() -> None:
 def test_services_answer_in_virtual_time() -> None:
     result = simulated(shlex.join([sys.executable, str(NODES / "proxy.py"), "lin-kv"]), workload="lin_kv", time="3s")
     assert result.grade == "valid"
+
+
+def test_the_story_follows_a_client_that_asks_again_in_the_nanosecond_of_its_answer() -> None:
+    program = shlex.join([sys.executable, str(NODES / "broadcast.py"), "once"])
+    cut = Fault(unit=0, family="partition", at=0, lasts=SECOND, on="n1", shape="isolate")
+    requests = [Request("add", None, value, 0, 100 * MILLISECOND) for value in (7, 8)]
+    requests.append(Request("read", None, "n1", 0))
+    result = simulated(program, "run", workload="broadcast", clients=1, schedule=[cut], requests=requests)
+    first, second, _ = result.history.operations
+    assert first.completed == second.invoked
+    assert result.record.story is not None
+    assert result.record.story.sentences[0].text.startswith("c0 adds 7 at n0, which sends")
 
 
 def test_a_machine_without_the_tracer_is_told_why(
