@@ -121,7 +121,8 @@ def _failed(workload: str, op: Invocation, reply: Body) -> Completed:
 
 def keys_in_messages(test: Test) -> Mapping[str, Value]:
     """The keys of a test by the texts that stand for them in messages."""
-    return {str(_number(key)): key for key in key_names(test)} if test.workload in NUMBERED else {}
+    asked = (each.key for each in test.requests if each.key is not None)  # A shrunk test keeps the names of its keys.
+    return {str(_number(key)): key for key in (*key_names(test), *asked)} if test.workload in NUMBERED else {}
 
 
 def _number(key: Value) -> int:

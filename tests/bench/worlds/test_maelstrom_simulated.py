@@ -205,7 +205,7 @@ def test_a_bug_in_a_raft_in_go_is_found_shrunk_explained_and_emitted(toolchain: 
     assert results.size.operations <= 10
     assert len(record.effects) <= 3
     assert record.story is not None
-    assert record.story.sentences
+    assert any(re.match(r"append with . = \d+ from .* is lost", each.text) for each in record.story.sentences)
     assert record.story.note.startswith("One fault is needed: partition")
     (emitted,) = (value for name, value in runpy.run_path("test_raft.py").items() if name.startswith("test_"))
     with pytest.raises(AssertionError, match="not linearizable"):
