@@ -116,10 +116,12 @@ def _of_project(engine: Engine, everyone: Mapping[str, Container], keys: dict[st
 
 
 def _of_services(occupied: Mapping[str, Occupied], services: object) -> dict[str, Occupied]:
-    known = sorted({each.container.label("service") for each in occupied.values()})
+    """The containers of these services, or of these replicas."""
+    names = {name: (name, each.container.label("service")) for name, each in occupied.items()}
+    known = sorted({name for pair in names.values() for name in pair})
     if not isinstance(services, list) or any(name not in known for name in services):
         raise UsageError(f"`services` must be a list of services that run: there are {', '.join(known)}")
-    return {name: each for name, each in occupied.items() if each.container.label("service") in services}
+    return {name: each for name, each in occupied.items() if any(word in services for word in names[name])}
 
 
 def _of_programs(

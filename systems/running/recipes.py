@@ -48,6 +48,7 @@ CONTAINER: Final = "container"
 """The placeholder for the container that the engine has named for a node."""
 GRACEFUL: Final = "a graceful stop, not a crash: a deleted pod gets SIGTERM, on which a leader may hand over"
 _TOOL: Final = re.compile(rf"(?<![^\s/])({'|'.join(RECIPES)})(-compose)?(?!\S)")
+_OPTION: Final = re.compile(r"(?<!sudo)\s--?\w[\w-]*\s+\S*$")
 _OF_LINKS: Final = ("from", "from_host", "from_port")
 _FURTHER: Final = {"cut": _OF_LINKS, "mend": _OF_LINKS, "logs": ("since", "since_epoch")}
 _PLACEHOLDER: Final = re.compile(r"(?<![${%])\{(\w+)\}")
@@ -116,12 +117,11 @@ def _recipe(recipe: str, target: str) -> dict[str, str]:
     if not recipe:
         return {}
     tool = _tool(recipe)[1]
+    over_ssh = re.sub(r"\S*systemctl (?:-H ?|--host[ =])(\S+)", r"ssh \1 systemctl", recipe)  # journalctl has no -H
     values = {
         "tool": recipe,
         "engine": _engine(recipe),
-        "journal": re.sub(r"\S*systemctl (?:-H ?|--host[ =])(\S+)", r"ssh \1 systemctl", recipe).replace(
-            "systemctl", "journalctl"
-        ),  # journalctl has no option for another host
+        "journal": over_ssh.replace("systemctl", "journalctl"),
         "target": target or ("{node}.pid" if tool == "pid files" else "{node}"),
     }
     return {verb: _replaced(text, values) for verb, text in (_COMPOSE if is_compose(recipe) else RECIPES[tool]).items()}
@@ -129,11 +129,9 @@ def _recipe(recipe: str, target: str) -> dict[str, str]:
 
 def _tool(recipe: str) -> re.Match[str]:
     """The last tool in the recipe, as in `docker exec box systemctl`. The value of a tool's option is no tool."""
-    first, *later = [*_TOOL.finditer(recipe)] or [None]
-    if first is None:
+    if not (tools := list(_TOOL.finditer(recipe))):
         raise UsageError(f"there is no recipe {recipe!r}: there are docker compose, {', '.join(RECIPES)}")
-    values = (r"(?<!sudo)\s--?\w[\w-]*\s+$", r"\s-f\s+\S*$")
-    return [first, *(each for each in later if each and not re.search("|".join(values), recipe[: each.start()]))][-1]
+    return [tools[0], *(each for each in tools[1:] if not _OPTION.search(recipe[: each.start()]))][-1]
 
 
 def _engine(recipe: str) -> str:

@@ -14,7 +14,7 @@ from ..abilities import Abilities
 from ..kind import Planner, Setting, WorldKind
 from ..provenance import provenance
 from ..world import World
-from .plan import families_of, plan
+from .plan import VERBS, families_of, plan
 
 
 def _fit(system: System, test: Test) -> System:
@@ -41,7 +41,7 @@ def _open(setting: Setting) -> AbstractContextManager[World]:
 
 KIND: Final = WorldKind(
     fit=_fit,
-    abilities=lambda test: Abilities(name="the running world", carried=("packets.delay",)),
+    abilities=lambda test: Abilities(name="the running world", carried=tuple(VERBS)),
     provenance=lambda system, test: provenance(system.deploy.__module__, {}),
     open=_open,
     planner=Planner(

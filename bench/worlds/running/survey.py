@@ -57,8 +57,12 @@ def survey(cluster: RunningCluster, client: ClusterClient, prefix: str, problems
             raise UsageError(f"{warnings[-1]}: add the servers to the nodes, with addresses that can be reached")
     leaders = [name for name, status in statuses.items() if status.role == LEADER]
     if len(leaders) > 1:
-        where = "`services` of one cluster in x-splitbrain" if _is_found(cluster) else "nodes of one cluster only"
-        raise UsageError(f"{' and '.join(leaders)} each claim to be the primary: list the {where}")
+        advice = (
+            "name one cluster's servers in x-splitbrain: {services: [...]}"
+            if _is_found(cluster)
+            else "list the nodes of one cluster only"
+        )
+        raise UsageError(f"{' and '.join(leaders)} each claim to be the primary: {advice}")
     return Survey(cluster, statuses, tuple(warnings))
 
 

@@ -67,6 +67,9 @@ class RunningWorld(BaseWorld[CommandInjector]):
     """
 
     restart = 0
+    _observers: Observers
+    _contacts: list[str]
+    """The servers or proxies to which clients connect first."""
 
     def __init__(self, test: Test, system: System, logs: Path | None, say: Callable[[str], None]) -> None:
         assert system.cluster is not None
@@ -125,7 +128,8 @@ class RunningWorld(BaseWorld[CommandInjector]):
     def __exit__(self, *error: object) -> None:
         self._ended = self.now
         with self._stack:
-            self._closed.set()
+            with self._locating:
+                self._closed.set()
             self._injector.close()
             self._observers.close()
             for client in self._clients:
@@ -252,7 +256,8 @@ class RunningWorld(BaseWorld[CommandInjector]):
 
     def _locate(self) -> None:
         with self._locating, suppress(UsageError):  # the old addresses are the best guess if the engine is silent
-            self._move(self._locator.addresses(self._proxies))
+            if not self._closed.is_set():
+                self._move(self._locator.addresses(self._proxies))
 
     def _follow(self) -> None:
         since = 0
@@ -264,7 +269,7 @@ class RunningWorld(BaseWorld[CommandInjector]):
     def _steps(self, unit: Unit) -> list[Step]:
         if is_built_in(unit.fault.family, self._cluster):
             return self._links.steps(unit)
-        return fault_steps(msgspec.structs.replace(self._cluster, nodes=self._addresses), unit)
+        return fault_steps(msgspec.structs.replace(self._survey.cluster, nodes=self._addresses), unit)
 
     def _set_up(self, site: Site) -> None:
         try:
