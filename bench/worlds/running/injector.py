@@ -345,7 +345,7 @@ class CommandInjector:
         if command.done():
             self._undo([step])
         seen = symptoms()
-        if not seen and (doubtful := dict.fromkeys(map(str, self._observers.symptoms(since)))):
+        if doubtful := {} if seen else dict.fromkeys(map(str, self._observers.symptoms(since))):
             self.notes.append(f"this machine was busy, so brief symptoms do not count: {', '.join([*doubtful][:3])}")
         if seen and (troubles := self._recover(since)):
             self.notes.append(f"the effect of {shown(step.command)} may still be in force: {troubles}")
@@ -354,7 +354,8 @@ class CommandInjector:
             _describe(effect, seen)
             effect.targets, effect.stopped = tuple(sorted({each.server for each in seen})), seen[-1].seen
         period = f"while it ran and for {probe.after / SECOND:g} s after it (--after)"
-        self._judge(f"{shown(step.command)} had no effect: no server or client showed a change {period}", bool(seen))
+        change = "a clear change" if doubtful else "a change"
+        self._judge(f"{shown(step.command)} had no effect: no server or client showed {change} {period}", bool(seen))
         self._stop(effect)
         self._tell(FaultsOver())
 

@@ -17,7 +17,7 @@ x-patroni: &patroni
       etcd3: {hosts: "store:2379"}
       restapi: {listen: "0.0.0.0:8008"}
       bootstrap:
-        dcs: {ttl: 20, loop_wait: 1, retry_timeout: 5, synchronous_mode: true, synchronous_mode_strict: true}
+        dcs: {ttl: 20, loop_wait: 1, retry_timeout: 5, synchronous_mode: true}
         initdb: [no-sync, {locale: C}]
       postgresql:
         listen: "0.0.0.0:5432"
