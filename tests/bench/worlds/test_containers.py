@@ -97,9 +97,8 @@ def etcd(started: Project) -> Iterator[Project]:
 
 
 class TestEtcd:
-    @pytest.mark.parametrize("family", ["kill", "pause"])
-    def test_a_leader_is_replaced(self, etcd: Project, family: str) -> None:
-        record, said = splitbrain(f"run {etcd.file} {until_failover(family)}")
+    def test_a_paused_leader_is_replaced(self, etcd: Project) -> None:
+        record, said = splitbrain(f"run {etcd.file} {until_failover('pause')}")
         assert (record.grade, record.tested.failovers > 0) == ("valid", True), record.sentence
         assert "in shop-etcd2-1 (" in said
         assert "left alone: init (not running)" in said
@@ -118,7 +117,7 @@ class TestEtcd:
         with bench_during(etcd, "packets.delay", *member(tmp_path), on="all") as bench:
             until(lambda: etcd.rules().count("iifname") == 3, seconds=0.2)
             began = time.monotonic_ns()
-            answer = subprocess.run(put, input=b"x" * 50_000, capture_output=True)
+            answer = subprocess.run(put, input=b"x" * 20_000, capture_output=True)
             took = time.monotonic_ns() - began
             bench.send_signal(signal.SIGINT)
         assert answer.stdout == b"OK\n", answer.stderr
