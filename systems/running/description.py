@@ -153,7 +153,7 @@ def _cluster(source: str, directory: Path, data: Mapping[str, Any], found: Found
         remarks=remarks_of(file.recipe, file.commands),
         **times,
     )
-    if file.recipe and not engine_of(file.recipe):
+    if file.recipe and (not engine_of(file.recipe) or "{" in target_of(file.target, "")):  # only a shell finds these
         return msgspec.structs.replace(cluster, containers=found and found.containers)
     if file.recipe and found is None:
         found = of_recipe(file.recipe, {node: target_of(file.target, node) for node in file.nodes}, directory)
