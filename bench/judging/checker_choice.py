@@ -97,7 +97,7 @@ def judges_at_level(
         ):
             return judges(history, transactions.isolation(level))
     elif level not in consistency_levels.MEANINGS:
-        raise UsageError(f"the level {level} is for transactions, which need no model: leave that out")
+        raise UsageError(f"the level {level} is for transactions, which need no model: give only one of them")
     by = judges(history, chosen, engine, reading)
     if by.model is None:
         what = (

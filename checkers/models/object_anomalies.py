@@ -1,6 +1,7 @@
 """Names what is wrong with the answers of an object store. What a register can do wrong has the same name here."""
 
 from collections.abc import Hashable, Mapping, Sequence
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -9,6 +10,8 @@ from . import registers
 from .model import ANY, Anomaly, unnamed
 from .object_requests import EXISTS, Request, request_of
 from .values import canonical, same
+
+_TWO_WRITES: Final = "two writes on one condition"
 
 
 def named(initial: Value, culprit: Operation, kept: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
@@ -23,17 +26,18 @@ def named(initial: Value, culprit: Operation, kept: Sequence[Operation], operati
             if same(request.tag, own.tag) and not same(request.content, own.content):
                 return "one tag for two contents", (other,)
     if any(_is_rival(own, request_of(each)) for each in kept if each.index != culprit.index and each.outcome == "ok"):
-        return "two writes on one condition", ()
+        return _TWO_WRITES, ()
     contents = {canonical(request.tag): request.content for _, request in shown}
     if own.needed_tag is not None and canonical(own.needed_tag) not in contents:
         return unnamed(culprit, kept, operations)
     name, explaining = registers.anomaly(
         canonical(initial),
         _of_register(culprit, contents),
-        [_of_register(each, contents) for each in kept],
+        [_of_register(each, contents) for each in kept if not request_of(each).refused],
         [_of_register(each, contents) for each in operations],
     )
     indexes = {each.index for each in explaining}
+    name = _TWO_WRITES if "compare-and-sets" in name else name
     return name, tuple(each for each in operations if each.index in indexes)
 
 

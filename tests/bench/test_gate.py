@@ -39,6 +39,7 @@ def everything_to_ask():
     yield from ((name, Asked(named(ARGUMENTS.get(name, name)))) for name in NAMES)
     yield from ((name, Asked(workload=workload(name))) for name in WORKLOADS)
     yield from ((level, Asked(isolation(level))) for level in EVERY)
+    yield from ((level, Asked(level=level)) for level in ("sequential", "causal", "session-guarantees"))
 
 
 def judge_by_everything(history):

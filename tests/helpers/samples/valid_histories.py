@@ -41,6 +41,15 @@ LOGS = [
     ("poll", (("x", 0),), (("x", ENTRIES),)),
     ("poll", (("x", 2),), (("x", ()),)),
 ]
+OBJECTS = [
+    ("get", None, None),
+    ("create", "a", "t1"),
+    ("get", None, ("a", "t1")),
+    ("put-if", ("t1", "b"), "t2"),
+    ("put-if", ("t1", "c"), False),
+    ("get", None, ("b", "t2")),
+    ("delete-if", "t2", None),
+]
 OF_MODELS = {
     "register": REGISTER,
     "cas-register": CAS,
@@ -57,6 +66,7 @@ OF_MODELS = {
     "fenced-mutex": FENCES,
     "semaphore": LOCK,
     "versioned": [("get", None, (None, 0)), ("put", (5, 0), True), ("put", (6, 0), False), ("get", None, (5, 1))],
+    "objects": OBJECTS,
     "versioned-register": [("write", 5, 1), ("cas", (5, 6), 2), ("cas", (5, 7), False), ("read", None, (2, 6))],
     "multi-register": [
         ("txn", (("w", "a", 1), ("append", "b", 2)), (("w", "a", 1), ("append", "b", 2))),
@@ -77,7 +87,7 @@ OF_MODELS = {
     "lock": FENCES,
 }
 ARGUMENTS = {"semaphore": "semaphore:2", "bank": "bank:5"}
-OF_WORKLOADS = {"set": SET, "queue": QUEUE, "watch": WATCH, "maelstrom_kafka": LOGS}
+OF_WORKLOADS = {"set": SET, "queue": QUEUE, "watch": WATCH, "objects": OBJECTS, "maelstrom_kafka": LOGS}
 """For workloads that only real programs serve."""
 LIKE = {
     "echo": "ping",
