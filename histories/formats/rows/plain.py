@@ -25,8 +25,9 @@ NOT_PLAIN: Final = (HistoryError, msgspec.DecodeError, UnicodeDecodeError, Recur
 """The errors after which a file is read line by line."""
 
 _SCALAR: Final[Any] = bool | int | float | str | None
-_SHALLOW: Final[Any] = list[_SCALAR | tuple[_SCALAR | tuple[_SCALAR, ...], ...]]
-"""A list of values that are at most two lists deep. The decoder makes their tuples, which is quicker than Python."""
+_ROWS: Final[Any] = _SCALAR | tuple[_SCALAR | tuple[_SCALAR, ...], ...]
+_SHALLOW: Final[Any] = list[_SCALAR | tuple[_SCALAR | tuple[_ROWS, ...], ...]]
+"""A list of values at most as deep as the rows of a scan in a transaction. The decoder makes their tuples quickly."""
 
 
 def read(format: str, data: bytes, begin: int = 0) -> Any:
