@@ -25,9 +25,10 @@ def role(database: Database, site: Site) -> str:
 
 def set_up(database: Database, site: Site) -> str:
     """Returns why the cluster cannot be set up yet; "" when it is."""
+    not_yet: tuple[type[Exception], ...] = (Refused, Unknown, *database.refused, *database.unknown)
     try:
         database.set_up(site)
-    except (Refused, Unknown, *database.refused, *database.unknown) as error:
+    except not_yet as error:
         return str(database.translated(error))
     return ""
 
