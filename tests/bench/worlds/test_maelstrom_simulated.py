@@ -223,5 +223,9 @@ def test_the_guide_leads_from_a_go_program_to_a_shrunk_failure(toolchain: Callab
     Path("main.go").write_text(source)
     build, search, *others = map(shlex.split, commands.splitlines())
     subprocess.run(build, check=True)
-    assert [command(words[1:]) for words in ([*search, "--seed", "1", "--no-shrink"], *others)] == [1, 1, 1]
+    assert [command(words[1:]) for words in ([*search, "--seed", "1", "--time", "10s", "--no-shrink"], *others)] == [
+        1,
+        1,
+        1,
+    ]
     assert re.search(r"copy .* is lost", " ".join(Path("test_node.py").read_text().split()))
