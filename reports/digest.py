@@ -26,7 +26,8 @@ def verdict_line(record: RunRecord, violation: Violation | None) -> Line:
         reason = clipped(plain(violation.title.partition("; ")[0], 1_000), 160)
     else:
         reason = violation.kind + ("" if violation.key is None else f" on key {violation.key}")
-        reason = f"not linearizable: {reason}" if violation.found_by == "linearizable" else reason
+        is_named = violation.found_by == "linearizable" and violation.kind != "not linearizable"
+        reason = f"not linearizable: {reason}" if is_named else reason
     return Line(f"{record.grade.upper()}  {reason}", TONES[record.grade], verdict=True)
 
 

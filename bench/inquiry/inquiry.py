@@ -23,7 +23,7 @@ from ...reports.story.interleaved import in_vain
 from ...reports.story.missed_messages import Fates
 from ...reports.story.outline import outline
 from ...reports.story.repeats import lost_answer, repeats
-from ...reports.story.stall import last_round, memories, waiting
+from ...reports.story.stall import before_the_return, last_round, memories, waiting
 from ...reports.story.steps import LastState, Step
 from ...reports.story.story import Sentence, Story, shortened
 from ...reports.story.suspects import named_operations, proven
@@ -35,6 +35,7 @@ from ...reports.words import plain, show
 from ...support.units import MILLISECOND, SECOND
 from ..driving.preparation import Prepared
 from ..judging.live_check import Watch
+from ..worlds.simulated.programs import Programs
 from ..worlds.world import InspectedWorld
 from .rerun import observed
 from .trials import Trials
@@ -51,7 +52,7 @@ PATIENCE: Final = 30.0
 MOST_EVENTS: Final = 500_000
 """A run with more events is not repeated, because the repeat would not end in time."""
 
-WATCHED: Final = 10_000
+WATCHED, WATCHED_OF_SERVICES = 5_000, 2_000
 """Number of events before a violation for which states are recorded. Each copy of a state costs its size."""
 
 AFTER: Final = 300 * MILLISECOND
@@ -82,7 +83,10 @@ class Inquiry:
         self._history = history
         self._verdicts = [verdict for verdict in verdicts if verdict.validity is Validity.INVALID]
         self._events = events
-        self._until = monotonic() + (PATIENCE if seconds is None else min(seconds, PATIENCE))
+        platform = prepared.deployment.platform
+        self._is_service = isinstance(platform, Programs)
+        self._patience = inf if platform is None or self._is_service else PATIENCE
+        self._until = monotonic() + min(inf if seconds is None else seconds, self._patience)
         self._most = process_time() + SECONDS
         self._keys: tuple[Value, ...] = ()
         self._end = 0
@@ -124,7 +128,9 @@ class Inquiry:
             )
         self.steps = world.steps
         deployment = prepared.deployment
-        trace = Trace(self.steps, tuple(deployment.servers), deployment.groups)
+        since = self._stalled_since()
+        steps = self.steps if since is None else before_the_return(self.steps, deployment.servers)
+        trace = Trace(steps, tuple(deployment.servers), deployment.groups)
         evidence = [each for first in suspects[:1] for each in first.operations]
         keys = (show(each.input if each.key is None else each.key) for each in evidence)
         named = (word for verdict in self._verdicts for word in re.findall(r'"\w+"', verdict.reason.partition(";")[0]))
@@ -140,7 +146,7 @@ class Inquiry:
         is_steered = prepared.test.trace or prepared.workload.script
         if tried and not is_steered and (self._verdicts or self._record.findings or self._record.crashes):
             found = self._confirmed(found, seen.effects, minimal)
-        self._most, self._until = process_time() + WORDING, monotonic() + PATIENCE
+        self._most, self._until = process_time() + WORDING, monotonic() + self._patience
         away = self._last_absence(seen.effects)
         needed = [each for each in seen.effects if each.unit in found.needs or each is away]
         untried = [] if minimal else [each for each in self._in_story(found, seen.effects) if each not in needed]
@@ -150,15 +156,14 @@ class Inquiry:
             note=f"{found.note} {UNTRIED * bool(untried)}".strip(),
             states=memories(self._last_states),
         )
-        since = self._stalled_since()
-        closing = [] if since is None else waiting(trace, self._last_states, since, clock)
+        closing = [] if since is None else waiting(trace, self._last_states, since, self._record.ended_at, clock)
         last_steps = [] if since is None else last_round(trace, self._record.ended_at - SECOND)
         return detailed(found, narrator, self._history, evidence, [*needed, *untried], self._end, closing, last_steps)
 
     def _windows(self, suspects: Sequence[Evidence]) -> list[tuple[float, float]]:
         """The times in which state changes may explain the failure: up to the last violation that may be told."""
         ended = self._record.ended_at
-        span = ended * WATCHED / self._events if self._events else inf
+        span = ended * (WATCHED_OF_SERVICES if self._is_service else WATCHED) / self._events if self._events else inf
         operations = [each for evidence in suspects for each in evidence.operations]
         ends = [each.completed or each.invoked for each in operations]
         ends += [time for _, time, _ in islice(self._seen(), 1)]

@@ -163,14 +163,15 @@ def shrink(
         return Shrunk(None, 0, False)  # The session is wrong, and its traceback says where.
     cost = result.events + TRY
     search = Search(cause, cause(result), EVENTS * cost, lambda: over() or hurry(), tell)
-    for steps, noise in (*(_quick_rounds(result) if is_service else ()), *ROUNDS):
+    rounds = _rounds_of_a_service(result) if is_service else ROUNDS
+    for steps, noise in rounds:
         if search.result is not None or search.first(chosen(result, plan), noise):
             search.improve(steps, noise)
     size = None
     while search.result is not None and size != (size := _size(search.result.test)) and not search.over:
-        search.improve(*ROUNDS[-1])
+        search.improve(*rounds[-1])
     search.left = POLISH * cost
-    search.improve(FINE, 4)
+    search.improve(FINE, min(4, rounds[-1][1]))
     search.left, search.out_of_time, test = POLISH * cost, over, None
     while search.result is not None and test != (test := search.result.test):
         search.improve((fewer_faults,), 0)
@@ -187,11 +188,11 @@ def renumbered(result: RunResult, cause: Cause) -> RunResult:
     return result if search.result is None else search.result
 
 
-def _quick_rounds(result: RunResult) -> Sequence[tuple[Sequence[Step], int]]:
-    """The first rounds for a service. Its events take ten times as long as those of nodes, so few tries fit in."""
+def _rounds_of_a_service(result: RunResult) -> Sequence[tuple[Sequence[Step], int]]:
+    """The rounds for a service. Its events take ten times as long as those of nodes, so few tries fit in."""
     evidence = [each.operations for verdict in result.verdicts for each in verdict.evidence]
     focus = [partial(around, operations, result.record.started_at) for operations in evidence[:1] if operations]
-    return (focus or [earlier_end], 2), (LARGE, 0), (SMALL, 0)
+    return (focus or [earlier_end], 2), (LARGE, 0), ((later_begin,), 1), (SMALL, 0), (SMALL, 2)
 
 
 def _size(test: Test) -> tuple[int, ...]:

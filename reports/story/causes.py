@@ -86,7 +86,8 @@ def _losses(narrator: Narrator, told: Sequence[Sentence], faults: Sequence[Effec
     first = {kind(step.subject): step for step in reversed(lost)}
     rarest = sorted(first, key=frequency.__getitem__)[:LOSSES]
     for name in (each for each in rarest if frequency[each] <= 3 * frequency[rarest[0]]):
-        more = sum(kind(step.subject) == name for step in lost) - 1
+        link = first[name].src, first[name].node
+        more = sum((kind(step.subject), step.src, step.node) == (name, *link) for step in lost) - 1
         others = "" if not more else ", and so is a later one" if more == 1 else f", and so are {more:,} later ones"
         yield told_at(first[name], narrator.brief(first[name]) + others)
 

@@ -113,7 +113,7 @@ def denied(operation: Operation) -> bool:
 def answers(operation: Operation) -> str:
     """What a server does that answers: `answers 8`, `refuses`, or `answers` alone where there is nothing in it."""
     said = clipped(answer(operation, 400), 60)
-    alone = {"done": "answers", "refused": "refuses", "no answer": "answers too late"}
+    alone = {"done": "answers", "refused": "refuses", "no answer": "gives no definite answer"}
     return alone.get(said, f"answers {'that it ' if said == 'found another value' else ''}{said}")
 
 

@@ -1,7 +1,8 @@
 """Tells what the servers did while clients waited in vain, and what each of them waits for in the end."""
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
+from itertools import islice, takewhile
 from typing import Final
 
 from ..times import TimeFormat
@@ -22,22 +23,32 @@ LONGEST: Final = 90
 ROUND: Final = 8
 """Number of events that show what the servers still do in the end."""
 
+_AWAY: Final = {"pause": "is still paused", "kill": "is still down"}
 
-def waiting(trace: Trace, states: Sequence[LastState], since: int, clock: TimeFormat) -> list[Sentence]:
-    """A sentence for each server, or for several that did the same, from the time `since` to the end of the run."""
-    end, first = trace.steps[-1].time, trace.at(since)
+
+def waiting(trace: Trace, states: Sequence[LastState], since: int, end: int, clock: TimeFormat) -> list[Sentence]:
+    """A sentence for each server, or for several that did the same, between the times `since` and `end`."""
+    first = trace.at(since)
     said: dict[str, list[str]] = {}
     for state in sorted(states, key=lambda state: bool(state.timers or state.coming)):
         role = trace.role(state.node, len(trace.steps)) if trace.has_roles else ""
-        then = f"Then it is {role}, and" if role not in ("", state.node) else "Then it"
+        then = f"Then its role is {role}, and it" if role not in ("", state.node) else "Then it"
         steps = trace.of(state.node, first + 1, len(trace.steps))
-        text = f"{_activity(trace, steps)}. {then} {_rest(trace, state)}" if state.is_up else ""
+        text = _absence(trace, state.node) or f"{_activity(trace, steps)}. {then} {_rest(trace, state)}"
         said.setdefault(text, []).append(state.node)
     span = f"From {clock.at(since)} to {clock.at(end)}"
-    return [
-        Sentence(time=end, node="", text=f"{span}, {_each(names)} {text}" if text else f"{_each(names)} is still down")
-        for text, names in list(said.items())[:SERVERS]
-    ]
+    texts = (
+        f"In the end {_each(names)} {text}" if text in _AWAY.values() else f"{span}, {_each(names)} {text}"
+        for text, names in said.items()
+    )
+    return [Sentence(time=end, node="", text=text) for text in islice(texts, SERVERS)]
+
+
+def before_the_return(steps: Sequence[Step], servers: Collection[str]) -> Sequence[Step]:
+    """The steps without those at the very end in which servers come back, after clients have waited for them."""
+    last = takewhile(lambda step: step.time == steps[-1].time, reversed(steps))
+    returns = [step.position for step in last if step.kind in ("resume", "start") and step.node in servers]
+    return steps[: returns[-1]] if returns and returns[-1] else steps
 
 
 def last_round(trace: Trace, since: int) -> list[Step]:
@@ -72,6 +83,12 @@ def _variables(memory: object, path: str, depth: int) -> Iterator[tuple[str, str
                 yield from _variables(value, f"{path}.{inner}" if path else inner, depth - 1)
     elif memory != "…" and len(text := describe(memory)) <= LONGEST:
         yield plain(path), text
+
+
+def _absence(trace: Trace, node: str) -> str:
+    """That the server is paused or down in the end; "" if it is neither."""
+    kinds = (step.kind for step in reversed(trace.steps) if step.node == node)
+    return _AWAY.get(next((kind for kind in kinds if kind in (*_AWAY, "resume", "start")), ""), "")
 
 
 def _each(names: Sequence[str]) -> str:
