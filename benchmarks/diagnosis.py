@@ -44,8 +44,9 @@ def explained(name: str, bug: str, workload: str, seed: int) -> str:
             run(["run", name, "--bug", bug, "--workload", workload, "--seed", str(seed), "--runs-dir", runs])
         with redirect_stdout(io.StringIO()) as output:
             run(["explain", "--runs-dir", runs])
-    text = output.getvalue().partition("\nLook at the handlers")[0].partition("\nThis replays")[0]
-    return text.replace(f"bug {bug}; ", "")
+    text = output.getvalue().partition("\nThis replays")[0]
+    lines = (line for line in text.splitlines(keepends=True) if "bugs.py" not in line)  # its functions name the bug
+    return "".join(lines).replace(f"bug {bug}; ", "")
 
 
 if __name__ == "__main__":

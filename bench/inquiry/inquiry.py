@@ -41,10 +41,7 @@ from .rerun import observed
 from .trials import Trials
 
 SECONDS: Final = 10.0
-"""How much processor time the search for a story may take."""
-
-WORDING: Final = 3.0
-"""Further seconds in which the story is put into words, because the trials of faults may use all others."""
+"""How much processor time the search for a story may take. A second try and the wording get half as much each."""
 
 PATIENCE: Final = 30.0
 """Limit in seconds of real time, for nodes that run in other processes."""
@@ -54,6 +51,9 @@ MOST_EVENTS: Final = 500_000
 
 WATCHED, WATCHED_OF_SERVICES = 5_000, 2_000
 """Number of events before a violation for which states are recorded. Each copy of a state costs its size."""
+
+LEAST_WATCHED: Final = 200
+"""The same in a second try, if the states were too large."""
 
 AFTER: Final = 300 * MILLISECOND
 """Time for which events are still of interest after a violation."""
@@ -105,20 +105,21 @@ class Inquiry:
         `minimal` says that shrinking has shown all faults to be needed. If the time is over first, the story has only
         the operations and the faults.
         """
-        try:
-            if self._events <= MOST_EVENTS:
-                return self._story(tried, minimal)
-        except OutOfTimeError:
-            pass
+        most = WATCHED_OF_SERVICES if self._is_service else WATCHED
+        for watched in (most, LEAST_WATCHED) if self._events <= MOST_EVENTS else ():
+            try:
+                return self._story(tried, minimal, watched)
+            except OutOfTimeError:
+                self._most = process_time() + SECONDS / 2
         plain_story = outline(self._history, self._verdicts, None) or Story(sentences=())
         return replace(plain_story, note=f"{NO_TIME} {plain_story.note}".strip())
 
-    def _story(self, tried: bool, minimal: bool) -> Story | None:
+    def _story(self, tried: bool, minimal: bool, watched: int) -> Story | None:
         prepared = self._prepared
         stops = prepared.test.stop_on_violation
         watch = Watch(prepared.workload.checkers, bool(prepared.system.monitors)) if stops else None
         suspects = [*proven(self._verdicts, self._history), *named_operations(self._verdicts, self._history)]
-        world, summary = observed(prepared, watch, self._wait, self._windows(suspects), self._look_at_the_end)
+        world, summary = observed(prepared, watch, self._wait, self._windows(suspects, watched), self._look_at_the_end)
         seen = world.record()
         self.equal = seen.trace.hash == self._record.event_log
         if not self.equal:
@@ -146,7 +147,7 @@ class Inquiry:
         is_steered = prepared.test.trace or prepared.workload.script
         if tried and not is_steered and (self._verdicts or self._record.findings or self._record.crashes):
             found = self._confirmed(found, seen.effects, minimal)
-        self._most, self._until = process_time() + WORDING, monotonic() + self._patience
+        self._most, self._until = process_time() + SECONDS / 2, monotonic() + self._patience
         away = self._last_absence(seen.effects)
         needed = [each for each in seen.effects if each.unit in found.needs or each is away]
         untried = [] if minimal else [each for each in self._in_story(found, seen.effects) if each not in needed]
@@ -160,17 +161,17 @@ class Inquiry:
         last_steps = [] if since is None else last_round(trace, self._record.ended_at - SECOND)
         return detailed(found, narrator, self._history, evidence, [*needed, *untried], self._end, closing, last_steps)
 
-    def _windows(self, suspects: Sequence[Evidence]) -> list[tuple[float, float]]:
+    def _windows(self, suspects: Sequence[Evidence], watched: int) -> list[tuple[float, float]]:
         """The times in which state changes may explain the failure: up to the last violation that may be told."""
         ended = self._record.ended_at
-        span = ended * (WATCHED_OF_SERVICES if self._is_service else WATCHED) / self._events if self._events else inf
+        span = ended * watched / self._events if self._events else inf
         operations = [each for evidence in suspects for each in evidence.operations]
         ends = [each.completed or each.invoked for each in operations]
         ends += [time for _, time, _ in islice(self._seen(), 1)]
         since = self._stalled_since()
         if since is not None:
             self._end = since + round(min(SECOND, span / 4))
-            return [(since - span / 2, since + span / 2), (ended - min(SECOND, span / 4) - AFTER, inf)]
+            return [(since - span / 4, since + span / 4), (ended - span / 4, inf)]
         last = max(ends, default=ended)
         return [(min((each.invoked for each in operations), default=last) - span, last + AFTER)]
 
