@@ -369,7 +369,10 @@ GOOD_LOG = "1\t:invoke\t:read\tnil\n"
             ":2: not JSON: Expecting property name enclosed in double quotes",
         ),
         ('[{"type":"invoke","process":0,"f":"read"},\n{', ":2: not JSON: cut off"),
-        ('{"type":"ok","process":0,"f":"read"}\n', ":1: ok of process 0, which has no operation open"),
+        (
+            '{"type":"ok","process":0,"f":"read"}\n{"type":"invoke","process":1,"f":"read"}\n',
+            ":1: ok of process 0, which has no operation open",
+        ),
     ],
 )
 def test_line_and_reason(text: str, message: str, tmp_path: Path) -> None:

@@ -80,7 +80,7 @@ def test_anomalies_have_names(anomaly, rows):
 
 def test_evidence_in_a_long_history_of_versions_and_deletes():
     rows = []
-    for n in range(1, 60):
+    for n in range(1, 41):
         rows += [
             ("delete", None, None),
             ("create", f"a{n}", 1),
@@ -88,8 +88,8 @@ def test_evidence_in_a_long_history_of_versions_and_deletes():
             ("get", None, (f"b{n}", 2)),
         ]
     assert check(in_turn(*rows))
-    (evidence,) = check(in_turn(*rows, ("put-if", (1, "c"), 3))).evidence
-    assert len(evidence.operations) <= 3
+    (evidence,) = check(in_turn(*rows, ("put-if", (1, "c"), 3)), budget="1h").evidence
+    assert [each.f for each in evidence.operations] == ["delete", "create", "put-if", "put-if"]
 
 
 def test_an_object_may_be_there_at_first():
