@@ -170,8 +170,9 @@ class Inquiry:
         ends += [time for _, time, _ in islice(self._seen(), 1)]
         since = self._stalled_since()
         if since is not None:
-            self._end = since + round(min(SECOND, span / 4))
-            return [(since - span / 4, since + span / 4), (ended - span / 4, inf)]
+            reach = SECOND if span >= ended else round(min(AFTER, span / 8))
+            self._end = since + reach
+            return [(0, inf)] if span >= ended else [(since - reach / 2, since + reach), (ended - reach, inf)]
         last = max(ends, default=ended)
         return [(min((each.invoked for each in operations), default=last) - span, last + AFTER)]
 
