@@ -86,9 +86,18 @@ def _violations(record: RunRecord, history: History, verdicts: Sequence[Verdict]
         if verdict.validity is Validity.INVALID:
             yield Violation(kind="checker", found_by=verdict.checker, sentence=verdict.reason)
     if record.liveness.promised and not record.liveness.met:
-        failed = "recover after the faults had ended" if record.faults_begun else "serve its clients, without any fault"
-        sentence = f"the system did not {failed}: {plain(record.liveness.sentence)}"
+        sentence = f"the system did not {_unkept_promise(record)}: {plain(record.liveness.sentence)}"
         yield Violation(kind="liveness", found_by="liveness", sentence=sentence)
+
+
+def _unkept_promise(record: RunRecord) -> str:
+    """The promise of liveness that the system broke, as a verb phrase."""
+    healed, since = record.healed_at, record.liveness.since
+    if healed is not None and since is not None:
+        later = (each for each in record.effects if each.count and healed < (each.started or 0) <= since)
+        if any(each.stopped is None or each.stopped > since for each in later):
+            return "serve its clients without the servers that it may lose"
+    return "recover after the faults had ended" if record.faults_begun else "serve its clients, without any fault"
 
 
 def _answer(operation: Operation) -> str:

@@ -481,7 +481,7 @@ class Runner:
             sentence, since = self._patience.sentence(self._bound), self._patience.unanswered.time
         elif self._probes.missed:
             never = sorted(self._probes.kinds - self._answered) if self._drawn else []
-            hint = f"; {' and '.join(never)} never was: is there a workload without it? (--workload)" if never else ""
+            hint = f"; no {' or '.join(never)} was ever ok: choose a --workload without it" if never else ""
             hint = hint if self._answered else "; no operation was ever ok"
             sentence, since = "; ".join(self._probes.missed) + hint, self._probes.since
         elif failed := next((each for each in self._absences if each.probes.missed), None):

@@ -129,7 +129,7 @@ def in_vain(trace: Trace, operation: Operation) -> tuple[Sentence, ...]:
     told = [told_at(begun, f"{begun.node} {asks(operation)}, and does not succeed")]
     for what, times in said.most_common(ASKED):
         node, asked, answered = what
-        reaction = f"answers {answered}" if answered else "does not answer at once"
+        reaction = f"answers {answered}" if answered else "sends nothing back in that step"
         often = {1: "once", 2: "twice"}.get(times, f"{times} times")
         if data := payload(latest[what], 2 * SHOWN):
             reaction = f"answers{', the last time with' * (times > 1)} {data}"

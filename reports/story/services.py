@@ -12,7 +12,7 @@ NOUNS: Final[dict[type, str]] = {
     Data: "a message",
     Datagram: "a message",
     Syn: "a connection request",
-    SynAck: "a new connection",
+    SynAck: "an answer to its connection request",
     Fin: "the end of a connection",
     Rst: "a connection reset",
     Unreachable: "a refusal of its datagram",

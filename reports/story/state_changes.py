@@ -40,7 +40,8 @@ def lost_in_restart(killed: Step, started: Step) -> list[Change]:
     """How the memory of a server after its restart differs from the memory before it was killed."""
     now = {change.path: change.after for change in started.changes if not change.stored}
     net = (replace(change, after=_value_at(now, change.path)) for change in killed.changes if not change.stored)
-    return [part for each in net if describe(each.before) != describe(each.after) for part in _by_field(each)]
+    parts = (part for each in net if describe(each.before) != describe(each.after) for part in _by_field(each))
+    return [part for part in parts if part.after is not ABSENT or part.before not in ((), {}, frozenset())]
 
 
 def in_words(change: Change, limit: int) -> str:
