@@ -11,6 +11,7 @@ from .events import Narrator
 from .services import is_control
 from .steps import Step
 from .story import Sentence, Story, shortened
+from .trace import HANDLED
 
 FURTHEST: Final = 4
 """Number of steps that are told of one chain of messages."""
@@ -19,7 +20,8 @@ FURTHEST: Final = 4
 def back_from(narrator: Narrator, node: str, time: int, finding: str) -> Story:
     """The steps that led to a finding at a node and a time. The sentence of the `finding` may name other nodes."""
     trace = narrator.trace
-    last = trace.before(node, trace.at(time))
+    before = reversed(trace.steps[: trace.at(time) + 1])  # `Trace.before` would miss the invocation of an operation
+    last = next((step for step in before if step.node == node and step.kind in (*HANDLED, "kill")), None)
     if last is None:
         return Story(sentences=())
     chain = list(islice(trace.causes(last), FURTHEST))

@@ -86,6 +86,14 @@ def test_the_events_before_a_crash_are_told(tmp_path: Path, monkeypatch: pytest.
     assert re.search(r"systems/primary_backup/client.py: on_ViewReply \d+-\d+, ask \d+ \d+; \S*test_own_code", text)
 
 
+def test_a_crash_at_an_invocation_is_told_there(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Client, "ask", lambda self, ctx: self.nothing)
+    story = run(Test("primary_backup", seed=1, faults="none"), tmp_path / "run").record.story
+    assert story is not None
+    assert story.events[-1].kind == "invoke"
+    assert "raises AttributeError" in story.sentences[-1].text
+
+
 def test_a_stall_says_what_ended_a_task_and_where_the_others_wait(tmp_path: Path) -> None:
     text = told(run(Test(stalled, seed=1, faults="none", clients=1, operations=3), tmp_path / "run"))
     assert re.search(rf"s1 raises KeyError .* at {line('the lookup')}, which ends work", text)

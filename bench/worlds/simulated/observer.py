@@ -174,7 +174,7 @@ class ObservedSimulator(Simulator):
             if file := self._programs.file_write(host.node, str(change.path[0])):
                 self._files[host.name][change.path[0]] = file
         # The objects of libraries are left out of a program's memory, which leaves blanks in their places.
-        filled = (each for each in in_memory if each.before not in _BLANK or each.after not in _BLANK)
+        filled = (each for each in in_memory if each.added or _filled(each.before) != _filled(each.after))
         return (*filled, *self._with_files(host.name, iter(stored)))
 
     def _with_files(self, name: str, stored: Iterator[Change]) -> Iterator[Change]:
@@ -201,6 +201,15 @@ class ObservedSimulator(Simulator):
 
     def _memory(self, node: Node) -> Mapping[str, object]:
         return vars(node) if self._platform is None else self._platform.memory(node)
+
+
+def _filled(value: object) -> object:
+    """The value without the attributes that are blank, and None if it is blank itself."""
+    if isinstance(value, dict):
+        return {name: part for name, each in value.items() if (part := _filled(each)) is not None} or None
+    if type(value) is tuple:
+        return tuple(map(_filled, value)) or None
+    return None if value in _BLANK else value
 
 
 def steps_of(records: Sequence[Record], observations: Mapping[int, Observation]) -> tuple[Step, ...]:
