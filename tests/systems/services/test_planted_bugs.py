@@ -23,9 +23,9 @@ def test_a_wrong_variant_is_found_and_the_right_one_passes(variant: str) -> None
 @pytest.mark.parametrize(
     ("variant", "said"),
     [
-        ("reads_locally", "after it has reached s3"),
-        pytest.param("answers_early", "s2 is killed, loses its memory and some disk writes", marks=pytest.mark.slow),
-        pytest.param("writes_again", "once more: c4 has sent it again, since no answer came", marks=pytest.mark.slow),
+        ("reads_locally", "sends it to s2 and acknowledges it after it has reached s2"),
+        pytest.param("answers_early", "s2 had written k15 = 49 to `log` (register_service.py:", marks=pytest.mark.slow),
+        pytest.param("writes_again", "once more: c4 has sent it again", marks=pytest.mark.slow),
     ],
 )
 def test_the_report_says_what_the_service_has_done(variant: str, said: str, tmp_path: Path) -> None:
