@@ -109,7 +109,9 @@ class Search:
                     proposal = None
 
     def _timed_faults(self, test: Test) -> Proposals:
-        return timed_faults(test, () if self.result is None else self.result.record.effects)
+        if self.result is None:
+            return timed_faults(test, ())
+        return timed_faults(test, self.result.record.effects, self.result.record.started_at)
 
     def fails(self, test: Test, noise: int) -> bool:
         """Whether the test fails for the same cause, with the seed of the last one that did or one of the others."""

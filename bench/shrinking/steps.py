@@ -172,9 +172,12 @@ def shorter_faults(test: Test) -> Proposals:
                 break
 
 
-def timed_faults(test: Test, effects: Sequence[Effect]) -> Proposals:
-    """Faults come at the time at which they came, instead of at some event: all of them, or one."""
-    timed = {place: _timed(test.schedule[place], effects) for place in range(len(test.schedule))}
+def timed_faults(test: Test, effects: Sequence[Effect], began: int = 0) -> Proposals:
+    """Faults come at the time at which they came, instead of at some event: all of them, or one.
+
+    The run `began` at this time of the world's clock, from which the times of faults count.
+    """
+    timed = {place: _timed(test.schedule[place], effects, began) for place in range(len(test.schedule))}
     events = [place for place, faults in timed.items() if faults]
     if not events:
         return
@@ -330,12 +333,13 @@ def _with_fault(test: Test, place: int, fault: Fault) -> Test:
     return replace(test, schedule=(*test.schedule[:place], fault, *test.schedule[place + 1 :]))
 
 
-def _timed(fault: Fault, effects: Sequence[Effect]) -> list[Fault]:
+def _timed(fault: Fault, effects: Sequence[Effect], began: int) -> list[Fault]:
     """The fault at its time, aimed in one way or another; none if it has one, did not come, or needs its moment."""
     begun = next((effect.started for effect in effects if effect.unit == fault.unit), None)
     if begun is None or not isinstance(fault.at, Trigger) or fault.at.moment in ("writes", "served"):
         return []
-    return [replace(fault, at=begun, on=on) for on in (("primaries", "one") if fault.on == "trigger" else (fault.on,))]
+    aims = ("primaries", "one") if fault.on == "trigger" else (fault.on,)
+    return [replace(fault, at=max(0, begun - began), on=on) for on in aims]
 
 
 def _with_threads(test: Test, others: Mapping[int, int]) -> Test:
