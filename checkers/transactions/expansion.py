@@ -172,6 +172,12 @@ def _unconditional(steps: Sequence[Any], outcome: int, row: int) -> Iterator[Any
                 raise OperationError(f"operation {row}: {f} must follow a scan, and be the only write", row)
             if outcome != OK or not rows:
                 yield "w", key, value
+        elif f == DELETE and value not in (None, False, True):
+            raise OperationError(
+                f"operation {row}: a delete has the result {show(value)[:80]}: give true, false or null, and record "
+                "a value that it returned as a read before it",
+                row,
+            )
         elif f == DELETE:  # one that removed nothing has only looked
             yield ("r", key, None) if value in (False, 0) and outcome == OK else ("w", key, None, *step[3:])
         elif outcome == OK or f not in READS:
