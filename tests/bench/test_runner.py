@@ -306,13 +306,26 @@ def test_liveness_is_missed_if_one_client_is_not_served_within_the_bound(outcome
 
 
 def test_an_operation_that_nobody_ever_got_is_named_once() -> None:
+    def only_one(op: Invocation) -> tuple[int, Completed]:
+        return ok(op) if op.f == "one" else (MILLISECOND, Completed(op.operation, "fail", error="unknown command"))
+
+    def calls(test: Test, random: object) -> Calls:
+        return replace(ones().calls(test, random), probes=(lambda: Request("two"),))
+
+    runner, _ = drive(ScriptedWorld(only_one), workload=replace(ones(), calls=calls))
+    assert runner.summary.liveness.sentence == (
+        "client c0: no two was ok within 3 s: unknown command (nor for c1); "
+        "no two was ever ok: choose a --workload without it"
+    )
+
+
+def test_it_is_said_once_that_nobody_was_ever_served() -> None:
     def refused(op: Invocation) -> tuple[int, Completed]:
         return MILLISECOND, Completed(op.operation, "fail", error="unknown command")
 
     runner, _ = drive(ScriptedWorld(refused))
     assert runner.summary.liveness.sentence == (
-        "client c0: no one was ok within 3 s: unknown command (nor for c1); "
-        "one never was: is there a workload without it? (--workload)"
+        "client c0: no one was ok within 3 s: unknown command (nor for c1); no operation was ever ok"
     )
 
 

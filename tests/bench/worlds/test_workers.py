@@ -83,8 +83,7 @@ def test_no_operation_of_a_driver_in_c_succeeds_during_a_full_partition(c_driver
 def test_an_exception_of_a_client_is_a_crash_that_names_its_line():
     result = run(of("Broken", clients=1))
     assert (result.record.grade, result.exit_code, result.found_by) == ("crashed", 1, ("crash",))
-    assert result.record.sentence.startswith("client c0: KeyError: 'x'; raise Unknown where")
-    assert "(adapters.py:" in result.record.sentence
+    assert result.record.sentence.startswith("client c0: KeyError: 'x' (adapters.py:")
 
 
 def test_a_driver_that_ends_its_process_does_not_end_the_bench():
