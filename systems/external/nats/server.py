@@ -4,13 +4,17 @@ import http.client
 import json
 from collections.abc import Sequence
 from contextlib import closing
+from dataclasses import replace
 from types import MappingProxyType
-from typing import Any
+from typing import Any, Final
 
 from ...database import Connection, Database, Program, Site, Unknown
 from ..declare import unequal
 from ..drivers import is_strict
 from .connection import CLIENTS, MONITOR, PEERS, STREAM, Bucket
+
+CREATION: Final = 5.0
+"""Seconds to wait for a new stream. A young cluster may drop the request in silence, and then `set_up` is repeated."""
 
 
 class Nats(Database):
@@ -48,7 +52,7 @@ class Nats(Database):
         return bool(meta.get("leader")) and everybody and all(one["cluster"].get("leader") for one in streams)
 
     def set_up(self, site: Site) -> None:
-        with closing(Bucket(site)) as bucket:
+        with closing(Bucket(replace(site, timeout=CREATION))) as bucket:
             bucket.create(len(site.addresses))
 
     def role(self, site: Site) -> str:

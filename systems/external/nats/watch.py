@@ -3,6 +3,7 @@
 import json
 from collections.abc import Iterator
 from contextlib import closing
+from dataclasses import replace
 from itertools import count
 
 from nats.js.api import AckPolicy, ConsumerConfig, DeliverPolicy
@@ -12,7 +13,7 @@ from ...database import Connection, Site, Unknown
 from ..drivers import is_strict
 from ..watches.watcher import Change, Watcher
 from .connection import STREAM
-from .server import Nats
+from .server import CREATION, Nats
 from .session import Session
 
 SUBJECT = "changes"
@@ -20,7 +21,7 @@ SUBJECT = "changes"
 
 class WatchedNats(Nats):
     def set_up(self, site: Site) -> None:
-        with closing(Session(site)) as session:
+        with closing(Session(replace(site, timeout=CREATION))) as session:
             replicas = len(site.addresses)
             session.run(session.streams.add_stream(name=STREAM, subjects=[f"{SUBJECT}.*"], num_replicas=replicas))
 

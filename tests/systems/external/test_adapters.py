@@ -37,5 +37,6 @@ def test_a_change_stream_is_delivered_and_compacted(name: str, installed: Callab
     result = run(Test(system=name, workload="watch", faults="none", seed=1, time=20 * SECOND, operations=400, rate=200))
     assert result.record.grade == "valid", result.record.sentence
     operations = result.history.operations
-    assert {op.outcome for op in operations if op.f == "compact"} == {"ok"}
+    compactions = [(op.outcome, op.error) for op in operations if op.f == "compact"]
+    assert {outcome for outcome, _ in compactions} - {"info"} == {"ok"}, compactions  # an answer may come too late
     assert any(op.output for op in operations if op.f == "follow")
