@@ -144,7 +144,7 @@ def _swapped_twice(case: Case) -> Iterator[str]:
 
 
 def _of_conditions(case: Case) -> Iterator[str]:
-    """What an object store did to the culprit. The rows show the other operations."""
+    """Sentences on an object store's answer to the culprit. The rows show the other operations."""
     culprit, on = case.culprit, _of_key(case, " on ")
     if culprit is None or culprit.f == "get" or case.constraints == 1:
         return

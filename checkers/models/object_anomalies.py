@@ -1,4 +1,4 @@
-"""Names what is wrong with the answers of an object store. What a register can do wrong has the same name here."""
+"""Names the anomalies of an object store. Those that a register can have too keep their names."""
 
 from collections.abc import Hashable, Mapping, Sequence
 from typing import Final

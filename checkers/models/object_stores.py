@@ -76,7 +76,7 @@ def object_store(initial: Value = None) -> Model:
 
 @kind("objects")
 def step(state: Stored, operation: Operation) -> tuple[Step, ...]:
-    """What the store does with one object."""
+    """The possible steps of one object of the store."""
     return _Tags().step(state, operation)
 
 
@@ -273,7 +273,7 @@ def adapt(model: Model, history: History) -> Adapted:
 
 
 def anomaly(initial: Value, culprit: Operation, kept: Sequence[Operation], operations: Sequence[Operation]) -> Anomaly:
-    """What is wrong with the object that the culprit found or left."""
+    """The anomaly of the object that the culprit found or left."""
     from .object_anomalies import named
 
     return named(initial, culprit, kept, operations)

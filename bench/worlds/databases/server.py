@@ -71,7 +71,7 @@ class Server:
         self._starts = 0
 
     def processes(self) -> Sequence[Process]:
-        """What it consists of at present."""
+        """Its processes at present."""
         return self._processes.all()
 
     def believes(self) -> str:

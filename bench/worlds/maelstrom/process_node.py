@@ -36,7 +36,7 @@ class ProcessNode(Node):
         self._processes = Processes(f"{directory}/", log)
 
     def processes(self) -> Sequence[Process]:
-        """What it consists of at present."""
+        """Its processes at present."""
         return self._processes.all()
 
     def start(self) -> None:
@@ -86,7 +86,7 @@ class ProcessNode(Node):
         self.flush()
 
     def flush(self) -> None:
-        """Write as much as fits into the pipe. What goes to a process that has ended is lost."""
+        """Write as much as fits into the pipe. Data for a process that has ended is lost."""
         try:
             while self.unwritten:
                 del self.unwritten[: os.write(self.writes, self.unwritten)]

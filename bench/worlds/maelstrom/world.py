@@ -33,7 +33,7 @@ from .topology import TOPOLOGIES
 class MaelstromWorld(BaseWorld[LeverInjector], ABC):
     """The nodes of a program and clients c0, c1, …, with all messages between them. A derived class runs the nodes.
 
-    Nodes log what they write to standard error. What benches that were killed have left behind is removed first.
+    Nodes log what they write to standard error. Leftovers of killed benches are removed first.
 
     To be used in a `with` statement, at whose end all processes have ended. Raises UsageError if there is no such
     program and ContractError if it breaks the protocol.

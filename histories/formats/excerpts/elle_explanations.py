@@ -1,7 +1,7 @@
 """Elle's explanation of a cycle: `Let:`, a line `T1 = {…}` for each transaction, and the reasons after `Then:`.
 
 The transactions are judged anew. Of the reasons, only facts are taken that the maps lack: the indexes of invocations,
-and the order of appends, for which a reader stands in. What the transactions read from others gets a writer of unknown
+and the order of appends, for which a reader stands in. A value read from other transactions gets a writer of unknown
 outcome, which constrains nothing.
 """
 

@@ -1,1 +1,1 @@
-"""What a run does with containers: it finds their addresses, and cuts and delays the links between them."""
+"""Finds the addresses of containers, and cuts and delays the links between them."""

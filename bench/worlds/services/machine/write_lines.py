@@ -18,7 +18,7 @@ class WriteLines:
         self._paths: dict[int, str] = {}
 
     def at_line(self, line: str, files: Iterable[OpenFile]) -> None:
-        """The program goes on to another line. Whatever has changed in the open files is the work of the last one."""
+        """The program goes on to another line. The last line has made all new changes in the open files."""
         for file in files:
             stamp = file.stamp
             if stamp is not None and stamp != self._changed.get(file.number, (None,))[0]:
