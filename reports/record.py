@@ -1,6 +1,7 @@
 """Everything that a report shows of one run, apart from its history."""
 
 import re
+from collections.abc import Iterable
 from typing import Literal, NamedTuple
 
 import msgspec
@@ -92,6 +93,13 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def faults_begun(self) -> int:
         return sum(effect.started is not None for effect in self.effects)
+
+    def absences(self, effects: Iterable[Effect]) -> list[Effect]:
+        """Those of the effects that began after the heal, and no later than the first request that was not served."""
+        healed, since = self.healed_at, self.liveness.since
+        if healed is None or since is None:
+            return []
+        return [each for each in effects if each.count and each.started is not None and healed < each.started <= since]
 
     @property
     def servers(self) -> int:

@@ -92,11 +92,9 @@ def _violations(record: RunRecord, history: History, verdicts: Sequence[Verdict]
 
 def _unkept_promise(record: RunRecord) -> str:
     """The promise of liveness that the system broke, as a verb phrase."""
-    healed, since = record.healed_at, record.liveness.since
-    if healed is not None and since is not None:
-        later = (each for each in record.effects if each.count and healed < (each.started or 0) <= since)
-        if any(each.stopped is None or each.stopped > since for each in later):
-            return "serve its clients without the servers that it may lose"
+    since = record.liveness.since or 0
+    if any(each.stopped is None or each.stopped > since for each in record.absences(record.effects)):
+        return "serve its clients without the servers that it may lose"
     return "recover after the faults had ended" if record.faults_begun else "serve its clients, without any fault"
 
 

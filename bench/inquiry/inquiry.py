@@ -265,11 +265,8 @@ class Inquiry:
 
     def _last_absence(self, effects: Sequence[Effect]) -> Effect | None:
         """The fault after the heal during or after which clients were not served, if that is the failure."""
-        healed, since = self._record.healed_at, self._record.liveness.since
-        if healed is None or since is None or self._verdicts:
-            return None
-        later = [each for each in effects if each.count and each.started is not None and healed < each.started <= since]
-        return later[-1] if later else None
+        absences = self._record.absences(effects)
+        return absences[-1] if absences and not self._verdicts else None
 
     def _with_invariant(self, told: tuple[Sentence, ...], narrator: Narrator) -> tuple[Sentence, ...]:
         """The sentences, with the first invariant that was broken before clients could see anything."""
