@@ -7,17 +7,18 @@ from typing import Final
 
 from msgspec.structs import asdict
 
-from ..checkers.verdict import Verdict
-from ..errors import RunDirectoryError
-from ..histories.event import Event
-from ..histories.formats import jsonl
-from ..histories.history import History
-from ..histories.journal import Journal
-from ..reports.cause import cause
-from ..reports.judged_run import JudgedRun
-from ..reports.record import RunRecord
-from ..reports.server_record import ServerRecord
-from ..support.interrupts import PRESSES
+from splitbrain.checkers.verdict import Verdict
+from splitbrain.errors import RunDirectoryError
+from splitbrain.histories.event import Event
+from splitbrain.histories.formats import jsonl
+from splitbrain.histories.history import History
+from splitbrain.histories.journal import Journal
+from splitbrain.reports.cause import cause
+from splitbrain.reports.judged_run import JudgedRun
+from splitbrain.reports.record import RunRecord
+from splitbrain.reports.server_record import ServerRecord
+from splitbrain.support.interrupts import PRESSES
+
 from .directories.directory import HISTORY, REPORT, RESULTS, Recorded, Results, RunDirectory
 from .directories.names import COMPRESSED_EVENTS, EVENTS, FAULTS, SERVERS
 from .driving.driver import Played
@@ -38,7 +39,7 @@ def write_finished(
     wanted: Path, recorded: Recorded, record: RunRecord, history: History, verdicts: Sequence[Verdict]
 ) -> Path:
     """Write the history, the results and the report of a run that is over. Returns its directory."""
-    from ..reports.page import render  # Most runs do without Jinja.
+    from splitbrain.reports.page import render  # Most runs do without Jinja.
 
     place = RunDirectory(wanted, recorded)
     place.journal.close()
@@ -121,7 +122,7 @@ class Keeper:
                 self.write(event)
         data: dict[str, object] = {"verdicts": judged.verdicts, "beyond": None}
         if judged.graded:
-            from ..checkers.grading import as_data  # Only an invalid history is graded.
+            from splitbrain.checkers.grading import as_data  # Only an invalid history is graded.
 
             data["beyond"] = as_data(judged.graded)
         self._write(
@@ -142,7 +143,7 @@ class Keeper:
             self._complete_journal(played.history)
             if world.spans:  # the journal has the times of the bench, and the verdict is about those of the clients
                 self._write(lambda place: place.write(HISTORY, jsonl.write(played.history).decode()))
-            from ..reports.page import render  # Most runs of a series are not kept, and do without Jinja.
+            from splitbrain.reports.page import render  # Most runs of a series are not kept, and do without Jinja.
 
             compressed = world.trace.compressed
             self._write(lambda place: place.write(REPORT, render(record, played.history, judged.verdicts, servers)))

@@ -12,23 +12,24 @@ from typing import TYPE_CHECKING, Final, Unpack
 
 import msgspec
 
-from ..checkers.checker import Budget, budget_of
-from ..checkers.lints import lints
-from ..checkers.verdict import Validity, Verdict
-from ..errors import ContractError, RunDirectoryError, UsageError
-from ..histories.argument_errors import mistaken
-from ..histories.event import Event
-from ..histories.history import History
-from ..nemesis.fault import Fault
-from ..reports.record import Grade, RunRecord
-from ..reports.server_record import ServerRecord
-from ..reports.story.outline import outline
-from ..reports.story.steps import Step
-from ..reports.story.story import Story
-from ..support.interrupts import PRESSES
-from ..support.loading import resolve
-from ..support.units import Duration
-from ..systems.system import System
+from splitbrain.checkers.checker import Budget, budget_of
+from splitbrain.checkers.lints import lints
+from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.errors import ContractError, RunDirectoryError, UsageError
+from splitbrain.histories.argument_errors import mistaken
+from splitbrain.histories.event import Event
+from splitbrain.histories.history import History
+from splitbrain.nemesis.fault import Fault
+from splitbrain.reports.record import Grade, RunRecord
+from splitbrain.reports.server_record import ServerRecord
+from splitbrain.reports.story.outline import outline
+from splitbrain.reports.story.steps import Step
+from splitbrain.reports.story.story import Story
+from splitbrain.support.interrupts import PRESSES
+from splitbrain.support.loading import resolve
+from splitbrain.support.units import Duration
+from splitbrain.systems.system import System
+
 from .definition.catalogue import has_bundled_client
 from .definition.test import Arguments, Test
 from .definition.workload import Workload
@@ -100,7 +101,7 @@ class RunResult:
 
     def _repr_html_(self) -> str:
         """What a notebook shows."""
-        from ..reports.notebook import run_html  # seldom needed
+        from splitbrain.reports.notebook import run_html  # seldom needed
 
         return run_html(self._with_story, self.verdicts, self.history)
 

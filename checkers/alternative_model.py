@@ -10,9 +10,10 @@ from typing import Final
 
 import msgspec
 
-from ..histories.history import History
-from ..histories.operation import Operation, Value
-from ..histories.selection import on_keys
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+from splitbrain.histories.selection import on_keys
+
 from .checker import Budget, stages
 from .counters import CHANGES
 from .linearizability import linearizable

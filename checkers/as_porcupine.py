@@ -1,6 +1,7 @@
 """Converts histories to the operations of porcupine-py, which stands alone and has a type of its own for them."""
 
-from ..histories.history import History
+from splitbrain.histories.history import History
+
 from . import porcupine
 
 

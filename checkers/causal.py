@@ -17,8 +17,9 @@ found any delete or the initial value, so it is wrong only if none of them will 
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from ..histories.history import History
-from ..histories.operation import Operation
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
+
 from .checker import Budget, Checker
 from .findings import ValueAnomaly, verdict
 from .models.values import canonical, show

@@ -7,8 +7,9 @@ happens-before). A read whose input names a server goes to that server.
 
 from collections.abc import Hashable, Sequence
 
-from ..histories.history import History
-from ..histories.operation import Operation
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
+
 from .checker import Budget, Checker
 from .findings import ValueAnomaly, verdict
 from .models.values import canonical

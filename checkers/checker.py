@@ -5,11 +5,12 @@ from dataclasses import dataclass, field
 from numbers import Real
 from typing import TYPE_CHECKING, Any, Final, Protocol, runtime_checkable
 
-from ..errors import UsageError
-from ..histories.event import Event
-from ..histories.history import History
-from ..histories.operation import Value
-from ..support.units import Duration, seconds_of
+from splitbrain.errors import UsageError
+from splitbrain.histories.event import Event
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Value
+from splitbrain.support.units import Duration, seconds_of
+
 from .models.model import Model
 from .verdict import Verdict, Violation
 

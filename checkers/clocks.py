@@ -6,8 +6,9 @@ outside its stated error at every moment of that interval.
 
 from itertools import combinations
 
-from ..histories.history import History
-from ..histories.operation import Operation
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
+
 from .checker import Budget, Checker
 from .findings import ValueAnomaly, verdict
 from .signatures import Shape, Signature, Signatures

@@ -16,10 +16,11 @@ from typing import Final, cast
 
 from msgspec import Struct, structs
 
-from ..errors import UsageError
-from ..histories.history import History
-from ..histories.operation import Operation
-from ..support.garbage_collection import without_collector
+from splitbrain.errors import UsageError
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
+from splitbrain.support.garbage_collection import without_collector
+
 from .checker import Budget, Checker
 from .consistency_levels import SESSIONS
 from .graphs import components, shortest_path

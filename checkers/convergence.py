@@ -7,8 +7,9 @@ only have to return values that were written, or a sum within the range of the a
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from ..histories.history import History
-from ..histories.operation import Operation, Value
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
 from . import counters, sets
 from .checker import Budget, Checker
 from .findings import ValueAnomaly, verdict

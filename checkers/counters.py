@@ -13,8 +13,9 @@ from typing import Final
 
 from msgspec import Struct
 
-from ..histories.history import History
-from ..histories.operation import Operation, Value
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
 from .checker import Budget, Checker
 from .findings import ValueAnomaly, verdict
 from .signatures import INTEGER, INTEGER_OR_NIL, Signature, Signatures

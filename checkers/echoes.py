@@ -1,6 +1,7 @@
 """The answer of a transaction repeats its steps. Only the values that it read may be new."""
 
-from ..histories.operation import Value
+from splitbrain.histories.operation import Value
+
 from .models.values import show
 
 ANSWERED = ("r", "s", "d")

@@ -3,7 +3,8 @@
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from ..histories.operation import Operation, Value
+from splitbrain.histories.operation import Operation, Value
+
 from .models.values import show
 from .verdict import Validity, Verdict
 

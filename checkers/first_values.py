@@ -5,10 +5,11 @@ from typing import Final
 
 from msgspec import Struct
 
-from ..errors import UsageError
-from ..histories.history import History
-from ..histories.initial import first_of
-from ..histories.operation import Operation
+from splitbrain.errors import UsageError
+from splitbrain.histories.history import History
+from splitbrain.histories.initial import first_of
+from splitbrain.histories.operation import Operation
+
 from .checker import Budget, Checker
 from .models.first_values import elements
 from .signatures import Signatures, signatures_of

@@ -9,9 +9,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final
 
-from ..errors import AnswerError, OperationError
-from ..histories.history import History
-from ..histories.operation import Operation
+from splitbrain.errors import AnswerError, OperationError
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
+
 from .checker import Budget, Checker, model_in, stages
 from .models.values import show
 from .signatures import Signature, Signatures, signatures_of

@@ -11,10 +11,11 @@ from itertools import accumulate
 from time import monotonic
 from typing import Final, cast
 
-from ..histories.history import History
-from ..histories.operation import Operation, Value
-from ..histories.selection import on_keys, sizes
-from ..support.garbage_collection import without_collector
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+from splitbrain.histories.selection import on_keys, sizes
+from splitbrain.support.garbage_collection import without_collector
+
 from .checker import Budget
 from .models.model import ANY, Model
 from .orders.sequential_orders import guess, is_sequential

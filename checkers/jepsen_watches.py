@@ -7,7 +7,8 @@ its process received since its last watch. So the values of each process must be
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, TypeAlias
 
-from ..histories.operation import Operation, Value
+from splitbrain.histories.operation import Operation, Value
+
 from .findings import ValueAnomaly
 from .models.values import show
 from .signatures import Signature

@@ -13,8 +13,9 @@ from typing import Any, Final, Literal, TypeAlias
 
 from msgspec.structs import replace
 
-from ..histories.history import History
-from ..histories.operation import Operation, Value
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
 from .checker import Budget, Checker
 from .findings import ValueAnomaly, verdict
 from .logs import Entries, entries, offsets_given_twice, placed, polled

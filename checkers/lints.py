@@ -6,10 +6,11 @@ from collections.abc import Callable, Hashable, Iterator
 from itertools import islice, pairwise
 from typing import Final
 
-from ..histories.column_functions import distinct, first_overlap, kinds, picked, rows_with, times_rise
-from ..histories.columns import NEVER, NO_TIME, OUTCOMES, Columns
-from ..histories.history import History
-from ..histories.operation import Value, is_of_lock
+from splitbrain.histories.column_functions import distinct, first_overlap, kinds, picked, rows_with, times_rise
+from splitbrain.histories.columns import NEVER, NO_TIME, OUTCOMES, Columns
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Value, is_of_lock
+
 from .models.model import ANY, Anything
 from .models.values import all_canonical, canonical, show
 

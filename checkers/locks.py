@@ -12,8 +12,9 @@ from dataclasses import dataclass
 from itertools import accumulate
 from math import inf
 
-from ..histories.history import History
-from ..histories.operation import Operation, Value
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
 from .checker import Budget, Checker
 from .findings import ValueAnomaly, verdict
 from .models.locks import require_tokens, token

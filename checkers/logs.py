@@ -9,8 +9,9 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, TypeAlias
 
-from ..histories.history import History
-from ..histories.operation import Operation, Value
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
 from .checker import Budget, Checker
 from .findings import ValueAnomaly, verdict
 from .models.values import canonical

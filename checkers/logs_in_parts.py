@@ -12,8 +12,9 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from ..histories.history import History
-from ..histories.operation import Operation, Value
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
 from .checker import Budget, Checker
 from .findings import ValueAnomaly, verdict
 from .logs import FUNCTIONS, SIGNATURES, Entries, entries, offsets_given_twice, placed, polled, unread

@@ -9,8 +9,9 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from ..histories.history import History
-from ..histories.operation import Operation, Value
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
 from .checker import Budget, Checker
 from .findings import ValueAnomaly, no_lists, verdict
 from .models.values import canonical

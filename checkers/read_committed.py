@@ -13,9 +13,10 @@ from typing import Any, Literal, TypeAlias, cast
 
 from msgspec.structs import replace
 
-from ..histories.history import History
-from ..histories.operation import Operation, Value
-from ..histories.transactions.columns import Transactions
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+from splitbrain.histories.transactions.columns import Transactions
+
 from .checker import Budget, Checker
 from .echoes import invented
 from .findings import ValueAnomaly, verdict

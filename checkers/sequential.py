@@ -18,8 +18,9 @@ from dataclasses import dataclass
 from time import monotonic
 from typing import Final, Literal
 
-from ..histories.history import History
-from ..histories.operation import Operation, Value
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
 from .checker import Budget, Checker
 from .models.model import ANY, Model
 from .models.values import on_key

@@ -32,8 +32,9 @@ from typing import Final, Literal
 
 from msgspec import Struct
 
-from ..histories.history import History
-from ..histories.operation import Operation, Value
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
 from .checker import Budget, Checker
 from .graphs import shortest_path
 from .models.model import ANY, Model

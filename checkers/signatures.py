@@ -5,8 +5,8 @@ from typing import Any, Final, TypeAlias
 
 from msgspec import Struct, ValidationError, convert
 
-from ..histories.history import History
-from ..histories.operation import Value
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Value
 
 
 class Shape:

@@ -25,8 +25,9 @@ from itertools import accumulate
 
 from msgspec import Struct
 
-from ..histories.history import History
-from ..histories.operation import Operation, Value
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
 from .checker import Budget, Checker
 from .models.model import ANY, Model
 from .models.values import on_key

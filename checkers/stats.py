@@ -5,7 +5,8 @@ from collections import Counter
 
 from msgspec import Struct
 
-from ..histories.history import History
+from splitbrain.histories.history import History
+
 from .checker import Budget, Checker
 from .verdict import Validity, Verdict
 

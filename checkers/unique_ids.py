@@ -2,8 +2,9 @@
 
 from dataclasses import dataclass
 
-from ..histories.history import History
-from ..histories.operation import Operation
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
+
 from .checker import Budget, Checker
 from .findings import ValueAnomaly, verdict
 from .models.values import canonical

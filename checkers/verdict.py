@@ -8,11 +8,11 @@ from typing import ClassVar, Final, cast
 
 from msgspec.structs import replace
 
-from ..errors import UsageError
-from ..histories.argument_errors import as_history, mistaken
-from ..histories.history import History
-from ..histories.operation import Operation, Value
-from ..support.loading import resolve
+from splitbrain.errors import UsageError
+from splitbrain.histories.argument_errors import as_history, mistaken
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+from splitbrain.support.loading import resolve
 
 SHOWN: Final = 10
 """How many operations evidence names in its line."""

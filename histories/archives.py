@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from typing import IO, TYPE_CHECKING, Final
 
-from ..errors import HistoryError
+from splitbrain.errors import HistoryError
 
 if TYPE_CHECKING:
     from tarfile import TarFile, TarInfo

@@ -3,7 +3,8 @@
 import os
 from collections.abc import Mapping
 
-from ..errors import UsageError
+from splitbrain.errors import UsageError
+
 from .operation import Operation
 
 

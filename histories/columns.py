@@ -10,7 +10,8 @@ from typing import Any, Final
 
 from msgspec import Struct
 
-from ..errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from .column_functions import distinct, pairs
 from .operation import Operation, Outcome, Value
 

@@ -9,7 +9,8 @@ from datetime import date, time
 from enum import Enum
 from typing import Any, TypeGuard
 
-from ..errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from .general_reader import read
 from .history import History
 from .reading import Spelled, parse, require_effect

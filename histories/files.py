@@ -11,7 +11,8 @@ from importlib import import_module
 from io import BufferedReader, BytesIO, FileIO
 from typing import IO, Any, Final
 
-from ..errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from . import archives, etcd_report
 
 STDIN: Final = "-"

@@ -3,8 +3,9 @@
 import os
 from functools import partial
 
-from ..errors import HistoryError, UsageError
-from ..support.garbage_collection import without_collector
+from splitbrain.errors import HistoryError, UsageError
+from splitbrain.support.garbage_collection import without_collector
+
 from . import etcd_report, files
 from .formats.detect import detect, records_in
 from .history import History

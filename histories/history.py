@@ -10,8 +10,9 @@ from typing import TYPE_CHECKING, Any, ClassVar, cast, overload
 
 from msgspec.structs import replace
 
-from ..errors import HistoryError, UsageError
-from ..support.loading import resolve
+from splitbrain.errors import HistoryError, UsageError
+from splitbrain.support.loading import resolve
+
 from .argument_errors import as_history, mistaken
 from .columns import OUTCOMES, Columns
 from .event import Completion, Event, Invocation, NemesisEvent

@@ -5,7 +5,8 @@ from typing import Any
 
 import msgspec
 
-from ..errors import HistoryError, UsageError
+from splitbrain.errors import HistoryError, UsageError
+
 from .history import History
 from .operation import BY_KEY, Value
 from .value import to_value

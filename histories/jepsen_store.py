@@ -8,7 +8,8 @@ from typing import Final
 
 from msgspec import Struct
 
-from ..errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from . import archives, files
 from .reading import Reading
 

@@ -4,7 +4,8 @@ import os
 from pathlib import Path
 from typing import Final, Protocol
 
-from ..errors import RunDirectoryError
+from splitbrain.errors import RunDirectoryError
+
 from .argument_errors import mistaken
 from .event import Event
 from .formats.jsonl import to_header, to_line

@@ -4,7 +4,8 @@ import os
 from contextlib import suppress
 from typing import Final
 
-from ..errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from . import files
 from .formats import jsonl
 from .formats.application.apply import apply

@@ -5,9 +5,10 @@ from collections.abc import Mapping
 from importlib import import_module
 from typing import TYPE_CHECKING, Final
 
-from ..errors import HistoryError, RunDirectoryError, UsageError
-from ..support import output_file
-from ..support.loading import resolve
+from splitbrain.errors import HistoryError, RunDirectoryError, UsageError
+from splitbrain.support import output_file
+from splitbrain.support.loading import resolve
+
 from . import files
 from .argument_errors import as_history, mistaken
 from .formats.detect import has_operations, require_format

@@ -4,7 +4,8 @@ from collections.abc import Mapping
 from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
-from ..errors import HistoryError, UsageError
+from splitbrain.errors import HistoryError, UsageError
+
 from .history import History
 from .operation import Operation
 from .value import to_value

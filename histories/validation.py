@@ -6,7 +6,8 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from ..errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from .columns import NEVER, OUTCOMES
 from .event import Completion, Invocation, NemesisEvent
 from .formats.rows.moments import in_time_order

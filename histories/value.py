@@ -4,7 +4,8 @@ import math
 from enum import Enum
 from typing import Final, TypeAlias
 
-from ..errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from .operation import Value
 
 Json: TypeAlias = "bool | int | float | str | list[Json] | None"

@@ -3,7 +3,8 @@
 from collections.abc import Iterable
 from dataclasses import replace
 
-from ..systems.system import FaultModel
+from splitbrain.systems.system import FaultModel
+
 from .cluster import Cluster
 from .family import KILLS, Family
 from .selection import limit

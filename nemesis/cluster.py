@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from random import Random
 
-from ..histories.operation import Value
+from splitbrain.histories.operation import Value
 
 PRIMARY_ROLES = frozenset({"primary", "leader"})
 """The roles that the selector `primaries` looks for."""

@@ -7,8 +7,9 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from random import Random
 
-from ..support.units import MILLISECOND
-from ..systems.system import FaultModel
+from splitbrain.support.units import MILLISECOND
+from splitbrain.systems.system import FaultModel
+
 from .draws import log_uniform
 from .fault import Fault, Trigger
 from .selection import limit

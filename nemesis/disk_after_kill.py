@@ -2,7 +2,8 @@
 
 from collections.abc import Callable
 
-from ..systems.storage import Disk
+from splitbrain.systems.storage import Disk
+
 from .family import Family
 
 

@@ -3,8 +3,9 @@
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
 
-from ..histories.operation import Value
-from ..support.units import MILLISECOND, SECOND
+from splitbrain.histories.operation import Value
+from splitbrain.support.units import MILLISECOND, SECOND
+
 from .family import KILLS, PROCESSES, Family
 from .fault import BETWEEN_WRITES, NO_TARGET, Effect, Fault, Unit
 from .topology import Grudge, sides

@@ -5,8 +5,9 @@ from typing import TYPE_CHECKING, Final, Literal
 import msgspec
 from msgspec.structs import force_setattr
 
-from ..histories.operation import Value
-from ..support.units import Duration, length_of
+from splitbrain.histories.operation import Value
+from splitbrain.support.units import Duration, length_of
+
 from .family import FAMILIES, Family
 
 Moment = Literal[

@@ -6,9 +6,10 @@ from typing import Any
 
 import msgspec
 
-from ..errors import HistoryError, UsageError
-from ..histories import files
-from ..support.units import SHORTEST, length_of
+from splitbrain.errors import HistoryError, UsageError
+from splitbrain.histories import files
+from splitbrain.support.units import SHORTEST, length_of
+
 from .family import DISKS, FAMILIES, PACKETS, Family
 from .fault import TIMES, TRIGGER_TIMES, Fault, Trigger
 from .partitions import SHAPES

@@ -10,11 +10,12 @@ from typing import Any, Protocol, TypeVar
 
 from msgspec.structs import replace
 
-from ..errors import UsageError
-from ..histories.event import Invocation
-from ..histories.operation import Outcome, Value
-from ..systems.random_streams import stream
-from ..systems.system import FaultModel
+from splitbrain.errors import UsageError
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Outcome, Value
+from splitbrain.systems.random_streams import stream
+from splitbrain.systems.system import FaultModel
+
 from .armed import Armed
 from .cluster import PRIMARY_ROLES, Cluster
 from .effects import begin

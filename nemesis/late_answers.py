@@ -12,7 +12,8 @@ messages are held too, because any answer to them would tell it that it was repl
 from dataclasses import dataclass
 from typing import Any, Final
 
-from ..support.units import MILLISECOND
+from splitbrain.support.units import MILLISECOND
+
 from .draws import log_uniform
 from .family import Family
 from .fault import Fault, Moment, Trigger

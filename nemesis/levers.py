@@ -8,7 +8,8 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from typing import Any, Protocol
 
-from ..histories.event import Invocation
+from splitbrain.histories.event import Invocation
+
 from .family import Family
 from .fault import Effect, Fault
 

@@ -9,8 +9,9 @@ from dataclasses import dataclass
 from random import Random
 from typing import Final
 
-from ..support.units import MILLISECOND, SECOND
-from ..systems.system import FaultModel
+from splitbrain.support.units import MILLISECOND, SECOND
+from splitbrain.systems.system import FaultModel
+
 from .draws import log_uniform, weighted
 from .family import Family
 from .fault import Fault

@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from ..support.units import MILLISECOND
+from splitbrain.support.units import MILLISECOND
 
 SILENCE: Final = 500 * MILLISECOND
 """Clients that nothing succeeds for this long are not served."""

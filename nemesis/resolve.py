@@ -9,7 +9,8 @@ from random import Random
 
 from msgspec.structs import replace
 
-from ..systems.system import FaultModel
+from splitbrain.systems.system import FaultModel
+
 from .admission import admit, after, objection_to
 from .cluster import PRIMARY_ROLES, Cluster
 from .draws import weighted

@@ -16,9 +16,10 @@ from random import Random
 
 from msgspec.structs import replace
 
-from ..errors import UsageError
-from ..support.units import MILLISECOND
-from ..systems.system import FaultModel
+from splitbrain.errors import UsageError
+from splitbrain.support.units import MILLISECOND
+from splitbrain.systems.system import FaultModel
+
 from .draws import log_uniform, weighted
 from .family import CLASSIC, CLOCKS, FAMILIES, KILLS, PACKETS, STOPS, Family
 from .fault import Fault, Moment, Trigger

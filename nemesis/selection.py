@@ -2,8 +2,9 @@
 
 from collections.abc import Mapping, Sequence
 
-from ..errors import UsageError
-from ..systems.system import FaultModel, Share, Tolerance
+from splitbrain.errors import UsageError
+from splitbrain.systems.system import FaultModel, Share, Tolerance
+
 from .family import BY_NAME, DISKS, FAMILIES, LOSSY, STOPS, Family
 
 PATTERNS: Mapping[str, str] = {

@@ -4,7 +4,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from ..histories.operation import Operation, Value
+from splitbrain.histories.operation import Operation, Value
+
 from .implied_values import installs, refused, shown
 from .times import TimeFormat
 

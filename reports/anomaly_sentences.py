@@ -8,8 +8,9 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import chain, islice
 from typing import Final
 
-from ..checkers.models.values import same
-from ..histories.operation import Operation, Value
+from splitbrain.checkers.models.values import same
+from splitbrain.histories.operation import Operation, Value
+
 from . import objects
 from .anomaly_context import MOST_OBSERVERS, Case
 from .implied_values import can_be_composed, given, installs, left, refused, shown

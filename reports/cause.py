@@ -4,7 +4,8 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import Final, Protocol
 
-from ..checkers.verdict import Evidence, Validity, Verdict
+from splitbrain.checkers.verdict import Evidence, Validity, Verdict
+
 from .record import Finding, RunRecord
 
 LOOKED_AT: Final = 1000

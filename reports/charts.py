@@ -7,7 +7,8 @@ from typing import Final
 
 from markupsafe import Markup
 
-from ..histories.operation import Operation
+from splitbrain.histories.operation import Operation
+
 from .latency import latencies, rates
 from .timeline import LEFT, Axis
 from .words import duration

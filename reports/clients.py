@@ -5,8 +5,9 @@ from collections.abc import Mapping, Sequence
 from math import gcd
 from typing import Final
 
-from ..histories.labels import NO_LABELS, Labels
-from ..histories.operation import Operation
+from splitbrain.histories.labels import NO_LABELS, Labels
+from splitbrain.histories.operation import Operation
+
 from .words import plain
 
 _CLIENT: Final = re.compile(r"c[0-9]{1,6}")

@@ -5,7 +5,8 @@ from html import escape
 from math import cos, hypot, pi, sin
 from typing import Final
 
-from ..checkers.verdict import Dependency, Evidence
+from splitbrain.checkers.verdict import Dependency, Evidence
+
 from .words import plain
 
 WIDTH: Final = 640

@@ -10,10 +10,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
-from ..checkers.verdict import Evidence, Validity, Verdict
-from ..histories.history import History
-from ..histories.operation import Operation
-from ..histories.selection import concerning
+from splitbrain.checkers.verdict import Evidence, Validity, Verdict
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
+from splitbrain.histories.selection import concerning
+
 from .anomalies import about
 from .anomaly_context import Case
 from .anomaly_sentences import headline

@@ -4,8 +4,9 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from ..histories.history import History
-from ..nemesis.fault import Effect
+from splitbrain.histories.history import History
+from splitbrain.nemesis.fault import Effect
+
 from .record import RunRecord
 from .words import duration
 

@@ -5,8 +5,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Final
 
-from ..histories.event import NemesisEvent
-from ..nemesis.fault import BETWEEN_WRITES, NO_TARGET
+from splitbrain.histories.event import NemesisEvent
+from splitbrain.nemesis.fault import BETWEEN_WRITES, NO_TARGET
+
 from .times import TimeFormat
 from .words import plain
 

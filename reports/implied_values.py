@@ -9,7 +9,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from ..histories.operation import Operation, Value
+from splitbrain.histories.operation import Operation, Value
 
 WRITERS: Final = frozenset({"write", "put"})
 READS: Final = frozenset({"read", "get"})

@@ -4,8 +4,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
-from ..checkers.verdict import Verdict
-from ..histories.history import History
+from splitbrain.checkers.verdict import Verdict
+from splitbrain.histories.history import History
+
 from .record import RunRecord, Size
 from .server_record import ServerRecord
 from .violation import Violation, violation_of

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from ..histories.operation import Operation
+from splitbrain.histories.operation import Operation
 
 OUTCOMES: Final = ("ok", "fail", "info")
 

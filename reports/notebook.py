@@ -9,9 +9,10 @@ from dataclasses import replace
 from html import escape
 from typing import Final
 
-from ..checkers.verdict import Verdict
-from ..histories.history import History
-from ..histories.operation import Operation
+from splitbrain.checkers.verdict import Verdict
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
+
 from .clients import client_names
 from .explain import around, explain
 from .faults import Span, spans

@@ -2,7 +2,8 @@
 
 from collections.abc import Iterator
 
-from ..histories.operation import Operation, Value
+from splitbrain.histories.operation import Operation, Value
+
 from .anomaly_context import Case
 from .words import name, show
 

@@ -7,11 +7,12 @@ from typing import Final
 
 from markupsafe import Markup
 
-from ..checkers.verdict import Evidence, Validity, Verdict
-from ..histories.history import History
-from ..histories.operation import Operation
-from ..nemesis.cluster import PRIMARY_ROLES
-from ..nemesis.fault import Effect
+from splitbrain.checkers.verdict import Evidence, Validity, Verdict
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
+from splitbrain.nemesis.cluster import PRIMARY_ROLES
+from splitbrain.nemesis.fault import Effect
+
 from .anomalies import usual_causes
 from .charts import charts
 from .clients import client_names, names_in_file, renamed

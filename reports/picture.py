@@ -8,7 +8,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from ..nemesis.family import KILLS
+from splitbrain.nemesis.family import KILLS
+
 from .faults import Span
 from .story.story import Mark, Sentence, Story
 from .violation import HANDOUT, Violation

@@ -2,8 +2,9 @@
 
 from typing import TYPE_CHECKING, Final
 
-from ..errors import UsageError
-from ..histories.history import History
+from splitbrain.errors import UsageError
+from splitbrain.histories.history import History
+
 from .faults import spans
 
 if TYPE_CHECKING:

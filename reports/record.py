@@ -6,7 +6,8 @@ from typing import Literal, NamedTuple
 
 import msgspec
 
-from ..nemesis.fault import Effect
+from splitbrain.nemesis.fault import Effect
+
 from .story.story import Story
 from .tested import Tested
 

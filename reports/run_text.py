@@ -2,9 +2,10 @@
 
 from collections.abc import Iterator, Sequence
 
-from ..checkers.verdict import Verdict
-from ..histories.history import History
-from ..nemesis.effects import sentence
+from splitbrain.checkers.verdict import Verdict
+from splitbrain.histories.history import History
+from splitbrain.nemesis.effects import sentence
+
 from .explain import explain
 from .record import RunRecord
 from .summary import headline

@@ -5,8 +5,9 @@ from typing import TYPE_CHECKING, Final, Literal
 
 from msgspec import Struct
 
-from ..checkers.verdict import Validity, Verdict
-from ..histories.history import History
+from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.histories.history import History
+
 from .times import TimeFormat
 from .words import counted, duration, plain
 

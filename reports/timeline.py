@@ -12,10 +12,11 @@ from typing import Final
 
 from markupsafe import Markup
 
-from ..checkers.verdict import Evidence
-from ..histories.labels import NO_LABELS, Labels
-from ..histories.operation import Operation
-from ..nemesis.cluster import PRIMARY_ROLES
+from splitbrain.checkers.verdict import Evidence
+from splitbrain.histories.labels import NO_LABELS, Labels
+from splitbrain.histories.operation import Operation
+from splitbrain.nemesis.cluster import PRIMARY_ROLES
+
 from .faults import Span, active
 from .server_record import ServerRecord
 from .times import TimeFormat

@@ -7,9 +7,9 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ..histories.history import History
-from ..histories.labels import NO_LABELS, Labels
-from ..support.units import SECOND
+from splitbrain.histories.history import History
+from splitbrain.histories.labels import NO_LABELS, Labels
+from splitbrain.support.units import SECOND
 
 SHORTEST: Final = 2_000
 """If operations follow each other in fewer nanoseconds on average, their times are just numbers that give an order."""

@@ -7,9 +7,10 @@ from typing import Final, cast
 
 import msgspec
 
-from ..checkers.verdict import Evidence, Validity, Verdict
-from ..histories.history import History
-from ..histories.operation import Operation
+from splitbrain.checkers.verdict import Evidence, Validity, Verdict
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
+
 from .clients import client_names
 from .explain import explanations
 from .record import RunRecord

@@ -3,7 +3,8 @@
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from ..histories.operation import Operation, Value
+from splitbrain.histories.operation import Operation, Value
+
 from .implied_values import READS, WRITERS
 
 SHOWN: Final = 4

@@ -6,8 +6,8 @@ from urllib.parse import quote, urlsplit
 
 import msgspec
 
-from ..errors import UsageError
-from ..support.units import SECOND
+from splitbrain.errors import UsageError
+from splitbrain.support.units import SECOND
 
 SHORTEST_SECRET: Final = 4
 

@@ -8,8 +8,9 @@ from typing import Any, ForwardRef, Literal, TypeGuard, Union, get_args, get_ori
 
 import msgspec
 
-from ..errors import ContractError
-from ..histories.operation import Value
+from splitbrain.errors import ContractError
+from splitbrain.histories.operation import Value
+
 from .node import ClientNode, Message, Node
 
 _SCALARS = frozenset((int, float, bool, type(None), str, bytes))

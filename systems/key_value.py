@@ -3,8 +3,9 @@
 from collections.abc import Sequence
 from typing import TypeAlias
 
-from ..histories.event import Invocation
-from ..histories.operation import Value
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Value
+
 from .node import ClientNode, Context, Message, Node
 from .replicated import Replica, Scalar
 

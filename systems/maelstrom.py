@@ -5,8 +5,9 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from typing import Final
 
-from ..checkers.transactions.levels import EVERY
-from ..support.units import SECOND
+from splitbrain.checkers.transactions.levels import EVERY
+from splitbrain.support.units import SECOND
+
 from .node import ClientNode, Node
 from .system import TRANSACTIONAL, Deployment, FaultModel, System, Tolerance, everyone
 

@@ -19,8 +19,8 @@ from typing import Protocol, dataclass_transform
 
 import msgspec
 
-from ..histories.event import Invocation
-from ..histories.operation import Outcome, Value
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Outcome, Value
 
 
 @dataclass_transform(frozen_default=True, field_specifiers=(msgspec.field,))

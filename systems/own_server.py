@@ -5,7 +5,8 @@ This module must keep its name, because the delays of recorded runs are drawn fr
 
 from typing import Final, cast
 
-from ..histories.event import Invocation
+from splitbrain.histories.event import Invocation
+
 from .node import ClientNode, Context, Message
 from .replicated import Data
 

@@ -7,10 +7,11 @@ from datetime import timedelta
 from random import Random
 from typing import Any, Final, Protocol, TypeAlias
 
-from ..errors import UsageError
-from ..histories.argument_errors import mistaken
-from ..histories.operation import Value
-from ..support.units import length_of
+from splitbrain.errors import UsageError
+from splitbrain.histories.argument_errors import mistaken
+from splitbrain.histories.operation import Value
+from splitbrain.support.units import length_of
+
 from .cluster import RunningCluster
 from .database import Database
 from .node import ClientNode, Context, Message, Node
@@ -336,7 +337,7 @@ class System:
 
     def level(self, options: Mapping[str, str]) -> str:
         """The isolation level that the system promises with these options. Raises UsageError if it names none."""
-        from ..checkers.transactions import level_named
+        from splitbrain.checkers.transactions import level_named
 
         if isinstance(self.isolation, str):
             return level_named(self.isolation)

@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
-from ..errors import RunDirectoryError, WorldError
+from splitbrain.errors import RunDirectoryError, WorldError
 
 MARKER: Final = ".splitbrain"
 """A file that shows whether somebody has emptied a directory."""

@@ -52,15 +52,26 @@ def name_of(path: Path) -> tuple[str, ...]:
 
 
 @cache
+def import_statements() -> list[tuple[Path, ast.ImportFrom]]:
+    """Each `from … import` of the source, also in functions and for types, with its file."""
+    nodes = ((path, node) for path in MODULES for node in ast.walk(ast.parse(path.read_text())))
+    return [(path, node) for path, node in nodes if isinstance(node, ast.ImportFrom)]
+
+
+@cache
 def imports() -> list[tuple[str, tuple[str, ...], tuple[str, ...]]]:
-    """Each import within the project, also in functions and for types: its place, the importer, and the imported."""
+    """Each import within the project: its place, the importer, and the imported."""
     found = []
-    for path in MODULES:
-        for node in ast.walk(ast.parse(path.read_text())):
-            if isinstance(node, ast.ImportFrom) and node.level:
-                module = (*name_of(path)[: -node.level], *filter(None, (node.module or "").split(".")))
-                place = f"{path.relative_to(ROOT)}:{node.lineno}"
-                found += [(place, name_of(path), (*module, alias.name)) for alias in node.names]
+    for path, node in import_statements():
+        named = node.module.split(".") if node.module else []
+        if node.level:
+            module = (*name_of(path)[: -node.level], *named)
+        elif named[0] == "splitbrain":
+            module = tuple(named[1:])
+        else:
+            continue
+        place = f"{path.relative_to(ROOT)}:{node.lineno}"
+        found += [(place, name_of(path), (*module, alias.name)) for alias in node.names]
     return found
 
 
@@ -93,9 +104,16 @@ def test_no_two_folders_import_each_other() -> None:
         assert not list(networkx.simple_cycles(folders)), package
 
 
-def test_imports_within_the_project_are_relative() -> None:
-    for path in MODULES:
-        assert not re.search(r"^(from|import) splitbrain\b", path.read_text(), re.MULTILINE), path
+def test_no_relative_import_leaves_its_top_level_folder() -> None:
+    """An editor opens `nemesis/pacing.py` by its real path, where `..support` leads nowhere."""
+    for path, node in import_statements():
+        assert node.level < len(path.relative_to(ROOT).parts), f"{path}:{node.lineno}"
+
+
+def test_imports_within_a_top_level_folder_are_relative() -> None:
+    for path, node in import_statements():
+        own_folder = ["splitbrain", name_of(path)[0]]
+        assert node.level or node.module.split(".")[:2] != own_folder, f"{path}:{node.lineno}"
 
 
 def test_every_name_for_late_loading_resolves() -> None:

@@ -21,9 +21,10 @@ from typing import Any, Final
 import msgspec
 from msgspec.structs import replace
 
-from ...errors import RunDirectoryError, UsageError
-from ...reports.event_files import as_json
-from ...systems.temporary import root
+from splitbrain.errors import RunDirectoryError, UsageError
+from splitbrain.reports.event_files import as_json
+from splitbrain.systems.temporary import root
+
 from ..worlds.provenance import Provenance
 from .code_version import changes, code_of
 from .job import Job, without_result

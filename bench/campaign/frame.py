@@ -7,8 +7,9 @@ from typing import Final
 import pandas as pd
 from msgspec.structs import asdict
 
-from ...histories.argument_errors import mistaken
-from ...reports.tested import Tested
+from splitbrain.histories.argument_errors import mistaken
+from splitbrain.reports.tested import Tested
+
 from ..definition import catalogue
 from ..definition.test import Test
 from .row import Row

@@ -2,7 +2,8 @@
 
 from collections.abc import Callable, Sequence
 
-from ...errors import SplitbrainError
+from splitbrain.errors import SplitbrainError
+
 from ..run import Progress, RunResult
 from .job import Job, broken, carry_out
 from .row import Row

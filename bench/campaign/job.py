@@ -5,11 +5,12 @@ from collections.abc import Callable
 
 import msgspec
 
-from ...checkers.checker import Budget
-from ...errors import ContractError
-from ...reports.cause import alike, cause
-from ...support.processor_time import processor_time
-from ...support.tracebacks import line_of
+from splitbrain.checkers.checker import Budget
+from splitbrain.errors import ContractError
+from splitbrain.reports.cause import alike, cause
+from splitbrain.support.processor_time import processor_time
+from splitbrain.support.tracebacks import line_of
+
 from ..definition.test import Test
 from ..driving.replay_command import command
 from ..run import Progress, RunResult, run

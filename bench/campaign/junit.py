@@ -2,7 +2,8 @@
 
 from xml.etree.ElementTree import Element, SubElement, indent, tostring
 
-from ...reports.words import plain, printable
+from splitbrain.reports.words import plain, printable
+
 from .tally import Tally
 
 

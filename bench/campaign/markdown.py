@@ -4,7 +4,8 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
-from ...reports.words import plain, printable
+from splitbrain.reports.words import plain, printable
+
 from .tally import Tally
 from .words import counted, marks, table, tested_sentence
 

@@ -4,8 +4,9 @@ from collections import Counter
 from pathlib import Path
 from typing import Final
 
-from ...reports.overview import Cause, Example, Overview, SystemResults, Variant
-from ...reports.picture import picture_of
+from splitbrain.reports.overview import Cause, Example, Overview, SystemResults, Variant
+from splitbrain.reports.picture import picture_of
+
 from ..directories.directory import REPORT, read_results
 from ..exits import INVALID
 from .examples import place_of

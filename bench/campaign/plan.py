@@ -7,7 +7,8 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
-from ...reports.words import duration, variant
+from splitbrain.reports.words import duration, variant
+
 from ..definition import arguments
 from ..definition.test import OPTIONS, Test
 from .job import Job

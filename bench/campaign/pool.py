@@ -18,8 +18,9 @@ from typing import IO, Final, TypeAlias
 
 import msgspec
 
-from ...support.interrupts import PRESSES, blocked
-from ...support.units import SECOND
+from splitbrain.support.interrupts import PRESSES, blocked
+from splitbrain.support.units import SECOND
+
 from ..worlds.crash import cause_of, ending
 from ..worlds.machine.launch import search_path
 from ..worlds.machine.workspace import clean, cpu_of

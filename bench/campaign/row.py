@@ -4,8 +4,9 @@ from typing import Final, TypeAlias
 
 import msgspec
 
-from ...reports.record import Grade
-from ...reports.tested import Tested
+from splitbrain.reports.record import Grade
+from splitbrain.reports.tested import Tested
+
 from ..exits import BAD_INPUT, OWN_ERROR, of_grade
 
 VERSION: Final = 1

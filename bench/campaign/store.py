@@ -18,10 +18,11 @@ from typing import IO, Final
 
 import msgspec
 
-from ...errors import RunDirectoryError
-from ...reports.event_files import as_json
-from ...support import output_file
-from ...support.file_lock import try_lock
+from splitbrain.errors import RunDirectoryError
+from splitbrain.reports.event_files import as_json
+from splitbrain.support import output_file
+from splitbrain.support.file_lock import try_lock
+
 from ..directories.names import CAMPAIGN
 from ..worlds.provenance import Provenance
 from .plan import Plan

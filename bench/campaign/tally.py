@@ -8,10 +8,11 @@ from fnmatch import fnmatchcase
 from functools import cached_property
 from typing import Final, NamedTuple
 
-from ...reports.branches import Branches
-from ...reports.cause import title
-from ...reports.tested import Tested
-from ...reports.words import variant
+from splitbrain.reports.branches import Branches
+from splitbrain.reports.cause import title
+from splitbrain.reports.tested import Tested
+from splitbrain.reports.words import variant
+
 from ..exits import INVALID
 from .former_causes import former_cause
 from .row import Arcs, Row

@@ -12,8 +12,9 @@ from coverage import Coverage
 from coverage.exceptions import CoverageWarning
 from msgspec.structs import replace
 
-from ...errors import UsageError
-from ...systems import system as contract
+from splitbrain.errors import UsageError
+from splitbrain.systems import system as contract
+
 from ..definition import catalogue
 from ..definition.test import Test
 from ..driving.preparation import deploy, resolve

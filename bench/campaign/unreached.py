@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from coverage import Coverage, CoverageException
 
-from ...reports.branches import NEVER_CALLED, Branches, Unreached
+from splitbrain.reports.branches import NEVER_CALLED, Branches, Unreached
 
 EXCLUDED: Final = (r"\bBroken\(", r"raise NotImplementedError", r"\bassert_never\(")
 """Lines that no correct system reaches, besides those that are marked with `# pragma: no cover`."""

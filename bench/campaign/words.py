@@ -4,9 +4,10 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from ...reports.summary import TONES, Line, Tone
-from ...reports.tested import Tested
-from ...reports.words import plain
+from splitbrain.reports.summary import TONES, Line, Tone
+from splitbrain.reports.tested import Tested
+from splitbrain.reports.words import plain
+
 from .tally import Group, Tally
 
 MOST: Final = 20

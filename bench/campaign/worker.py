@@ -12,10 +12,11 @@ from collections.abc import Mapping
 
 import msgspec
 
-from ...errors import SplitbrainError
-from ...reports.event_files import as_json
-from ...support.garbage_collection import OBJECTS
-from ...support.interrupts import unblocked
+from splitbrain.errors import SplitbrainError
+from splitbrain.reports.event_files import as_json
+from splitbrain.support.garbage_collection import OBJECTS
+from splitbrain.support.interrupts import unblocked
+
 from ..worlds.machine.workspace import die_with
 from .job import Job, broken, carry_out, without_result
 from .row import INTERRUPTED, NOT_STARTED, Row

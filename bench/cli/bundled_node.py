@@ -14,11 +14,12 @@ from typing import Any, Final, NoReturn
 
 import msgspec
 
-from ...errors import ContractError
-from ...histories.event import Invocation
-from ...histories.operation import Outcome, Value
-from ...systems.node import Node
-from ...systems.system import System
+from splitbrain.errors import ContractError
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Outcome, Value
+from splitbrain.systems.node import Node
+from splitbrain.systems.system import System
+
 from ..worlds.local.boot import codec_of
 from ..worlds.local.disk import FileDisk
 from ..worlds.local.node import Links, LocalNode

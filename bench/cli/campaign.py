@@ -14,13 +14,14 @@ from typing import TYPE_CHECKING, Final
 import click
 from msgspec.structs import replace
 
-from ...errors import RunDirectoryError, UsageError
-from ...reports.overview import render_overview
-from ...reports.summary import Line
-from ...reports.words import printable
-from ...support.interrupts import PRESSES
-from ...support.units import SECOND
-from ...systems.running.names import public
+from splitbrain.errors import RunDirectoryError, UsageError
+from splitbrain.reports.overview import render_overview
+from splitbrain.reports.summary import Line
+from splitbrain.reports.words import printable
+from splitbrain.support.interrupts import PRESSES
+from splitbrain.support.units import SECOND
+from splitbrain.systems.running.names import public
+
 from ..campaign import words
 from ..campaign.code_version import changes, code_of
 from ..campaign.examples import missing, place_of, put_in_place, remove_others

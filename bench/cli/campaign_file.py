@@ -10,7 +10,8 @@ from typing import Any, Final
 
 import click
 
-from ...errors import SplitbrainError, UsageError
+from splitbrain.errors import SplitbrainError, UsageError
+
 from ..campaign.job import Job
 from .option_types import duration
 from .run_options import Requested, run_options

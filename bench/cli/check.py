@@ -5,12 +5,13 @@ from typing import Any, Final
 
 import click
 
-from ...checkers.checker import BYTES, CONFIGURATIONS, SECONDS, Budget
-from ...checkers.linearizability.engines.table import BY_NAME
-from ...checkers.models import NAMES
-from ...errors import RunDirectoryError
-from ...histories.formats.detect import FORMATS
-from ...support.units import SECOND
+from splitbrain.checkers.checker import BYTES, CONFIGURATIONS, SECONDS, Budget
+from splitbrain.checkers.linearizability.engines.table import BY_NAME
+from splitbrain.checkers.models import NAMES
+from splitbrain.errors import RunDirectoryError
+from splitbrain.histories.formats.detect import FORMATS
+from splitbrain.support.units import SECOND
+
 from .checking import check_paths
 from .help import Command
 from .option_types import length, number, size

@@ -6,13 +6,14 @@ from typing import Any, Final, TypeVar, cast
 
 import msgspec
 
-from ...checkers.verdict import Validity, Verdict
-from ...errors import RunDirectoryError
-from ...histories.reading import Reading, command_line
-from ...reports.clients import client_names, names_in_file, renamed
-from ...reports.summary import TONES, Line
-from ...reports.words import counted, printable
-from ...support import output_file
+from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.errors import RunDirectoryError
+from splitbrain.histories.reading import Reading, command_line
+from splitbrain.reports.clients import client_names, names_in_file, renamed
+from splitbrain.reports.summary import TONES, Line
+from splitbrain.reports.words import counted, printable
+from splitbrain.support import output_file
+
 from ..judging.checker_choice import assumed
 from ..judging.grades import beyond
 from ..judging.judge import CheckResult
@@ -38,7 +39,7 @@ def details(checked: CheckResult, first: CheckResult) -> Sequence[Line]:
     for verdict in checked.verdicts:
         if not verdict.evidence:
             continue
-        from ...reports.explain import explanations
+        from splitbrain.reports.explain import explanations
 
         for explanation in explanations(verdict, checked.history, checked.began):
             sentence, *rest = explanation.lines()
@@ -97,7 +98,7 @@ def _named_rows(checked: CheckResult) -> list[str]:
     bare = [each for each in checked.verdicts if each.validity is Validity.INVALID and not each.evidence]
     if not bare:
         return []
-    from ...reports.explain import named_rows
+    from splitbrain.reports.explain import named_rows
 
     return [row for verdict in bare for row in named_rows(verdict, checked.judges.history, checked.began)]
 
@@ -132,8 +133,8 @@ def hint(model: str) -> str:
 
 def to_json(checked: CheckResult) -> str:
     """The results for a history, as one JSON object in one line."""
-    from ...checkers.grading import as_data
-    from ...reports.explain import explain
+    from splitbrain.checkers.grading import as_data
+    from splitbrain.reports.explain import explain
 
     verdicts = checked.verdicts
     first = next((verdict for verdict in verdicts if verdict.validity is not Validity.VALID), verdicts[0])
@@ -173,7 +174,7 @@ def to_json(checked: CheckResult) -> str:
 
 def write_report(checked: CheckResult, report: str) -> None:
     """Write the page: the evidence, a timeline, latencies. Raises RunDirectoryError if that cannot be."""
-    from ...reports.page import render_check
+    from splitbrain.reports.page import render_check
 
     facts = [("judged by", "; ".join(dict.fromkeys(map(judge_of, checked.verdicts))))]
     if len(checked.verdicts) == 1 and "model" in checked.verdicts[0].details:

@@ -7,16 +7,17 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from ...checkers.checker import Budget, Checker
-from ...checkers.models import NAMES, Model
-from ...checkers.models.catalogue import named
-from ...checkers.models.operation_names import parse_names
-from ...errors import HistoryError, RunDirectoryError, SplitbrainError, UsageError
-from ...histories.initial import parse as parse_initial
-from ...histories.reading import require_effect
-from ...reports.words import printable, printable_json
-from ...support.garbage_collection import rare_collections
-from ...support.interrupts import PRESSES
+from splitbrain.checkers.checker import Budget, Checker
+from splitbrain.checkers.models import NAMES, Model
+from splitbrain.checkers.models.catalogue import named
+from splitbrain.checkers.models.operation_names import parse_names
+from splitbrain.errors import HistoryError, RunDirectoryError, SplitbrainError, UsageError
+from splitbrain.histories.initial import parse as parse_initial
+from splitbrain.histories.reading import require_effect
+from splitbrain.reports.words import printable, printable_json
+from splitbrain.support.garbage_collection import rare_collections
+from splitbrain.support.interrupts import PRESSES
+
 from ..exits import BAD_INPUT, NOT_A_PASS, of_grade, worst
 from ..judging.checker_choice import level_named
 from ..judging.judge import Asked, CheckResult, judge

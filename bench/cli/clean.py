@@ -5,7 +5,8 @@ from importlib.util import find_spec
 
 import click
 
-from ...reports.words import printable
+from splitbrain.reports.words import printable
+
 from ..exits import NOT_A_PASS
 
 

@@ -6,9 +6,10 @@ from typing import Final
 
 import click
 
-from ... import __version__
-from ...support.garbage_collection import loading_modules
-from ...support.loading import resolve
+from splitbrain import __version__
+from splitbrain.support.garbage_collection import loading_modules
+from splitbrain.support.loading import resolve
+
 from ..exits import BAD_INPUT
 from .help import write_examples
 from .project_defaults import defaults_for

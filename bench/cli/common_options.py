@@ -9,8 +9,9 @@ from typing import Any, TypeVar, cast
 
 import click
 
-from ...checkers.checker import BYTES, CONFIGURATIONS, SECONDS, Budget
-from ...support.units import SECOND
+from splitbrain.checkers.checker import BYTES, CONFIGURATIONS, SECONDS, Budget
+from splitbrain.support.units import SECOND
+
 from ..definition.hosts import PYTHON, Remote, parse_host, read_hosts
 from ..definition.project import ISOLATED
 from .option_types import length, number, size

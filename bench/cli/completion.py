@@ -7,10 +7,11 @@ from typing import Final
 
 import click
 
-from ...errors import SplitbrainError
-from ...nemesis.family import FAMILIES
-from ...nemesis.selection import NONE, PATTERNS, SWARM
-from ...systems.system import System
+from splitbrain.errors import SplitbrainError
+from splitbrain.nemesis.family import FAMILIES
+from splitbrain.nemesis.selection import NONE, PATTERNS, SWARM
+from splitbrain.systems.system import System
+
 from ..definition import catalogue
 
 Completer = Callable[[click.Context, click.Parameter, str], list[str]]

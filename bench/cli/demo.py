@@ -7,10 +7,11 @@ from typing import Final
 import click
 from msgspec.structs import replace
 
-from ...checkers.checker import Budget
-from ...nemesis.fault import Fault
-from ...reports.summary import Line, headline
-from ...support.units import MILLISECOND
+from splitbrain.checkers.checker import Budget
+from splitbrain.nemesis.fault import Fault
+from splitbrain.reports.summary import Line, headline
+from splitbrain.support.units import MILLISECOND
+
 from ..definition.test import Test
 from ..directories.directory import link_latest
 from ..exits import OWN_ERROR, VALID

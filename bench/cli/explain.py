@@ -6,11 +6,20 @@ from pathlib import Path
 import click
 from msgspec.structs import replace
 
-from ...checkers.checker import budget_of
-from ...errors import RunDirectoryError, SplitbrainError
-from ...histories.store import load
-from ...reports.summary import Line, event_lines, finding_lines, headline, shrunk_lines, story_lines, violation_lines
-from ...reports.words import printable
+from splitbrain.checkers.checker import budget_of
+from splitbrain.errors import RunDirectoryError, SplitbrainError
+from splitbrain.histories.store import load
+from splitbrain.reports.summary import (
+    Line,
+    event_lines,
+    finding_lines,
+    headline,
+    shrunk_lines,
+    story_lines,
+    violation_lines,
+)
+from splitbrain.reports.words import printable
+
 from ..definition import catalogue
 from ..definition.test import Test
 from ..directories.directory import Results, find_run, read_plan, read_recorded, read_results

@@ -7,11 +7,12 @@ from typing import Any, Final, TypeVar
 import click
 from msgspec.structs import replace
 
-from ...checkers.checker import Budget
-from ...errors import UsageError
-from ...reports.summary import Line
-from ...support import output_file
-from ...support.units import SECOND
+from splitbrain.checkers.checker import Budget
+from splitbrain.errors import UsageError
+from splitbrain.reports.summary import Line
+from splitbrain.support import output_file
+from splitbrain.support.units import SECOND
+
 from ..definition import catalogue
 from ..definition.test import Test
 from ..directories.directory import link_latest, place

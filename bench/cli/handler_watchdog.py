@@ -12,7 +12,7 @@ from typing import Final
 
 import click
 
-from ...reports.words import printable
+from splitbrain.reports.words import printable
 
 SAY, END = 5, 60
 """Seconds after which a handler that has not returned is named, and after which the run is interrupted."""

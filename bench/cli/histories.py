@@ -7,9 +7,10 @@ from typing import Final
 
 from msgspec import Struct
 
-from ...errors import HistoryError
-from ...histories import archives, etcd_report, jepsen_store
-from ...histories.store import is_history
+from splitbrain.errors import HistoryError
+from splitbrain.histories import archives, etcd_report, jepsen_store
+from splitbrain.histories.store import is_history
+
 from ..directories.names import CAMPAIGN, HISTORY
 
 

@@ -13,10 +13,11 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 import msgspec
 
-from ...reports.event_files import as_json
-from ...reports.story.story import Event, Story
-from ...reports.words import printable_json
-from ...support.units import SECOND
+from splitbrain.reports.event_files import as_json
+from splitbrain.reports.story.story import Event, Story
+from splitbrain.reports.words import printable_json
+from splitbrain.support.units import SECOND
+
 from ..campaign.row import Row
 from ..campaign.tally import Tally
 from ..definition.test import Test

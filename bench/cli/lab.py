@@ -10,11 +10,12 @@ from typing import Any, Final
 
 import click
 
-from ...errors import UsageError
-from ...reports.summary import Line
-from ...reports.words import clipped, counted, encodable
-from ...support import output_file
-from ...support.interrupts import PRESSES
+from splitbrain.errors import UsageError
+from splitbrain.reports.summary import Line
+from splitbrain.reports.words import clipped, counted, encodable
+from splitbrain.support import output_file
+from splitbrain.support.interrupts import PRESSES
+
 from ..campaign.pool import cores
 from ..definition.test import Test
 from ..directories.directory import link_latest

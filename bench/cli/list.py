@@ -8,16 +8,17 @@ from pathlib import Path
 
 import click
 
-from ...checkers import consistency_levels
-from ...checkers.models.catalogue import CHECKERS, MODELS
-from ...checkers.transactions.levels import MEANINGS
-from ...errors import UsageError
-from ...nemesis.family import FAMILIES
-from ...nemesis.selection import PATTERNS
-from ...reports.summary import Line
-from ...reports.words import printable
-from ...systems.external.catalogue import DATABASES, missing_driver
-from ...systems.system import System
+from splitbrain.checkers import consistency_levels
+from splitbrain.checkers.models.catalogue import CHECKERS, MODELS
+from splitbrain.checkers.transactions.levels import MEANINGS
+from splitbrain.errors import UsageError
+from splitbrain.nemesis.family import FAMILIES
+from splitbrain.nemesis.selection import PATTERNS
+from splitbrain.reports.summary import Line
+from splitbrain.reports.words import printable
+from splitbrain.systems.external.catalogue import DATABASES, missing_driver
+from splitbrain.systems.system import System
+
 from ..definition import catalogue
 from ..directories.kept_runs import KeptRun, kept_runs
 from ..exits import SEVERITY, VALID
@@ -117,9 +118,9 @@ def _origin(name: str) -> str:
 
 def options(name: str) -> list[Document]:
     """Show the options of a system, and return them as items."""
-    from ...systems.running.clients import ALIASES, CLIENTS, client_named
-    from ...systems.running.description import WORKLOADS, options_of
-    from ...systems.running.settings import COMMON, variables_of
+    from splitbrain.systems.running.clients import ALIASES, CLIENTS, client_named
+    from splitbrain.systems.running.description import WORKLOADS, options_of
+    from splitbrain.systems.running.settings import COMMON, variables_of
 
     kind = ALIASES.get(name, name)
     client = client_named(kind) if kind in CLIENTS else None

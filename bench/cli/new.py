@@ -8,9 +8,9 @@ from typing import Final
 
 import click
 
-from ...errors import UsageError
-from ...reports.words import printable
-from ...support import output_file
+from splitbrain.errors import UsageError
+from splitbrain.reports.words import printable
+from splitbrain.support import output_file
 
 TEMPLATES: Final = Path(__file__).parents[1] / "templates"
 PYTEST: Final = "pytest"

@@ -5,7 +5,7 @@ from typing import Any, TypeVar
 
 import click
 
-from ...support.units import UNITS, nanoseconds
+from splitbrain.support.units import UNITS, nanoseconds
 
 F = TypeVar("F", bound=Callable[..., Any])
 

@@ -3,7 +3,8 @@
 import sys
 from contextlib import suppress
 
-from ...support.standard_output import lost
+from splitbrain.support.standard_output import lost
+
 from ..exits import BAD_INPUT, worst
 
 

@@ -6,7 +6,8 @@ from typing import Any, Final
 
 import click
 
-from ...errors import UsageError
+from splitbrain.errors import UsageError
+
 from ..definition.project import HARMLESS, ISOLATED, SHARED, project_table
 
 TESTING: Final = ("run", "campaign")

@@ -6,9 +6,10 @@ from typing import Final
 
 import click
 
-from ...errors import RunDirectoryError, UsageError
-from ...reports.words import printable
-from ...support import output_file
+from splitbrain.errors import RunDirectoryError, UsageError
+from splitbrain.reports.words import printable
+from splitbrain.support import output_file
+
 from ..directories.directory import explained
 
 WRITTEN: Final = click.Path(dir_okay=False, path_type=Path)

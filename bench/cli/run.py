@@ -12,10 +12,11 @@ from typing import Final
 import click
 from msgspec.structs import replace
 
-from ...checkers.checker import Budget
-from ...errors import ContractError
-from ...reports.summary import TONES, Line
-from ...support.interrupts import PRESSES
+from splitbrain.checkers.checker import Budget
+from splitbrain.errors import ContractError
+from splitbrain.reports.summary import TONES, Line
+from splitbrain.support.interrupts import PRESSES
+
 from ..campaign.in_process import Here
 from ..campaign.job import Job
 from ..campaign.junit import junit as junit_of

@@ -8,9 +8,10 @@ from typing import Any, Final, TypeVar, cast
 import click
 from msgspec.structs import replace
 
-from ...checkers.checker import Budget
-from ...errors import UsageError
-from ...systems.database import programs_of
+from splitbrain.checkers.checker import Budget
+from splitbrain.errors import UsageError
+from splitbrain.systems.database import programs_of
+
 from ..campaign.job import Job
 from ..definition import arguments, catalogue
 from ..definition.arguments import Option

@@ -5,12 +5,13 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from ...checkers.checker import Budget
-from ...errors import SplitbrainError
-from ...reports import digest
-from ...reports.judged_run import JudgedRun, shrinkage
-from ...reports.record import RunRecord
-from ...reports.summary import Line, details, headline
+from splitbrain.checkers.checker import Budget
+from splitbrain.errors import SplitbrainError
+from splitbrain.reports import digest
+from splitbrain.reports.judged_run import JudgedRun, shrinkage
+from splitbrain.reports.record import RunRecord
+from splitbrain.reports.summary import Line, details, headline
+
 from ..definition.test import Test
 from ..directories.directory import DATA, LOGS, Results
 from ..directories.names import HISTORY, REPORT

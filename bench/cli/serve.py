@@ -5,8 +5,9 @@ from pathlib import Path
 
 import click
 
-from ...errors import UsageError
-from ...reports.words import printable
+from splitbrain.errors import UsageError
+from splitbrain.reports.words import printable
+
 from ..serving.server import RunServer
 
 

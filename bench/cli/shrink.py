@@ -4,14 +4,15 @@ from pathlib import Path
 
 import click
 
-from ...checkers.checker import Budget
-from ...errors import UsageError
-from ...histories.store import load, save
-from ...reports.cause import cause
-from ...reports.explain import explain
-from ...reports.judged_run import shrinkage
-from ...reports.summary import Line
-from ...support import output_file
+from splitbrain.checkers.checker import Budget
+from splitbrain.errors import UsageError
+from splitbrain.histories.store import load, save
+from splitbrain.reports.cause import cause
+from splitbrain.reports.explain import explain
+from splitbrain.reports.judged_run import shrinkage
+from splitbrain.reports.summary import Line
+from splitbrain.support import output_file
+
 from ..definition.test import Test
 from ..directories.directory import HISTORY, find_run, link_latest, place, read_plan, read_recorded
 from ..driving.driver import Progress

@@ -5,9 +5,10 @@ from typing import Final
 
 import click
 
-from ...errors import UsageError
-from ...reports.words import printable
-from ...support import output_file
+from splitbrain.errors import UsageError
+from splitbrain.reports.words import printable
+from splitbrain.support import output_file
+
 from ..directories.directory import explained
 
 GUIDE: Final = Path(__file__).parents[1] / "templates" / "SKILL.md"

@@ -9,9 +9,10 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING
 
-from ...reports.summary import STYLES, Line, paint
-from ...reports.words import counted, printable
-from ...support.units import SECOND
+from splitbrain.reports.summary import STYLES, Line, paint
+from splitbrain.reports.words import counted, printable
+from splitbrain.support.units import SECOND
+
 from .output import echo
 from .verbosity import verbosity
 

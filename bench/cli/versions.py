@@ -9,11 +9,12 @@ from pathlib import Path
 import click
 from msgspec.structs import replace
 
-from ...checkers.checker import Budget
-from ...errors import ContractError, UsageError
-from ...reports.summary import Line
-from ...reports.words import printable
-from ...systems.database import programs_of
+from splitbrain.checkers.checker import Budget
+from splitbrain.errors import ContractError, UsageError
+from splitbrain.reports.summary import Line
+from splitbrain.reports.words import printable
+from splitbrain.systems.database import programs_of
+
 from ..campaign.versions import Tally, comparisons
 from ..definition.test import Test
 from ..directories.directory import find_run, place, read_checkers, read_plan, read_record, read_recorded

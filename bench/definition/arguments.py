@@ -12,14 +12,15 @@ from typing import Any, Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ...errors import UsageError
-from ...histories.argument_errors import mistaken
-from ...nemesis.fault import UNNUMBERED, Fault
-from ...nemesis.selection import PLANNER
-from ...reports.words import encodable, printable
-from ...support.units import length_of
-from ...systems.running.names import public
-from ...systems.system import Bug, System
+from splitbrain.errors import UsageError
+from splitbrain.histories.argument_errors import mistaken
+from splitbrain.nemesis.fault import UNNUMBERED, Fault
+from splitbrain.nemesis.selection import PLANNER
+from splitbrain.reports.words import encodable, printable
+from splitbrain.support.units import length_of
+from splitbrain.systems.running.names import public
+from splitbrain.systems.system import Bug, System
+
 from .catalogue import OWN, WORKLOADS
 from .chosen_requests import chosen
 from .generators import Request

@@ -3,10 +3,11 @@
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
-from ...errors import HistoryError, UsageError
-from ...histories.argument_errors import mistaken
-from ...histories.value import to_key, to_value
-from ...support.units import SECOND, length_of
+from splitbrain.errors import HistoryError, UsageError
+from splitbrain.histories.argument_errors import mistaken
+from splitbrain.histories.value import to_key, to_value
+from splitbrain.support.units import SECOND, length_of
+
 from .generators import Request
 
 

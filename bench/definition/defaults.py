@@ -5,11 +5,12 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Final
 
-from ...errors import SplitbrainError
-from ...support.loading import resolve
-from ...support.units import SECOND
-from ...systems.database import Database
-from ...systems.maelstrom import impatient, speaks
+from splitbrain.errors import SplitbrainError
+from splitbrain.support.loading import resolve
+from splitbrain.support.units import SECOND
+from splitbrain.systems.database import Database
+from splitbrain.systems.maelstrom import impatient, speaks
+
 from . import catalogue
 from .network_names import AUTO
 from .world_names import RUNNING

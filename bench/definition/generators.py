@@ -12,9 +12,9 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
 
-from ...histories.event import Completion, Invocation
-from ...histories.operation import Value
-from ...support.units import Duration
+from splitbrain.histories.event import Completion, Invocation
+from splitbrain.histories.operation import Value
+from splitbrain.support.units import Duration
 
 
 @dataclass(frozen=True, slots=True)

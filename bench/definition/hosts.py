@@ -6,8 +6,8 @@ from typing import Final
 
 import msgspec
 
-from ...errors import HistoryError, UsageError
-from ...histories import files
+from splitbrain.errors import HistoryError, UsageError
+from splitbrain.histories import files
 
 SSH: Final = 22
 PYTHON: Final = "python3"

@@ -7,8 +7,8 @@ from typing import Final, Literal, cast
 
 from msgspec import Struct
 
-from ...errors import UsageError
-from ...support.units import MILLISECOND
+from splitbrain.errors import UsageError
+from splitbrain.support.units import MILLISECOND
 
 Verb = Literal["receives", "fires", "invokes", "restarts"]
 

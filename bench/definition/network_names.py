@@ -5,7 +5,7 @@ Every command needs these names, but the networks themselves can be imported onl
 
 from typing import Final
 
-from ...nemesis.family import PACKETS, Family
+from splitbrain.nemesis.family import PACKETS, Family
 
 CARRIED: Final[dict[str, frozenset[Family]]] = {
     "loopback": frozenset(),

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from functools import lru_cache
 from typing import Any, Final
 
-from ...errors import UsageError
+from splitbrain.errors import UsageError
 
 ISOLATED: Final = "--isolated"
 

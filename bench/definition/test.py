@@ -12,13 +12,14 @@ from typing import TYPE_CHECKING, Annotated, Any, Final, TypeAlias, TypedDict, U
 import msgspec
 from msgspec.structs import force_setattr
 
-from ...errors import UsageError
-from ...nemesis.fault import Fault
-from ...nemesis.selection import PLANNER, SWARM
-from ...support.units import MILLISECOND as MILLISECOND
-from ...support.units import SECOND as SECOND
-from ...support.units import Duration
-from ...systems.maelstrom import own_name
+from splitbrain.errors import UsageError
+from splitbrain.nemesis.fault import Fault
+from splitbrain.nemesis.selection import PLANNER, SWARM
+from splitbrain.support.units import MILLISECOND as MILLISECOND
+from splitbrain.support.units import SECOND as SECOND
+from splitbrain.support.units import Duration
+from splitbrain.systems.maelstrom import own_name
+
 from . import arguments, catalogue
 from .arguments import Option
 from .chosen_requests import require_possible
@@ -29,7 +30,8 @@ from .probe import Probe
 from .world_names import WORLDS
 
 if TYPE_CHECKING:
-    from ...systems.system import Bug, System
+    from splitbrain.systems.system import Bug, System
+
     from .generators import Request
     from .workload import Workload
 

@@ -5,9 +5,10 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from ...checkers.checker import Checker
-from ...histories.argument_errors import mistaken
-from ...support.units import MILLISECOND, SECOND
+from splitbrain.checkers.checker import Checker
+from splitbrain.histories.argument_errors import mistaken
+from splitbrain.support.units import MILLISECOND, SECOND
+
 from .generators import Generator, Request
 
 if TYPE_CHECKING:

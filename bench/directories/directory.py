@@ -27,16 +27,17 @@ from urllib.parse import quote
 
 import msgspec
 
-from ...errors import RunDirectoryError
-from ...histories.formats.jsonl import to_header
-from ...histories.journal import FileJournal
-from ...nemesis.fault import Fault
-from ...reports.event_files import as_json, as_line
-from ...reports.record import RunRecord, Size
-from ...reports.server_record import ServerRecord
-from ...reports.violation import Violation
-from ...reports.words import printable
-from ...support import output_file
+from splitbrain.errors import RunDirectoryError
+from splitbrain.histories.formats.jsonl import to_header
+from splitbrain.histories.journal import FileJournal
+from splitbrain.nemesis.fault import Fault
+from splitbrain.reports.event_files import as_json, as_line
+from splitbrain.reports.record import RunRecord, Size
+from splitbrain.reports.server_record import ServerRecord
+from splitbrain.reports.violation import Violation
+from splitbrain.reports.words import printable
+from splitbrain.support import output_file
+
 from ..definition.test import Test, as_data, run_id
 from ..worlds.provenance import Provenance
 from .kept_runs import decoded

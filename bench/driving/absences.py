@@ -9,7 +9,8 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TypeAlias
 
-from ...nemesis.fault import Fault, Trigger
+from splitbrain.nemesis.fault import Fault, Trigger
+
 from ..definition.generators import After, Each, Request, TimeLimit
 from ..definition.test import Test
 from ..definition.workload import Calls

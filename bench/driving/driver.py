@@ -6,12 +6,13 @@ from dataclasses import dataclass
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ...errors import ContractError, WorldError
-from ...histories.event import Event
-from ...histories.history import History
-from ...histories.journal import Journal, MemoryJournal
-from ...nemesis.fault import Effect, Fault
-from ...reports.record import Finding
+from splitbrain.errors import ContractError, WorldError
+from splitbrain.histories.event import Event
+from splitbrain.histories.history import History
+from splitbrain.histories.journal import Journal, MemoryJournal
+from splitbrain.nemesis.fault import Effect, Fault
+from splitbrain.reports.record import Finding
+
 from ..judging.live_check import Watch
 from ..worlds.crash import OUT_OF_FILES, crash_of, out_of_files
 from ..worlds.world import World, WorldRecord

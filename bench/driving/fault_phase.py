@@ -8,10 +8,11 @@ import heapq
 from collections.abc import Sequence
 from typing import Final
 
-from ...nemesis.fault import Fault, Unit
-from ...nemesis.pacing import FaultPacer
-from ...systems.random_streams import stream
-from ...systems.system import System
+from splitbrain.nemesis.fault import Fault, Unit
+from splitbrain.nemesis.pacing import FaultPacer
+from splitbrain.systems.random_streams import stream
+from splitbrain.systems.system import System
+
 from ..definition.generators import Generator, Limit, Stagger, TimeLimit, Timetable
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload

@@ -4,10 +4,10 @@ from collections.abc import Mapping, Sequence
 from itertools import pairwise
 from typing import Final
 
-from ...nemesis.cluster import PRIMARY_ROLES
-from ...nemesis.family import STOPS
-from ...nemesis.fault import Effect, Unit
-from ...reports.server_record import RoleSpan
+from splitbrain.nemesis.cluster import PRIMARY_ROLES
+from splitbrain.nemesis.family import STOPS
+from splitbrain.nemesis.fault import Effect, Unit
+from splitbrain.reports.server_record import RoleSpan
 
 CUTS: Final = ("partition", "links.hold")
 

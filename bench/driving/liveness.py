@@ -3,7 +3,8 @@
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
-from ...support.units import MILLISECOND, SECOND
+from splitbrain.support.units import MILLISECOND, SECOND
+
 from ..definition.generators import Context, Request, Step, Update, Wait, soonest
 
 

@@ -7,14 +7,15 @@ from dataclasses import dataclass
 from math import inf
 from textwrap import shorten
 
-from ...checkers.stats import LONGEST
-from ...histories.operation import Operation
-from ...nemesis.effects import disturbing
-from ...nemesis.family import KILLS
-from ...nemesis.fault import Effect
-from ...reports.record import Grade
-from ...reports.tested import Tested
-from ...reports.words import counted, duration
+from splitbrain.checkers.stats import LONGEST
+from splitbrain.histories.operation import Operation
+from splitbrain.nemesis.effects import disturbing
+from splitbrain.nemesis.family import KILLS
+from splitbrain.nemesis.fault import Effect
+from splitbrain.reports.record import Grade
+from splitbrain.reports.tested import Tested
+from splitbrain.reports.words import counted, duration
+
 from ..definition.catalogue import bundled
 from .driver import Played
 from .leaders import Leaders

@@ -9,9 +9,10 @@ the bound. If the test has few operations, they are spread over the stages.
 from dataclasses import dataclass
 from typing import Final, Literal
 
-from ...nemesis.fault import Fault, Unit
-from ...support.units import MILLISECOND, SECOND
-from ...systems.database import READS
+from splitbrain.nemesis.fault import Fault, Unit
+from splitbrain.support.units import MILLISECOND, SECOND
+from splitbrain.systems.database import READS
+
 from ..definition.generators import DONE, Context, Generator, Request, Step, Update, Wait
 from ..definition.test import Test
 from ..worlds.actions import Action, Inject, Undo

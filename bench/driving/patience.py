@@ -5,8 +5,8 @@ A client that gives up is replaced by a fresh one, which hides a retry that neve
 
 from collections import Counter
 
-from ...histories.event import Invocation
-from ...support.units import SECOND
+from splitbrain.histories.event import Invocation
+from splitbrain.support.units import SECOND
 
 
 class Patience:

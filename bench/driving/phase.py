@@ -4,7 +4,8 @@ from collections.abc import Callable
 
 from msgspec import Struct
 
-from ...nemesis.fault import Fault
+from splitbrain.nemesis.fault import Fault
+
 from ..definition.generators import Generator
 
 

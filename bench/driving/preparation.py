@@ -7,16 +7,17 @@ from pathlib import Path
 
 import msgspec
 
-from ...errors import ContractError, UsageError
-from ...nemesis.demands import demands
-from ...nemesis.fault import ANY_CLASS, Fault
-from ...nemesis.handwritten import is_plan, load_schedule, require_sense
-from ...nemesis.outages import Target, outages
-from ...nemesis.schedule import plan, upgrades
-from ...nemesis.selection import SIMULATED, SWARM, demanded, parse
-from ...systems.database import Database
-from ...systems.random_streams import derive, stream
-from ...systems.system import Deployment, System
+from splitbrain.errors import ContractError, UsageError
+from splitbrain.nemesis.demands import demands
+from splitbrain.nemesis.fault import ANY_CLASS, Fault
+from splitbrain.nemesis.handwritten import is_plan, load_schedule, require_sense
+from splitbrain.nemesis.outages import Target, outages
+from splitbrain.nemesis.schedule import plan, upgrades
+from splitbrain.nemesis.selection import SIMULATED, SWARM, demanded, parse
+from splitbrain.systems.database import Database
+from splitbrain.systems.random_streams import derive, stream
+from splitbrain.systems.system import Deployment, System
+
 from ..definition import catalogue
 from ..definition.test import TASK_ORDERS, Test
 from ..definition.workload import Workload

@@ -4,10 +4,11 @@ import shlex
 import sys
 from typing import Any, Final
 
-from ...nemesis.handwritten import is_plan
-from ...nemesis.selection import NONE, SWARM
-from ...reports.words import counted
-from ...support.units import MILLISECOND, SECOND
+from splitbrain.nemesis.handwritten import is_plan
+from splitbrain.nemesis.selection import NONE, SWARM
+from splitbrain.reports.words import counted
+from splitbrain.support.units import MILLISECOND, SECOND
+
 from ..definition import arguments
 from ..definition.arguments import Option
 from ..definition.catalogue import SYSTEMS, workload

@@ -3,14 +3,15 @@
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
-from ...checkers.verdict import Verdict
-from ...histories.history import History
-from ...nemesis.effects import inert
-from ...nemesis.fault import Effect, Fault
-from ...reports.clients import client_names, renamed
-from ...reports.fault_phase import PARTS, served
-from ...reports.record import Crash, Finding, Grade, Liveness, RunRecord
-from ...systems.system import Deployment, System
+from splitbrain.checkers.verdict import Verdict
+from splitbrain.histories.history import History
+from splitbrain.nemesis.effects import inert
+from splitbrain.nemesis.fault import Effect, Fault
+from splitbrain.reports.clients import client_names, renamed
+from splitbrain.reports.fault_phase import PARTS, served
+from splitbrain.reports.record import Crash, Finding, Grade, Liveness, RunRecord
+from splitbrain.systems.system import Deployment, System
+
 from ..definition.test import Test
 from ..judging.grades import beyond, grade_broken, grade_history
 from ..judging.live_check import Watch

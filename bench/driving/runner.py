@@ -21,18 +21,19 @@ from typing import TypeVar
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ...errors import ContractError, HistoryError, SplitbrainError
-from ...histories.event import Completion, Invocation, NemesisEvent
-from ...histories.journal import Journal
-from ...histories.operation import Outcome, Value
-from ...histories.value import to_key, to_value
-from ...nemesis.effects import begin
-from ...nemesis.fault import Fault, Unit
-from ...reports.record import Crash, Finding, Liveness
-from ...reports.words import encodable
-from ...support.units import SECOND
-from ...systems.random_streams import stream
-from ...systems.system import System
+from splitbrain.errors import ContractError, HistoryError, SplitbrainError
+from splitbrain.histories.event import Completion, Invocation, NemesisEvent
+from splitbrain.histories.journal import Journal
+from splitbrain.histories.operation import Outcome, Value
+from splitbrain.histories.value import to_key, to_value
+from splitbrain.nemesis.effects import begin
+from splitbrain.nemesis.fault import Fault, Unit
+from splitbrain.reports.record import Crash, Finding, Liveness
+from splitbrain.reports.words import encodable
+from splitbrain.support.units import SECOND
+from splitbrain.systems.random_streams import stream
+from splitbrain.systems.system import System
+
 from ..definition.generators import (
     After,
     Context,

@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 
 from msgspec.structs import replace
 
-from ...histories.event import Completion, Event, Invocation, NemesisEvent
+from splitbrain.histories.event import Completion, Event, Invocation, NemesisEvent
 
 
 def narrowed(events: Sequence[Event], spans: Mapping[int, tuple[int, int]]) -> Sequence[Event]:

@@ -1,6 +1,7 @@
 """The first writes of a run on a database. Its servers may be ready long before the cluster as a whole takes one."""
 
-from ...systems.system import System
+from splitbrain.systems.system import System
+
 from ..definition.generators import Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload

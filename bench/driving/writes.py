@@ -4,10 +4,10 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Final
 
-from ...checkers.checker import Checker, model_in
-from ...checkers.models.model import Model
-from ...histories.operation import Operation
-from ...histories.transactions.step_lists import are_steps
+from splitbrain.checkers.checker import Checker, model_in
+from splitbrain.checkers.models.model import Model
+from splitbrain.histories.operation import Operation
+from splitbrain.histories.transactions.step_lists import are_steps
 
 WRITES: Final = frozenset({
     "write", "put", "set", "cas", "append", "delete", "remove", "insert", "update", "add", "increment", "decrement",

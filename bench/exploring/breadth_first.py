@@ -6,7 +6,8 @@ from functools import cache
 from itertools import islice
 from typing import Final, NamedTuple
 
-from ...support import native
+from splitbrain.support import native
+
 from .execution import Step
 from .judges import BROKEN
 from .space import (

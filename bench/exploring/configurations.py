@@ -6,10 +6,11 @@ This is just-in-time linearization (Lowe, "Testing for linearizability", 2017).
 from collections.abc import Hashable, Iterator
 from typing import NamedTuple
 
-from ...checkers.models.model import ANY, Model
-from ...checkers.models.values import canonical
-from ...histories.event import Invocation
-from ...histories.operation import Operation
+from splitbrain.checkers.models.model import ANY, Model
+from splitbrain.checkers.models.values import canonical
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Operation
+
 from ..worlds.actions import Completed
 
 

@@ -5,9 +5,10 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from ...errors import ContractError
-from ...histories.event import Invocation
-from ...systems.system import Monitor
+from splitbrain.errors import ContractError
+from splitbrain.histories.event import Invocation
+from splitbrain.systems.system import Monitor
+
 from ..definition.generators import Request
 from ..definition.moves import Move
 from ..worlds.actions import Completed, InvariantBroken

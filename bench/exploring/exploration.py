@@ -8,10 +8,11 @@ from typing import Final, Literal
 
 from msgspec import structs
 
-from ...errors import UsageError
-from ...support.garbage_collection import rare_collections
-from ...support.units import MILLISECOND
-from ...systems.random_streams import stream
+from splitbrain.errors import UsageError
+from splitbrain.support.garbage_collection import rare_collections
+from splitbrain.support.units import MILLISECOND
+from splitbrain.systems.random_streams import stream
+
 from ..worlds.nodes.guard import Guard
 from ..worlds.simulated.shared_state import Shared
 from .breadth_first import EXHAUSTED, FAILED, NATIVE, REACHED, STOPPED, Searched, follow, search

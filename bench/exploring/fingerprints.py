@@ -7,8 +7,8 @@ from typing import Any, Final
 
 import cloudpickle  # type: ignore[import-untyped]
 
-from ...errors import UsageError
-from ...systems.node import Message
+from splitbrain.errors import UsageError
+from splitbrain.systems.node import Message
 
 _SCALARS: Final = frozenset((int, float, bool, type(None), str, bytes))
 

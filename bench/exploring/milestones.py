@@ -3,7 +3,8 @@
 import re
 from types import FunctionType
 
-from ...errors import UsageError
+from splitbrain.errors import UsageError
+
 from ..definition import catalogue
 from .space import Milestone
 

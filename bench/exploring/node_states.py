@@ -8,10 +8,11 @@ from typing import Any, Final, NamedTuple
 
 from msgspec.structs import replace
 
-from ...errors import ContractError
-from ...histories.event import Invocation
-from ...systems.node import Node
-from ...systems.storage import Disk
+from splitbrain.errors import ContractError
+from splitbrain.histories.event import Invocation
+from splitbrain.systems.node import Node
+from splitbrain.systems.storage import Disk
+
 from ..definition.moves import Move
 from ..worlds.actions import Completed
 from ..worlds.nodes.host import Host, Part, nested

@@ -4,12 +4,13 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from ...checkers.checker import StreamedChecker
-from ...checkers.models.model import Model
-from ...errors import UsageError
-from ...histories.value import to_key, to_value
-from ...systems.node import Node
-from ...systems.random_streams import stream
+from splitbrain.checkers.checker import StreamedChecker
+from splitbrain.checkers.models.model import Model
+from splitbrain.errors import UsageError
+from splitbrain.histories.value import to_key, to_value
+from splitbrain.systems.node import Node
+from splitbrain.systems.random_streams import stream
+
 from ..definition.catalogue import is_solution
 from ..definition.generators import Context, Request
 from ..definition.test import Test

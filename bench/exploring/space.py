@@ -8,8 +8,9 @@ from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from functools import cache
 from typing import Final, NamedTuple
 
-from ...histories.event import Invocation
-from ...systems.node import Node
+from splitbrain.histories.event import Invocation
+from splitbrain.systems.node import Node
+
 from ..definition.generators import Request
 from ..definition.moves import Move
 from ..worlds.simulated.steering import Envelope

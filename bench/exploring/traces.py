@@ -5,10 +5,11 @@ from dataclasses import replace
 
 from msgspec import structs
 
-from ...nemesis.fault import Fault
-from ...reports.summary import Line
-from ...reports.words import counted, show
-from ...support.units import MILLISECOND, SECOND
+from splitbrain.nemesis.fault import Fault
+from splitbrain.reports.summary import Line
+from splitbrain.reports.words import counted, show
+from splitbrain.support.units import MILLISECOND, SECOND
+
 from ..definition.moves import times
 from ..definition.test import Test
 from .breadth_first import EXHAUSTED, STOPPED

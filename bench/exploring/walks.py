@@ -9,7 +9,8 @@ from math import inf
 from random import Random
 from typing import Final
 
-from ...nemesis.cluster import PRIMARY_ROLES
+from splitbrain.nemesis.cluster import PRIMARY_ROLES
+
 from ..definition.moves import Move
 from ..worlds.simulated.steering import Envelope
 from .execution import Execution, Step

@@ -4,10 +4,11 @@ from collections.abc import Iterable
 
 import networkx as nx
 
-from ...errors import ContractError, UsageError
-from ...histories.event import Invocation
-from ...reports.record import RunRecord
-from ...reports.story.steps import Step
+from splitbrain.errors import ContractError, UsageError
+from splitbrain.histories.event import Invocation
+from splitbrain.reports.record import RunRecord
+from splitbrain.reports.story.steps import Step
+
 from ..definition.test import Test
 from ..driving.preparation import prepare
 from ..judging.live_check import Watch

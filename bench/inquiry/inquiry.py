@@ -9,30 +9,31 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from ...checkers.verdict import Evidence, Validity, Verdict
-from ...histories.history import History
-from ...histories.operation import Operation, Value
-from ...nemesis.fault import Effect
-from ...reports.record import RunRecord
-from ...reports.story.account import Account
-from ...reports.story.causes import FAULTS
-from ...reports.story.details import detailed
-from ...reports.story.event_sentences import listed
-from ...reports.story.events import Narrator
-from ...reports.story.interleaved import in_vain
-from ...reports.story.missed_messages import Fates
-from ...reports.story.outline import outline
-from ...reports.story.repeats import lost_answer, repeats
-from ...reports.story.stall import before_the_return, last_round, memories, waiting
-from ...reports.story.steps import LastState, Step
-from ...reports.story.story import Sentence, Story, shortened
-from ...reports.story.suspects import named_operations, proven
-from ...reports.story.trace import Trace
-from ...reports.story.walk import back_from
-from ...reports.times import TimeFormat
-from ...reports.violation import HANDOUT
-from ...reports.words import plain, show
-from ...support.units import MILLISECOND, SECOND
+from splitbrain.checkers.verdict import Evidence, Validity, Verdict
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+from splitbrain.nemesis.fault import Effect
+from splitbrain.reports.record import RunRecord
+from splitbrain.reports.story.account import Account
+from splitbrain.reports.story.causes import FAULTS
+from splitbrain.reports.story.details import detailed
+from splitbrain.reports.story.event_sentences import listed
+from splitbrain.reports.story.events import Narrator
+from splitbrain.reports.story.interleaved import in_vain
+from splitbrain.reports.story.missed_messages import Fates
+from splitbrain.reports.story.outline import outline
+from splitbrain.reports.story.repeats import lost_answer, repeats
+from splitbrain.reports.story.stall import before_the_return, last_round, memories, waiting
+from splitbrain.reports.story.steps import LastState, Step
+from splitbrain.reports.story.story import Sentence, Story, shortened
+from splitbrain.reports.story.suspects import named_operations, proven
+from splitbrain.reports.story.trace import Trace
+from splitbrain.reports.story.walk import back_from
+from splitbrain.reports.times import TimeFormat
+from splitbrain.reports.violation import HANDOUT
+from splitbrain.reports.words import plain, show
+from splitbrain.support.units import MILLISECOND, SECOND
+
 from ..driving.preparation import Prepared
 from ..judging.live_check import Watch
 from ..worlds.simulated.programs import Programs

@@ -4,19 +4,20 @@ from collections.abc import Sequence
 from itertools import chain
 from typing import Final
 
-from ...checkers.verdict import Validity, Verdict
-from ...histories.event import Event, Invocation
-from ...histories.operation import Value
-from ...reports.story.account import Account
-from ...reports.story.details import detailed
-from ...reports.story.events import Narrator
-from ...reports.story.message_steps import overheard
-from ...reports.story.missed_messages import Fates
-from ...reports.story.steps import MOST
-from ...reports.story.story import Story
-from ...reports.story.suspects import named_operations, one_key_of, proven
-from ...reports.story.trace import Trace
-from ...reports.times import TimeFormat
+from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.histories.event import Event, Invocation
+from splitbrain.histories.operation import Value
+from splitbrain.reports.story.account import Account
+from splitbrain.reports.story.details import detailed
+from splitbrain.reports.story.events import Narrator
+from splitbrain.reports.story.message_steps import overheard
+from splitbrain.reports.story.missed_messages import Fates
+from splitbrain.reports.story.steps import MOST
+from splitbrain.reports.story.story import Story
+from splitbrain.reports.story.suspects import named_operations, one_key_of, proven
+from splitbrain.reports.story.trace import Trace
+from splitbrain.reports.times import TimeFormat
+
 from ..driving.driver import Played
 from .inquiry import all_needed
 

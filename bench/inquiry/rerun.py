@@ -5,9 +5,10 @@ from contextlib import AbstractContextManager, closing
 from dataclasses import dataclass
 from math import inf
 
-from ...errors import ContractError
-from ...histories.event import Event
-from ...nemesis.fault import Fault
+from splitbrain.errors import ContractError
+from splitbrain.histories.event import Event
+from splitbrain.nemesis.fault import Fault
+
 from ..driving.driver import Record, drive
 from ..driving.preparation import Prepared
 from ..driving.runner import Runner, Summary

@@ -3,9 +3,9 @@
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from ...reports.server_record import ServerRecord, role_spans
-from ...reports.story.steps import Step
-from ...reports.story.trace import HANDLED
+from splitbrain.reports.server_record import ServerRecord, role_spans
+from splitbrain.reports.story.steps import Step
+from splitbrain.reports.story.trace import HANDLED
 
 
 def servers_of(names: Sequence[str], events: Iterable[Mapping[str, Any]], steps: Sequence[Step]) -> ServerRecord:

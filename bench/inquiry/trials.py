@@ -4,13 +4,14 @@ from collections.abc import Callable, Collection, Sequence
 from time import monotonic
 from typing import Final
 
-from ...checkers.checker import Budget, stages
-from ...checkers.verdict import Validity, Verdict
-from ...histories.event import Completion, Event, Invocation
-from ...histories.history import History
-from ...histories.operation import Operation, Value
-from ...nemesis.fault import Effect, Fault
-from ...reports.record import RunRecord
+from splitbrain.checkers.checker import Budget, stages
+from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.histories.event import Completion, Event, Invocation
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+from splitbrain.nemesis.fault import Effect, Fault
+from splitbrain.reports.record import RunRecord
+
 from ..driving.preparation import Prepared
 from ..judging.guarded_checker import Guarded
 from .rerun import Noise, varied

@@ -7,15 +7,16 @@ from typing import Any, Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ...checkers import transactions
-from ...checkers.models.values import canonical, show
-from ...checkers.verdict import Verdict
-from ...histories.history import History
-from ...histories.initial import as_json
-from ...histories.jepsen_store import Store
-from ...histories.operation import Value
-from ...histories.transactions.columns import READS
-from ...histories.transactions.open_reads import recorded
+from splitbrain.checkers import transactions
+from splitbrain.checkers.models.values import canonical, show
+from splitbrain.checkers.verdict import Verdict
+from splitbrain.histories.history import History
+from splitbrain.histories.initial import as_json
+from splitbrain.histories.jepsen_store import Store
+from splitbrain.histories.operation import Value
+from splitbrain.histories.transactions.columns import READS
+from splitbrain.histories.transactions.open_reads import recorded
+
 from .checker_choice import CheckerChoice
 from .readings import Alternative
 

@@ -4,14 +4,15 @@ import os
 from collections.abc import Sequence
 from dataclasses import replace
 
-from ...checkers.checker import Budget, Checker, budget_of
-from ...checkers.models import Model
-from ...checkers.models.catalogue import model_of, named
-from ...checkers.verdict import Validity, Verdict
-from ...histories.argument_errors import as_history, mistaken
-from ...histories.history import History
-from ...reports.clients import names_in_file, renamed
-from ...support.units import Duration
+from splitbrain.checkers.checker import Budget, Checker, budget_of
+from splitbrain.checkers.models import Model
+from splitbrain.checkers.models.catalogue import model_of, named
+from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.histories.argument_errors import as_history, mistaken
+from splitbrain.histories.history import History
+from splitbrain.reports.clients import names_in_file, renamed
+from splitbrain.support.units import Duration
+
 from .checker_choice import level_named
 from .judge import Asked, CheckResult, judge
 from .stages import EVIDENCE
@@ -53,7 +54,7 @@ def _given(history: object) -> str | History:
     if isinstance(history, str | os.PathLike):
         return os.fsdecode(history)
     if isinstance(history, list | tuple):
-        from ...histories.dictionaries import are_records, from_records  # which few need
+        from splitbrain.histories.dictionaries import are_records, from_records  # which few need
 
         if are_records(history):
             return from_records(history)

@@ -7,17 +7,18 @@ from typing import TYPE_CHECKING, Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ...checkers import consistency_levels, transactions
-from ...checkers.checker import Checker, model_in
-from ...checkers.linearizability import linearizable
-from ...checkers.models import Model
-from ...checkers.models.catalogue import by_name, named
-from ...checkers.models.operation_names import functions
-from ...errors import RunDirectoryError, UsageError
-from ...histories.history import History
-from ...histories.jepsen_store import WORKLOADS as MAELSTROM
-from ...histories.jepsen_store import Store
-from ...histories.reading import Reading
+from splitbrain.checkers import consistency_levels, transactions
+from splitbrain.checkers.checker import Checker, model_in
+from splitbrain.checkers.linearizability import linearizable
+from splitbrain.checkers.models import Model
+from splitbrain.checkers.models.catalogue import by_name, named
+from splitbrain.checkers.models.operation_names import functions
+from splitbrain.errors import RunDirectoryError, UsageError
+from splitbrain.histories.history import History
+from splitbrain.histories.jepsen_store import WORKLOADS as MAELSTROM
+from splitbrain.histories.jepsen_store import Store
+from splitbrain.histories.reading import Reading
+
 from ..directories.names import HISTORY, TEST
 
 if TYPE_CHECKING:
@@ -59,7 +60,7 @@ def judges(
     if chosen is None and "watch" in functions(history) and functions(history) & {"follow", "final-watch"}:
         chosen = named("watch")
     if chosen is None:
-        from ...checkers.models.model_inference import recorded  # which loads all models
+        from splitbrain.checkers.models.model_inference import recorded  # which loads all models
 
         chosen = named("unique-ids") if functions(history) == {"generate"} else recorded(history, reading)
     if not isinstance(chosen, Model):
@@ -112,7 +113,7 @@ def at_level(by: CheckerChoice, level: str) -> CheckerChoice:
     model = model_in(by.checkers[0])
     if model is None or level == consistency_levels.LINEARIZABLE:
         return by
-    from ...checkers.consistency import consistency
+    from splitbrain.checkers.consistency import consistency
 
     return replace(by, checkers=(consistency(model, level),))
 
@@ -138,15 +139,15 @@ def maelstrom_workload(history: History, store: Store, chosen: "Workload | None"
 def _is_kafka(history: History) -> bool:
     if functions(history).isdisjoint(("send", "poll", "txn")) or transactions.are_transactions(history):
         return False
-    from ...histories.formats.jepsen.kafka_steps import are_kafka_steps
+    from splitbrain.histories.formats.jepsen.kafka_steps import are_kafka_steps
 
     return are_kafka_steps(history.columns)
 
 
 def with_first_values(by: CheckerChoice, history: History, engine: str | None) -> CheckerChoice:
     """The same checkers, for objects that hold `history.initial` at first. Raises UsageError if they cannot."""
-    from ...checkers.first_values import checker_with
-    from ...checkers.models.first_values import model_with
+    from splitbrain.checkers.first_values import checker_with
+    from splitbrain.checkers.models.first_values import model_with
 
     if by.model is not None:
         model = by_name(by.model.name.partition(" ")[0].partition(":")[0]) if by.guessed else by.model

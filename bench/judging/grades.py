@@ -3,15 +3,15 @@
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from ...checkers.checker import Budget, Checker, model_in
-from ...checkers.models.model import Model
-from ...checkers.stats import vacuous
-from ...checkers.verdict import Validity, Verdict
-from ...histories.history import History
+from splitbrain.checkers.checker import Budget, Checker, model_in
+from splitbrain.checkers.models.model import Model
+from splitbrain.checkers.stats import vacuous
+from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.histories.history import History
 
 if TYPE_CHECKING:
-    from ...checkers.grading import Graded
-    from ...reports.record import Crash, Finding, Grade, Liveness
+    from splitbrain.checkers.grading import Graded
+    from splitbrain.reports.record import Crash, Finding, Grade, Liveness
 
 
 def grade_history(history: History, verdicts: Sequence[Verdict]) -> "tuple[Grade, str]":
@@ -53,7 +53,7 @@ def grade_invalid(history: History, model: Model, verdict: Verdict, budget: Budg
     """
     if verdict.validity is not Validity.INVALID or any(f not in model.functions for f, _ in history.counts):
         return None  # The checker looked at a part of the history.
-    from ...checkers import grading  # Only what is invalid is graded.
+    from splitbrain.checkers import grading  # Only what is invalid is graded.
 
     return grading.grade(history, model, budget, grading.suspects(verdict))
 
@@ -78,6 +78,6 @@ def beyond(graded: "Graded | None") -> tuple[str, ...]:
     """The grade as lines for people; none if there is no grade."""
     if graded is None:
         return ()
-    from ...checkers import grading
+    from splitbrain.checkers import grading
 
     return grading.lines(graded)

@@ -3,13 +3,13 @@
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
-from ...checkers.checker import Budget, Checker, model_in, stages
-from ...checkers.models.model import Model
-from ...checkers.signatures import Signatures, signatures_of
-from ...checkers.verdict import Validity, Verdict
-from ...errors import SplitbrainError
-from ...histories.history import History
-from ...support.tracebacks import line_of
+from splitbrain.checkers.checker import Budget, Checker, model_in, stages
+from splitbrain.checkers.models.model import Model
+from splitbrain.checkers.signatures import Signatures, signatures_of
+from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.errors import SplitbrainError
+from splitbrain.histories.history import History
+from splitbrain.support.tracebacks import line_of
 
 
 @dataclass(frozen=True)

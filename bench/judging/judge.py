@@ -10,19 +10,20 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ...checkers.checker import Budget, Checker, model_in
-from ...checkers.gate import LEFT_OUT
-from ...checkers.lints import lints
-from ...checkers.models import Model, NoModelError
-from ...checkers.models.catalogue import ADVICE
-from ...checkers.models.operation_names import renamed, with_usual_names
-from ...checkers.verdict import Validity, Verdict
-from ...errors import AnswerError, ContractError, HistoryError, OperationError
-from ...histories import initial
-from ...histories.history import History
-from ...histories.jepsen_store import Store, file_of, store_of
-from ...histories.reading import Options, Reading, parse, require_effect, word
-from ...histories.store import load_with
+from splitbrain.checkers.checker import Budget, Checker, model_in
+from splitbrain.checkers.gate import LEFT_OUT
+from splitbrain.checkers.lints import lints
+from splitbrain.checkers.models import Model, NoModelError
+from splitbrain.checkers.models.catalogue import ADVICE
+from splitbrain.checkers.models.operation_names import renamed, with_usual_names
+from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.errors import AnswerError, ContractError, HistoryError, OperationError
+from splitbrain.histories import initial
+from splitbrain.histories.history import History
+from splitbrain.histories.jepsen_store import Store, file_of, store_of
+from splitbrain.histories.reading import Options, Reading, parse, require_effect, word
+from splitbrain.histories.store import load_with
+
 from ..directories.names import HISTORY
 from .checker_choice import (
     CheckerChoice,
@@ -41,7 +42,8 @@ from .stages import CHECK_INTERRUPTED, Verdicts, judging
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from ...reports.record import Grade, RunRecord
+    from splitbrain.reports.record import Grade, RunRecord
+
     from ..definition.workload import Workload
     from .readings import Alternative
 
@@ -142,7 +144,7 @@ class CheckResult(Struct, frozen=True, dict=True):
             return None
         if self.verdicts[0].checker != "linearizable":
             return None
-        from ...checkers.alternative_model import valid_instead
+        from splitbrain.checkers.alternative_model import valid_instead
 
         return valid_instead(self.history, self.judges.model, self.verdicts[0], self.budget)
 
@@ -181,7 +183,7 @@ def judge(given: str | History, asked: Asked, budget: Budget, name: str = "") ->
     try:
         yield from _readings(history, asked, budget, name or given, run_of(file))
     except OperationError as error:
-        from ...histories.line_numbers import line_of
+        from splitbrain.histories.line_numbers import line_of
 
         answer = isinstance(error, AnswerError)
         line = line_of(history, error.operation, answer, file, asked.format, asked.options)
@@ -328,7 +330,7 @@ def _judged(by: CheckerChoice, budget: Budget) -> Iterator[Verdicts]:
         what = by.model.name if by.model else "known history"
         yield Verdicts((_undecided(f"it is no {what}, {error.reason}{advice}"),))
     except (AttributeError, TypeError, ValueError) as error:
-        from ...checkers.models.contract import misstep
+        from splitbrain.checkers.models.contract import misstep
 
         models = filter(None, map(model_in, by.checkers))
         wrong = next(filter(None, (misstep(each, by.history) for each in models)), "")

@@ -2,10 +2,11 @@
 
 from collections.abc import Sequence
 
-from ...checkers.checker import Checker, StreamedChecker
-from ...errors import UsageError
-from ...histories.event import Event
-from ...reports.words import show
+from splitbrain.checkers.checker import Checker, StreamedChecker
+from splitbrain.errors import UsageError
+from splitbrain.histories.event import Event
+from splitbrain.reports.words import show
+
 from ..worlds.actions import InvariantBroken, Report
 
 

@@ -8,10 +8,10 @@ from typing import Final
 
 from msgspec import Struct
 
-from ...checkers.checker import Budget
-from ...errors import HistoryError
-from ...histories.history import History
-from ...histories.reading import Doubt, Options, Question, Reading, command_line
+from splitbrain.checkers.checker import Budget
+from splitbrain.errors import HistoryError
+from splitbrain.histories.history import History
+from splitbrain.histories.reading import Doubt, Options, Question, Reading, command_line
 
 MOST: Final = 100
 """How many readings of one file are judged."""

@@ -10,15 +10,16 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec import Struct
 
-from ...checkers.checker import Budget, Checker
-from ...checkers.gate import gated
-from ...checkers.verdict import Validity, Verdict
-from ...histories.history import History
-from ...support.interrupts import PRESSES
+from splitbrain.checkers.checker import Budget, Checker
+from splitbrain.checkers.gate import gated
+from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.histories.history import History
+from splitbrain.support.interrupts import PRESSES
+
 from .grades import grade_verdicts
 
 if TYPE_CHECKING:
-    from ...checkers.grading import Graded
+    from splitbrain.checkers.grading import Graded
 
 EVIDENCE: Final = "looking for evidence"
 BEYOND: Final = "looking for weaker guarantees"

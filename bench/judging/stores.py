@@ -6,23 +6,24 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ...checkers import transactions
-from ...checkers.checker import Budget, Checker
-from ...checkers.convergence import converged_counter, converged_set
-from ...checkers.kafka import kafka
-from ...checkers.linearizability import linearizable
-from ...checkers.models import NoModelError
-from ...checkers.models.catalogue import by_name
-from ...checkers.models.operation_names import renamed, reworded
-from ...checkers.models.values import all_canonical
-from ...checkers.sets import set_full
-from ...checkers.signatures import Signatures
-from ...checkers.unique_ids import unique_ids
-from ...checkers.verdict import Validity, Verdict
-from ...errors import UsageError
-from ...histories.history import History
-from ...histories.jepsen_store import Store
-from ...histories.operation import Operation
+from splitbrain.checkers import transactions
+from splitbrain.checkers.checker import Budget, Checker
+from splitbrain.checkers.convergence import converged_counter, converged_set
+from splitbrain.checkers.kafka import kafka
+from splitbrain.checkers.linearizability import linearizable
+from splitbrain.checkers.models import NoModelError
+from splitbrain.checkers.models.catalogue import by_name
+from splitbrain.checkers.models.operation_names import renamed, reworded
+from splitbrain.checkers.models.values import all_canonical
+from splitbrain.checkers.sets import set_full
+from splitbrain.checkers.signatures import Signatures
+from splitbrain.checkers.unique_ids import unique_ids
+from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.errors import UsageError
+from splitbrain.histories.history import History
+from splitbrain.histories.jepsen_store import Store
+from splitbrain.histories.operation import Operation
+
 from .checker_choice import CheckerChoice
 
 _LEVELS: Final = {"repeatable-read": "serializable", "causal-cerone": "causal"}

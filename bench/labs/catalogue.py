@@ -6,8 +6,9 @@ from pathlib import Path
 from types import ModuleType
 from typing import Final
 
-from ...errors import UsageError
-from ...support.tracebacks import line_of
+from splitbrain.errors import UsageError
+from splitbrain.support.tracebacks import line_of
+
 from .lab import Case, cases_in, cases_of
 
 TEMPLATES: Final = Path(__file__).parents[1] / "templates" / "labs"

@@ -4,7 +4,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from ...errors import UsageError
+from splitbrain.errors import UsageError
+
 from . import catalogue
 from .catalogue import Lab
 from .lab import LABS, PUBLIC_SEEDS, Case, cases_in

@@ -8,7 +8,8 @@ from xml.etree.ElementTree import Element, SubElement, indent, tostring
 
 import msgspec
 
-from ...reports.words import printable
+from splitbrain.reports.words import printable
+
 from .exam import Exam
 from .grading import Grade, Mark
 

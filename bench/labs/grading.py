@@ -7,9 +7,10 @@ from pathlib import Path
 
 import msgspec
 
-from ...errors import ContractError, RunDirectoryError, UsageError, WorldError
-from ...reports.violation import violation_of
-from ...reports.words import encodable
+from splitbrain.errors import ContractError, RunDirectoryError, UsageError, WorldError
+from splitbrain.reports.violation import violation_of
+from splitbrain.reports.words import encodable
+
 from ..definition.test import Test
 from ..directories.directory import REPORT, place
 from ..run import Recording, RunResult, run

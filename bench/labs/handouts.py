@@ -7,7 +7,8 @@ import tomllib
 from pathlib import Path
 from typing import Final
 
-from ...errors import UsageError
+from splitbrain.errors import UsageError
+
 from .catalogue import TEMPLATES, Lab
 from .exam import lab_named
 

@@ -9,11 +9,12 @@ from typing import Final
 
 from msgspec import structs
 
-from ...checkers.checker import Budget, Checker
-from ...checkers.signatures import Signatures, signatures_of
-from ...checkers.verdict import Validity, Verdict
-from ...errors import UsageError
-from ...histories.history import History
+from splitbrain.checkers.checker import Budget, Checker
+from splitbrain.checkers.signatures import Signatures, signatures_of
+from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.errors import UsageError
+from splitbrain.histories.history import History
+
 from ..definition import catalogue
 from ..definition.generators import Each
 from ..definition.test import Test

@@ -5,17 +5,18 @@ from itertools import count
 from textwrap import shorten
 from typing import Any, Final, NoReturn
 
-from ...checkers.models.values import same, show
-from ...errors import UsageError
-from ...histories.event import Invocation
-from ...histories.operation import Value
-from ...nemesis.family import Family
-from ...nemesis.fault import Fault, Trigger, Unit
-from ...nemesis.topology import split
-from ...reports.violation import HANDOUT
-from ...reports.words import counted
-from ...support.units import MILLISECOND
-from ...systems.random_streams import stream
+from splitbrain.checkers.models.values import same, show
+from splitbrain.errors import UsageError
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Value
+from splitbrain.nemesis.family import Family
+from splitbrain.nemesis.fault import Fault, Trigger, Unit
+from splitbrain.nemesis.topology import split
+from splitbrain.reports.violation import HANDOUT
+from splitbrain.reports.words import counted
+from splitbrain.support.units import MILLISECOND
+from splitbrain.systems.random_streams import stream
+
 from ..definition.generators import Request
 from ..definition.test import Test
 from ..driving.runner import Runner

@@ -13,10 +13,11 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote, unquote
 
-from ...errors import UsageError
-from ...reports.words import encodable
-from ...support.units import SECOND
-from ...systems.system import Deployment, FaultModel, System, Tolerance, everyone
+from splitbrain.errors import UsageError
+from splitbrain.reports.words import encodable
+from splitbrain.support.units import SECOND
+from splitbrain.systems.system import Deployment, FaultModel, System, Tolerance, everyone
+
 from ..definition.catalogue import SOLUTION
 from . import catalogue
 from .catalogue import Lab

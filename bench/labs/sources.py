@@ -9,10 +9,10 @@ from pathlib import Path
 from types import CodeType, ModuleType
 from typing import Any, Final
 
-from ...errors import ContractError, UsageError
-from ...histories.event import Invocation
-from ...histories.operation import Value
-from ...systems.node import ClientNode, Context, Message, Node, Storage
+from splitbrain.errors import ContractError, UsageError
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Value
+from splitbrain.systems.node import ClientNode, Context, Message, Node, Storage
 
 LARGEST: Final = 1 << 20
 """The maximum size of all files of a solution, in bytes."""

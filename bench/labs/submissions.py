@@ -7,7 +7,8 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from pathlib import Path, PurePosixPath
 from typing import Final
 
-from ...errors import UsageError
+from splitbrain.errors import UsageError
+
 from .handouts import MARKER, lab_in
 from .sources import LARGEST, TOO_LARGE
 

@@ -4,9 +4,10 @@ import sys
 from traceback import walk_stack
 from typing import Final
 
-from ...systems.node import Message
-from ...systems.random_streams import stream
-from ...systems.storage import NodeStorage
+from splitbrain.systems.node import Message
+from splitbrain.systems.random_streams import stream
+from splitbrain.systems.storage import NodeStorage
+
 from ..worlds.nodes.host import Fitting, Host, NodeContext, Part
 from .sandbox.packing import Packer, class_of, signature_of
 

@@ -8,8 +8,9 @@ from contextlib import contextmanager
 from multiprocessing import active_children, get_context
 from typing import Any, Final, Self, TypeVar
 
-from ...errors import WorldError
-from ...support.interrupts import blocked
+from splitbrain.errors import WorldError
+from splitbrain.support.interrupts import blocked
+
 from ..worlds.machine.workspace import die_with
 
 T = TypeVar("T")

@@ -11,8 +11,9 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from ...reports.cause import alike, title
-from ...reports.words import variant
+from splitbrain.reports.cause import alike, title
+from splitbrain.reports.words import variant
+
 from ..campaign.page import PAGE
 from ..campaign.row import Row
 from ..campaign.store import ROWS

@@ -12,7 +12,8 @@ from socketserver import ThreadingTCPServer
 from typing import Final
 from urllib.parse import parse_qs, unquote, urlsplit
 
-from ...reports.templating import render_template
+from splitbrain.reports.templating import render_template
+
 from ..campaign.page import PAGE
 from ..directories.names import REPORT
 from .index import RunIndex

@@ -6,10 +6,11 @@ from decimal import Decimal
 from textwrap import wrap
 from typing import Any, Final
 
-from ...nemesis.fault import Fault, Trigger
-from ...reports.explain import explain
-from ...reports.words import printable
-from ...support.units import SHORTEST, UNITS
+from splitbrain.nemesis.fault import Fault, Trigger
+from splitbrain.reports.explain import explain
+from splitbrain.reports.words import printable
+from splitbrain.support.units import SHORTEST, UNITS
+
 from ..definition.catalogue import canonical, is_solution, system_names
 from ..definition.generators import Request
 from ..definition.test import Test

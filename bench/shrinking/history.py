@@ -2,8 +2,8 @@
 
 from collections.abc import Sequence
 
-from ...checkers.verdict import Verdict
-from ...histories.history import History
+from splitbrain.checkers.verdict import Verdict
+from splitbrain.histories.history import History
 
 
 def smallest(verdicts: Sequence[Verdict]) -> History | None:

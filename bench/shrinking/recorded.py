@@ -4,10 +4,11 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
-from ...histories.operation import Operation
-from ...nemesis.fault import Effect, Fault, Trigger
-from ...support.units import MILLISECOND
-from ...systems.random_streams import stream
+from splitbrain.histories.operation import Operation
+from splitbrain.nemesis.fault import Effect, Fault, Trigger
+from splitbrain.support.units import MILLISECOND
+from splitbrain.systems.random_streams import stream
+
 from ..definition.generators import Request
 from ..definition.test import Test
 from ..driving.outage import recovery

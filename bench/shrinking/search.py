@@ -7,9 +7,10 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from ...checkers.checker import Budget
-from ...errors import SplitbrainError
-from ...nemesis.fault import Fault
+from splitbrain.checkers.checker import Budget
+from splitbrain.errors import SplitbrainError
+from splitbrain.nemesis.fault import Fault
+
 from ..definition.test import Test
 from ..driving.preparation import deploy, resolve
 from ..run import RunResult, run

@@ -7,11 +7,12 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from ...reports.cause import cause
-from ...reports.judged_run import JudgedRun
-from ...reports.page import render
-from ...support import output_file
-from ...support.processor_time import processor_time
+from splitbrain.reports.cause import cause
+from splitbrain.reports.judged_run import JudgedRun
+from splitbrain.reports.page import render
+from splitbrain.support import output_file
+from splitbrain.support.processor_time import processor_time
+
 from ..directories.directory import explained, read_plan, read_servers
 from ..directories.names import REPORT, SMALLEST
 from ..driving.driver import Progress

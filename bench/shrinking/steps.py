@@ -17,10 +17,11 @@ from typing import Final, TypeAlias, TypeVar
 
 from msgspec.structs import replace
 
-from ...errors import SplitbrainError
-from ...histories.operation import Operation, Value
-from ...nemesis.fault import Effect, Fault, Trigger
-from ...support.units import MILLISECOND
+from splitbrain.errors import SplitbrainError
+from splitbrain.histories.operation import Operation, Value
+from splitbrain.nemesis.fault import Effect, Fault, Trigger
+from splitbrain.support.units import MILLISECOND
+
 from ..definition.generators import Request
 from ..definition.test import Test
 from ..driving.preparation import deploy, resolve

@@ -6,7 +6,7 @@ from functools import wraps
 from inspect import iscoroutinefunction
 from typing import Any, Final, TypeVar, cast
 
-from ...errors import UsageError
+from splitbrain.errors import UsageError
 
 F = TypeVar("F", bound=Callable[..., object])
 

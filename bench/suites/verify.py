@@ -11,13 +11,14 @@ from pathlib import Path
 from typing import Final, Unpack
 from unittest import SkipTest
 
-from ...errors import RunDirectoryError, SplitbrainError, UsageError
-from ...reports.cause import cause
-from ...reports.digest import counterexample
-from ...reports.run_text import run_lines
-from ...reports.violation import violation_of
-from ...reports.words import counted, printable
-from ...systems.system import System
+from splitbrain.errors import RunDirectoryError, SplitbrainError, UsageError
+from splitbrain.reports.cause import cause
+from splitbrain.reports.digest import counterexample
+from splitbrain.reports.run_text import run_lines
+from splitbrain.reports.violation import violation_of
+from splitbrain.reports.words import counted, printable
+from splitbrain.systems.system import System
+
 from ..definition.test import Arguments, Test
 from ..directories.directory import REPORT, place
 from ..driving.preparation import plan_of

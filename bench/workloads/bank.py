@@ -2,8 +2,9 @@
 
 import random
 
-from ...checkers.linearizability import linearizable
-from ...checkers.models.bank import bank
+from splitbrain.checkers.linearizability import linearizable
+from splitbrain.checkers.models.bank import bank
+
 from ..definition.generators import Mix, Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload

@@ -3,10 +3,11 @@
 import random
 from itertools import count
 
-from ...checkers.causal_order import causal_order
-from ...checkers.clocks import clock_bounds, clocks_together
-from ...checkers.convergence import converged_set
-from ...support.units import SECOND
+from splitbrain.checkers.causal_order import causal_order
+from splitbrain.checkers.clocks import clock_bounds, clocks_together
+from splitbrain.checkers.convergence import converged_set
+from splitbrain.support.units import SECOND
+
 from ..definition.generators import Mix, Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload

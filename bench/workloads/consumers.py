@@ -10,9 +10,10 @@ from itertools import count
 from random import Random
 from typing import Any, Final, cast
 
-from ...histories.event import Completion
-from ...histories.operation import Value
-from ...support.units import SECOND
+from splitbrain.histories.event import Completion
+from splitbrain.histories.operation import Value
+from splitbrain.support.units import SECOND
+
 from ..definition.generators import DONE, Context, Request, Step, Update, Wait
 
 START, ASK = 0.1, 0.1

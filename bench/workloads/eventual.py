@@ -4,11 +4,12 @@ import random
 from functools import partial
 from itertools import count
 
-from ...checkers.causal import causal, causal_per_key
-from ...checkers.convergence import converged_register
-from ...checkers.read_committed import read_committed
-from ...histories.operation import Value
-from ...support.units import SECOND
+from splitbrain.checkers.causal import causal, causal_per_key
+from splitbrain.checkers.convergence import converged_register
+from splitbrain.checkers.read_committed import read_committed
+from splitbrain.histories.operation import Value
+from splitbrain.support.units import SECOND
+
 from ..definition.generators import Mix, PerKey, Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload, key_names

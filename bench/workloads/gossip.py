@@ -5,11 +5,12 @@ from collections.abc import Callable
 from dataclasses import replace
 from itertools import count, cycle
 
-from ...checkers.convergence import converged_counter, converged_set
-from ...checkers.logs import log
-from ...checkers.unique_ids import unique_ids
-from ...support.units import MILLISECOND, SECOND
-from ...systems.maelstrom import names_of, settle, speaks
+from splitbrain.checkers.convergence import converged_counter, converged_set
+from splitbrain.checkers.logs import log
+from splitbrain.checkers.unique_ids import unique_ids
+from splitbrain.support.units import MILLISECOND, SECOND
+from splitbrain.systems.maelstrom import names_of, settle, speaks
+
 from ..definition.generators import Anybody, Mix, PerKey, Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload, key_names

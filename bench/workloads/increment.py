@@ -3,9 +3,10 @@
 import random
 from collections.abc import Sequence
 
-from ...checkers.linearizability import linearizable
-from ...checkers.models.model import Anomaly, Model, State, Step, unnamed
-from ...histories.operation import Operation
+from splitbrain.checkers.linearizability import linearizable
+from splitbrain.checkers.models.model import Anomaly, Model, State, Step, unnamed
+from splitbrain.histories.operation import Operation
+
 from ..definition.generators import Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload

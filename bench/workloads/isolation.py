@@ -10,8 +10,9 @@ from itertools import count
 from random import Random
 from typing import Final, TypeAlias
 
-from ...checkers.transactions import EVERY
-from ...checkers.transactions.checker import Isolation
+from splitbrain.checkers.transactions import EVERY
+from splitbrain.checkers.transactions.checker import Isolation
+
 from ..definition.generators import Each, Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload

@@ -3,8 +3,9 @@
 import random
 from itertools import count, cycle
 
-from ...checkers.linearizability import linearizable
-from ...checkers.models import kv
+from splitbrain.checkers.linearizability import linearizable
+from splitbrain.checkers.models import kv
+
 from ..definition.generators import Generator, Mix, PerKey, Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload, key_names

@@ -4,9 +4,10 @@ import random
 from dataclasses import replace
 from itertools import count, cycle
 
-from ...checkers.convergence import converged_counter
-from ...checkers.logs_in_parts import log_in_parts
-from ...systems.maelstrom import settle
+from splitbrain.checkers.convergence import converged_counter
+from splitbrain.checkers.logs_in_parts import log_in_parts
+from splitbrain.systems.maelstrom import settle
+
 from ..definition.generators import Generator, Mix, PerKey, Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload, key_names

@@ -5,10 +5,11 @@ from collections.abc import Iterator
 from itertools import count, cycle
 from typing import Final
 
-from ...checkers.linearizability import linearizable
-from ...checkers.models.object_requests import content_and_tag
-from ...checkers.models.object_stores import object_store
-from ...histories.operation import Value
+from splitbrain.checkers.linearizability import linearizable
+from splitbrain.checkers.models.object_requests import content_and_tag
+from splitbrain.checkers.models.object_stores import object_store
+from splitbrain.histories.operation import Value
+
 from ..definition.generators import Context, PerKey, Request, Step, Update
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload, key_names

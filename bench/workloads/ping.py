@@ -3,13 +3,14 @@
 import random
 from itertools import count
 
-from ...checkers.checker import Budget
-from ...checkers.findings import about
-from ...checkers.models.model import Model
-from ...checkers.models.values import same
-from ...checkers.signatures import SOMETHING, Signature, Signatures
-from ...checkers.verdict import Validity, Verdict
-from ...histories.history import History
+from splitbrain.checkers.checker import Budget
+from splitbrain.checkers.findings import about
+from splitbrain.checkers.models.model import Model
+from splitbrain.checkers.models.values import same
+from splitbrain.checkers.signatures import SOMETHING, Signature, Signatures
+from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.histories.history import History
+
 from ..definition.generators import Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload

@@ -3,8 +3,9 @@
 import random
 from itertools import count
 
-from ...checkers.queues import total_queue
-from ...support.units import SECOND
+from splitbrain.checkers.queues import total_queue
+from splitbrain.support.units import SECOND
+
 from ..definition.generators import Mix, Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload

@@ -5,9 +5,10 @@ from collections.abc import Iterator
 from dataclasses import replace
 from itertools import count, cycle
 
-from ...checkers.linearizability import linearizable
-from ...checkers.models import cas_register, register
-from ...histories.operation import Value
+from splitbrain.checkers.linearizability import linearizable
+from splitbrain.checkers.models import cas_register, register
+from splitbrain.histories.operation import Value
+
 from ..definition.generators import Context, Generator, Mix, PerKey, Repeat, Request, Reserve, Step, Update
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload, key_names

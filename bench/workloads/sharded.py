@@ -10,17 +10,18 @@ from dataclasses import dataclass
 from itertools import count, cycle
 from typing import cast
 
-from ...checkers import findings
-from ...checkers.checker import Budget, Checker, stages
-from ...checkers.linearizability import linearizable
-from ...checkers.models import kv
-from ...checkers.models.model import Model
-from ...checkers.signatures import Shape, Signature, Signatures
-from ...checkers.verdict import Verdict
-from ...histories.history import History
-from ...systems.sharded.configuration import NOBODY, SHARDS, AsData
-from ...systems.sharded.messages import NEWEST
-from ...systems.sharded.system import GROUPS
+from splitbrain.checkers import findings
+from splitbrain.checkers.checker import Budget, Checker, stages
+from splitbrain.checkers.linearizability import linearizable
+from splitbrain.checkers.models import kv
+from splitbrain.checkers.models.model import Model
+from splitbrain.checkers.signatures import Shape, Signature, Signatures
+from splitbrain.checkers.verdict import Verdict
+from splitbrain.histories.history import History
+from splitbrain.systems.sharded.configuration import NOBODY, SHARDS, AsData
+from splitbrain.systems.sharded.messages import NEWEST
+from splitbrain.systems.sharded.system import GROUPS
+
 from ..definition.generators import Generator, Mix, PerKey, Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload, key_names

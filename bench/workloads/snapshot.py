@@ -3,13 +3,14 @@
 import random
 from typing import TypeAlias
 
-from ...checkers.checker import Budget
-from ...checkers.findings import about
-from ...checkers.signatures import Shape, Signature, Signatures
-from ...checkers.verdict import Validity, Verdict
-from ...histories.history import History
-from ...histories.operation import Operation, Value
-from ...systems.snapshot.token_node import FIRST_TOKENS
+from splitbrain.checkers.checker import Budget
+from splitbrain.checkers.findings import about
+from splitbrain.checkers.signatures import Shape, Signature, Signatures
+from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+from splitbrain.systems.snapshot.token_node import FIRST_TOKENS
+
 from ..definition.generators import Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload

@@ -3,9 +3,10 @@
 import random
 from itertools import count
 
-from ...checkers.checker import Checker
-from ...checkers.linearizability import linearizable
-from ...checkers.models.transactions import transactions
+from splitbrain.checkers.checker import Checker
+from splitbrain.checkers.linearizability import linearizable
+from splitbrain.checkers.models.transactions import transactions
+
 from ..definition.generators import Mix, Repeat, Request
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload, key_names

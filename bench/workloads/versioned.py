@@ -4,8 +4,9 @@ import random
 from collections.abc import Iterator
 from itertools import count, cycle
 
-from ...checkers.linearizability import linearizable
-from ...checkers.models.versioned import versioned
+from splitbrain.checkers.linearizability import linearizable
+from splitbrain.checkers.models.versioned import versioned
+
 from ..definition.generators import Context, Generator, Mix, PerKey, Repeat, Request, Step, Update
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload, key_names

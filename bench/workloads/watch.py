@@ -5,9 +5,10 @@ from collections import defaultdict
 from itertools import count
 from typing import Final
 
-from ...checkers.watches import watches
-from ...errors import UsageError
-from ...support.units import MILLISECOND, SECOND
+from splitbrain.checkers.watches import watches
+from splitbrain.errors import UsageError
+from splitbrain.support.units import MILLISECOND, SECOND
+
 from ..definition.generators import DONE, Context, Request, Reserve, Step, Update, Wait
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload, key_names

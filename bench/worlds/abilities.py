@@ -6,8 +6,9 @@ from typing import Final
 
 from msgspec import Struct
 
-from ...errors import UsageError
-from ...nemesis.family import DISKS, PACKETS, PROCESSES, Family
+from splitbrain.errors import UsageError
+from splitbrain.nemesis.family import DISKS, PACKETS, PROCESSES, Family
+
 from ..definition.network_names import CAPTURING, CARRIED, NETWORKS
 from ..definition.test import Test
 

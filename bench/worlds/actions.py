@@ -7,9 +7,9 @@ from typing import TypeAlias
 
 from msgspec import Struct
 
-from ...histories.event import Invocation
-from ...histories.operation import Outcome, Value
-from ...nemesis.fault import Fault, Unit
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Outcome, Value
+from splitbrain.nemesis.fault import Fault, Unit
 
 
 class Invoke(Struct, frozen=True):

@@ -3,9 +3,10 @@
 from collections.abc import Sequence
 from typing import Generic, Protocol, TypeVar
 
-from ...histories.event import Invocation
-from ...nemesis.fault import Effect
-from ...nemesis.injection import Injector
+from splitbrain.histories.event import Invocation
+from splitbrain.nemesis.fault import Effect
+from splitbrain.nemesis.injection import Injector
+
 from .actions import Action, Arm, Discard, Heal, Inject, Invoke, Undo
 
 AnyInjector = TypeVar("AnyInjector", bound=Injector)

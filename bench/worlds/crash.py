@@ -7,10 +7,11 @@ from collections.abc import Sequence
 from itertools import takewhile
 from pathlib import Path
 
-from ...errors import ContractError
-from ...reports.words import encodable
-from ...support.tracebacks import line_of
-from ...support.units import SECOND
+from splitbrain.errors import ContractError
+from splitbrain.reports.words import encodable
+from splitbrain.support.tracebacks import line_of
+from splitbrain.support.units import SECOND
+
 from .actions import Crashed
 
 TAIL = 400

@@ -5,8 +5,9 @@ from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from pathlib import Path
 
-from ...nemesis.fault import Fault
-from ...systems.system import Deployment, System
+from splitbrain.nemesis.fault import Fault
+from splitbrain.systems.system import Deployment, System
+
 from ..definition.test import Test
 from .abilities import Abilities
 from .provenance import Provenance

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import msgspec
 
-from ... import __version__
+from splitbrain import __version__
 
 PACKAGE = __package__.partition(".")[0]
 DEPENDENCIES = (msgspec,)

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from types import FrameType
 from typing import Final
 
-from ...reports.story.state_changes import describe
-from ...reports.words import clipped, encodable
-from ...support.tracebacks import file_of, own_frames
+from splitbrain.reports.story.state_changes import describe
+from splitbrain.reports.words import clipped, encodable
+from splitbrain.support.tracebacks import file_of, own_frames
 
 FRAMES: Final = 6
 """Number of frames that are shown, the innermost ones."""

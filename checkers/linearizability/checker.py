@@ -10,11 +10,12 @@ from math import inf
 
 from msgspec import Struct, structs
 
-from ...errors import HistoryError, UsageError
-from ...histories.column_functions import distinct, rows_with
-from ...histories.history import History
-from ...histories.operation import Operation, Value
-from ...support.garbage_collection import without_collector
+from splitbrain.errors import HistoryError, UsageError
+from splitbrain.histories.column_functions import distinct, rows_with
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+from splitbrain.support.garbage_collection import without_collector
+
 from ..checker import Budget, Checker, Stream
 from ..models.catalogue import model_of
 from ..models.model import UNNAMED, Model

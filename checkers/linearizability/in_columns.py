@@ -6,11 +6,12 @@ from typing import TYPE_CHECKING, cast
 
 from msgspec import Struct
 
-from ...errors import HistoryError
-from ...histories.columns import Columns
-from ...histories.history import History
-from ...histories.operation import Value
-from ...support.garbage_collection import without_collector
+from splitbrain.errors import HistoryError
+from splitbrain.histories.columns import Columns
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Value
+from splitbrain.support.garbage_collection import without_collector
+
 from ..models.model import Model, one_object
 from ..models.programs import Programmed
 from ..models.step_kinds import kind_of

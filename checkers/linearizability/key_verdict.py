@@ -2,7 +2,8 @@
 
 from msgspec import Struct
 
-from ...histories.operation import Value
+from splitbrain.histories.operation import Value
+
 from ..verdict import Evidence, Validity
 from .engines.engine import EngineResult
 

@@ -6,7 +6,8 @@ from math import inf
 
 from msgspec.structs import replace
 
-from ...histories.operation import Operation
+from splitbrain.histories.operation import Operation
+
 from ..models.model import ANY, Model
 from ..models.values import canonical
 from .evidence.observation import Observation

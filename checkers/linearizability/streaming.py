@@ -20,10 +20,11 @@ from collections.abc import Hashable, Iterator, Mapping
 from math import inf
 from typing import Final, NamedTuple, TypeAlias
 
-from ...errors import HistoryError
-from ...histories.event import Completion, Event, Invocation
-from ...histories.operation import Operation, Outcome, Value
-from ...histories.value import to_value
+from splitbrain.errors import HistoryError
+from splitbrain.histories.event import Completion, Event, Invocation
+from splitbrain.histories.operation import Operation, Outcome, Value
+from splitbrain.histories.value import to_value
+
 from ..models.model import ANY, Model, State
 from ..models.values import canonical, show
 from ..verdict import Violation

@@ -13,8 +13,9 @@ from typing import TypeAlias, cast
 
 from msgspec.structs import replace as with_fields
 
-from ...histories.history import History
-from ...histories.operation import Operation, Value
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
 from ..checker import Budget
 from ..models.model import Model, State, Step
 from ..verdict import Validity

@@ -2,7 +2,8 @@
 
 from collections.abc import Sequence
 
-from ...histories.operation import Operation
+from splitbrain.histories.operation import Operation
+
 from ..models.model import Model, State
 from ..models.values import canonical
 

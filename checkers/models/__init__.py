@@ -2,7 +2,7 @@
 
 from typing import TYPE_CHECKING
 
-from ...support.loading import resolve
+from splitbrain.support.loading import resolve
 
 if TYPE_CHECKING:
     from .catalogue import MODELS, NAMES, NoModelError, by_name, model_of

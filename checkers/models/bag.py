@@ -4,8 +4,9 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Final, cast
 
-from ...errors import OperationError
-from ...histories.operation import Operation, Value
+from splitbrain.errors import OperationError
+from splitbrain.histories.operation import Operation, Value
+
 from .drains import as_dequeues
 from .model import ANY, Model, State, Step
 from .programs import Do, Instruction, NoProgramError, Programmed

@@ -8,8 +8,9 @@ from typing import cast
 
 from msgspec.structs import replace
 
-from ...errors import OperationError
-from ...histories.operation import Operation
+from splitbrain.errors import OperationError
+from splitbrain.histories.operation import Operation
+
 from .model import ANY, Anomaly, Model, State, Step, one_object, unnamed
 from .programs import CANNOT, Do, Instruction, Programmed
 

@@ -11,9 +11,10 @@ from typing import Any, Final, TypeAlias, cast
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ...errors import OperationError
-from ...histories.formats.field_names import NAMES, stem
-from ...histories.operation import Operation, Value
+from splitbrain.errors import OperationError
+from splitbrain.histories.formats.field_names import NAMES, stem
+from splitbrain.histories.operation import Operation, Value
+
 from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
 from .operation_names import renamed, with_values
 from .programs import Do, Instruction, NoProgramError, Programmed

@@ -13,10 +13,11 @@ from typing import Any, Final
 import msgspec
 from msgspec import Struct
 
-from ...errors import HistoryError, UsageError
-from ...histories.argument_errors import mistaken
-from ...histories.value import to_value
-from ...support.loading import resolve
+from splitbrain.errors import HistoryError, UsageError
+from splitbrain.histories.argument_errors import mistaken
+from splitbrain.histories.value import to_value
+from splitbrain.support.loading import resolve
+
 from ..checker import Checker
 from .model import Model
 

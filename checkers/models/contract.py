@@ -5,7 +5,8 @@ from contextlib import suppress
 from inspect import signature
 from typing import Final
 
-from ...histories.operation import Operation
+from splitbrain.histories.operation import Operation
+
 from .model import Model, State, describe
 
 MOST_STATES: Final = 1000

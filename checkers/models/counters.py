@@ -8,8 +8,9 @@ from typing import Final, cast
 
 from msgspec.structs import replace
 
-from ...errors import OperationError
-from ...histories.operation import Operation
+from splitbrain.errors import OperationError
+from splitbrain.histories.operation import Operation
+
 from .model import ANY, Adapted, Model, State, Step
 from .operation_names import renamed
 from .programs import Do, Instruction, Programmed

@@ -8,8 +8,9 @@ from typing import TypeAlias, cast
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ...histories.history import History
-from ...histories.operation import Operation, Value
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
 from .model import Adapted, Model, State, Step
 from .operation_names import functions
 from .programs import Do, Instruction, Programmed

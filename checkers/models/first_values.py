@@ -4,10 +4,11 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Final
 
-from ...errors import UsageError
-from ...histories.history import History
-from ...histories.initial import as_json, first_of, of_keys
-from ...histories.operation import Operation, Value
+from splitbrain.errors import UsageError
+from splitbrain.histories.history import History
+from splitbrain.histories.initial import as_json, first_of, of_keys
+from splitbrain.histories.operation import Operation, Value
+
 from .catalogue import by_name
 from .model import Adapted, Model, State, Step, unnamed
 from .multi_register import steps

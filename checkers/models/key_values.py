@@ -9,9 +9,10 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from ...errors import OperationError
-from ...histories.history import History
-from ...histories.operation import Operation, Value
+from splitbrain.errors import OperationError
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
 from . import stale_or_lost
 from .model import ANY, Adapted, Anomaly, Model, State, Step, unnamed
 from .operation_names import functions, listed_answers, listed_inputs, renamed, with_values

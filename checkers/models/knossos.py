@@ -2,7 +2,8 @@
 
 from dataclasses import replace
 
-from ...histories.operation import Operation
+from splitbrain.histories.operation import Operation
+
 from .model import ANY, Access, Model, State, Step
 from .registers import access as access_of_register
 from .registers import blind, cas_register

@@ -8,8 +8,9 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
-from ...histories.history import History
-from ...histories.operation import Operation, Value
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
 from .model import Adapted, Model
 from .refusals import without_refusals
 from .values import canonical

@@ -9,9 +9,10 @@ from typing import Final, cast
 
 from msgspec import structs
 
-from ...errors import AnswerError, UsageError
-from ...histories.history import History
-from ...histories.operation import Operation, Value
+from splitbrain.errors import AnswerError, UsageError
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
 from . import lock_names
 from .model import ANY, Adapted, Anomaly, Model, State, Step
 from .mutexes import describe

@@ -6,10 +6,11 @@ from typing import Any, Final, TypeAlias
 
 from msgspec import Struct
 
-from ...errors import UsageError
-from ...histories.argument_errors import mistaken
-from ...histories.history import History
-from ...histories.operation import Operation, Value
+from splitbrain.errors import UsageError
+from splitbrain.histories.argument_errors import mistaken
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
 from .values import canonical, same, show
 
 

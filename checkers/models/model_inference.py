@@ -8,14 +8,15 @@ from collections.abc import Iterator, Sequence, Set
 from itertools import islice
 from typing import Any, Final
 
-from ...errors import UsageError
-from ...histories.column_functions import distinct
-from ...histories.formats.vocabulary import COUNTING, WRITING
-from ...histories.history import History
-from ...histories.initial import as_json
-from ...histories.operation import Value
-from ...histories.reading import Reading
-from ...support.loading import resolve
+from splitbrain.errors import UsageError
+from splitbrain.histories.column_functions import distinct
+from splitbrain.histories.formats.vocabulary import COUNTING, WRITING
+from splitbrain.histories.history import History
+from splitbrain.histories.initial import as_json
+from splitbrain.histories.operation import Value
+from splitbrain.histories.reading import Reading
+from splitbrain.support.loading import resolve
+
 from .catalogue import ADVICE, MODELS, NoModelError, by_name
 from .model import Model
 from .multi_register import is_transaction

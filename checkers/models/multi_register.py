@@ -10,9 +10,10 @@ from typing import Final, TypeAlias, cast
 
 from msgspec.structs import replace
 
-from ...errors import AnswerError, OperationError
-from ...histories.history import History
-from ...histories.operation import Operation, Value
+from splitbrain.errors import AnswerError, OperationError
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
 from ..echoes import invented
 from .model import ANY, Adapted, Model, State, Step
 from .programs import CANNOT, Do, Elements, Instruction, Programmed, listed

@@ -3,7 +3,8 @@
 from collections.abc import Sequence
 from typing import cast
 
-from ...histories.operation import Operation
+from splitbrain.histories.operation import Operation
+
 from . import lock_names
 from .model import ANY, Anomaly, Model, State, Step, unnamed
 from .step_kinds import kind

@@ -5,7 +5,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from ...histories.operation import Operation, Value
+from splitbrain.histories.operation import Operation, Value
+
 from . import registers
 from .model import ANY, Anomaly, unnamed
 from .object_requests import EXISTS, Request, request_of

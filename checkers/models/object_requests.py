@@ -4,8 +4,9 @@ from typing import Final, TypeAlias
 
 from msgspec import Struct
 
-from ...errors import OperationError
-from ...histories.operation import Operation, Value
+from splitbrain.errors import OperationError
+from splitbrain.histories.operation import Operation, Value
+
 from .model import ANY, Anything
 
 FUNCTIONS: Final = frozenset({"get", "put", "delete", "create", "put-if", "delete-if"})

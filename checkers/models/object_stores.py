@@ -23,9 +23,10 @@ from typing import Final, NamedTuple
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ...errors import AnswerError
-from ...histories.history import History
-from ...histories.operation import Operation, Value
+from splitbrain.errors import AnswerError
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
 from .model import ANY, Access, Adapted, Anomaly, Anything, Model, Step
 from .object_requests import EXISTS, FUNCTIONS, Expected, Request, content_and_tag, request_of
 from .operation_names import answers, functions, inputs, renamed, with_values

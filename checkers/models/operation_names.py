@@ -7,12 +7,12 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from ...errors import UsageError
-from ...histories.column_functions import distinct, kinds, picked, rows_with
-from ...histories.columns import OUTCOMES, Columns
-from ...histories.history import History
-from ...histories.operation import Operation, Value
-from ...support.garbage_collection import without_collector
+from splitbrain.errors import UsageError
+from splitbrain.histories.column_functions import distinct, kinds, picked, rows_with
+from splitbrain.histories.columns import OUTCOMES, Columns
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+from splitbrain.support.garbage_collection import without_collector
 
 OK: Final = OUTCOMES.index("ok")
 
@@ -115,7 +115,7 @@ def with_usual_names(history: History, given: Mapping[str, str], known: Set[str]
     """
     names = {}
     if unknown := functions(history) - known:
-        from ...histories.formats.vocabulary import operation
+        from splitbrain.histories.formats.vocabulary import operation
 
         names = {f: history.reading.names.get(f, f) if history.reading else operation(f) for f in unknown}
     return renamed(history, {f: ours for f, ours in {**names, **given}.items() if f != ours})

@@ -2,8 +2,9 @@
 
 from typing import Any
 
-from ...errors import UsageError
-from ...histories.operation import Value
+from splitbrain.errors import UsageError
+from splitbrain.histories.operation import Value
+
 from .model import Model
 from .stacks import push_and_pop
 

@@ -13,7 +13,8 @@ from typing import Any, Final
 
 from msgspec import Struct
 
-from ...histories.operation import Operation, Value
+from splitbrain.histories.operation import Operation, Value
+
 from .model import State, Step
 from .values import same
 

@@ -3,8 +3,9 @@
 from collections.abc import Hashable, Sequence
 from typing import Final, cast
 
-from ...errors import OperationError
-from ...histories.operation import Operation, Value
+from splitbrain.errors import OperationError
+from splitbrain.histories.operation import Operation, Value
+
 from .drains import as_dequeues
 from .model import ANY, Anomaly, Model, State, Step, unnamed
 from .programs import Do, Elements, Instruction, Programmed

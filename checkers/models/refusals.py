@@ -5,9 +5,9 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from ...histories.formats.vocabulary import TAKEN, known_meaning, normal
-from ...histories.history import History
-from ...histories.operation import Operation, Value
+from splitbrain.histories.formats.vocabulary import TAKEN, known_meaning, normal
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
 
 NOTE: Final = "acquires that answered {} did not get the lock, as others answered {}"
 

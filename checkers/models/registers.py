@@ -10,9 +10,10 @@ from typing import Final, cast
 
 from msgspec.structs import replace
 
-from ...errors import AnswerError, OperationError
-from ...histories.history import History
-from ...histories.operation import Operation, Value
+from splitbrain.errors import AnswerError, OperationError
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
 from . import stale_or_lost
 from .model import ANY, Access, Adapted, Anomaly, Model, State, Step, unnamed
 from .operation_names import functions, renamed, reworded

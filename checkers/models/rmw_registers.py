@@ -4,7 +4,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from ...histories.operation import Operation, Value
+from splitbrain.histories.operation import Operation, Value
+
 from . import registers
 from .counters import change
 from .model import Model, Step

@@ -3,8 +3,9 @@
 from collections.abc import Callable
 from typing import Final
 
-from ...errors import HistoryError
-from ...histories.operation import Operation, Value
+from splitbrain.errors import HistoryError
+from splitbrain.histories.operation import Operation, Value
+
 from .model import ANY, Adapted, Model, Step
 from .operation_names import renamed
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Sequence
 
-from ...histories.operation import Operation
+from splitbrain.histories.operation import Operation
 
 Test = Callable[[Operation], bool]
 

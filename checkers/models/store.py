@@ -5,7 +5,8 @@ The model of whatever is not simpler. Nothing is said of what `delete` answers, 
 
 from typing import cast
 
-from ...histories.operation import Operation, Value
+from splitbrain.histories.operation import Operation, Value
+
 from .model import ANY, Model, State, Step
 from .values import show
 

@@ -5,8 +5,9 @@ from dataclasses import replace as with_hints
 
 from msgspec.structs import replace
 
-from ...errors import OperationError
-from ...histories.operation import Operation, Value
+from splitbrain.errors import OperationError
+from splitbrain.histories.operation import Operation, Value
+
 from .model import ANY, Model, State, Step, one_object
 from .programs import CANNOT, Do, Instruction, Programmed
 from .values import canonical

@@ -7,9 +7,10 @@ that was refused answers False. At first there is version 0 of None. An answer w
 from collections.abc import Sequence
 from typing import cast
 
-from ...errors import OperationError
-from ...histories.history import History
-from ...histories.operation import Operation, Value
+from splitbrain.errors import OperationError
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
 from .model import Model, State, Step
 from .programs import CANNOT, Do, Instruction, Programmed
 from .values import same

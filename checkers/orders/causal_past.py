@@ -3,7 +3,8 @@
 from bisect import bisect_right
 from collections.abc import Hashable, Iterator, Sequence
 
-from ...histories.operation import Operation
+from splitbrain.histories.operation import Operation
+
 from ..graphs import topological_order
 from ..models.values import canonical
 

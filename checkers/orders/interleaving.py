@@ -14,7 +14,8 @@ from typing import Final, TypeAlias
 
 from msgspec import Struct
 
-from ...histories.operation import Operation, Value
+from splitbrain.histories.operation import Operation, Value
+
 from ..linearizability.engines.columns import NOWHERE, Table, TooManyStatesError
 from ..models.model import ANY, Access, Model
 from ..models.values import canonical

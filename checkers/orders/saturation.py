@@ -19,7 +19,8 @@ from typing import Final, Literal
 
 from msgspec import Struct
 
-from ...histories.operation import Operation
+from splitbrain.histories.operation import Operation
+
 from ..graphs import components, shortest_path
 from ..models.model import ANY
 from .versions import Versions

@@ -10,7 +10,8 @@ from itertools import accumulate
 from math import inf
 from operator import itemgetter
 
-from ...histories.operation import Operation, Value
+from splitbrain.histories.operation import Operation, Value
+
 from ..models.model import ANY, Model, State
 from ..models.values import canonical
 from .version_graph import ALL, ALWAYS, KNOWN, REAL_TIME, VersionGraph

@@ -9,7 +9,8 @@ from typing import Final
 
 from msgspec import Struct
 
-from ...histories.operation import Operation
+from splitbrain.histories.operation import Operation
+
 from ..graphs import components, topological_order
 from .versions import Versions
 

@@ -9,9 +9,10 @@ from collections.abc import Hashable, Mapping, Sequence
 
 from msgspec import Struct
 
-from ...errors import HistoryError, UsageError
-from ...histories.history import History
-from ...histories.operation import Operation, Value
+from splitbrain.errors import HistoryError, UsageError
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
 from ..models.model import ANY, Access, Model
 from ..models.values import canonical
 

@@ -32,7 +32,8 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from ...histories.transactions.columns import Transactions
+    from splitbrain.histories.transactions.columns import Transactions
+
     from .anomalies import Anomaly, Reason
     from .checker import Isolation, isolation
     from .levels import EVERY, LEVELS, level_named

@@ -12,9 +12,10 @@ from typing import TYPE_CHECKING, Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ...histories.transactions.columns import OK, UNORDERED, Transactions
-from ...histories.transactions.open_reads import INITIAL
-from ...histories.transactions.problems import OF_LEVEL, Problem
+from splitbrain.histories.transactions.columns import OK, UNORDERED, Transactions
+from splitbrain.histories.transactions.open_reads import INITIAL
+from splitbrain.histories.transactions.problems import OF_LEVEL, Problem
+
 from ..graphs import shortest_path
 from .dependencies import Dependencies, Edges
 from .kernel import chronological, dependencies, missed, overtaking, schedule, short_cycle

@@ -12,8 +12,8 @@ from typing import Final
 
 from msgspec import Struct
 
-from ...histories.operation import Value
-from ...histories.transactions.columns import (
+from splitbrain.histories.operation import Value
+from splitbrain.histories.transactions.columns import (
     FAIL,
     LEFT_OUT,
     LIST,
@@ -25,7 +25,8 @@ from ...histories.transactions.columns import (
     WRITE,
     Transactions,
 )
-from ...histories.transactions.problems import COMMON_NAMES, NAMES, Problem
+from splitbrain.histories.transactions.problems import COMMON_NAMES, NAMES, Problem
+
 from ..models.values import canonical, same
 from .analysis import Violation
 from .versions import rank

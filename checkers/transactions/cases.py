@@ -10,8 +10,9 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from ...histories.transactions.columns import Transactions
-from ...histories.transactions.open_reads import INITIAL, OpenRead
+from splitbrain.histories.transactions.columns import Transactions
+from splitbrain.histories.transactions.open_reads import INITIAL, OpenRead
+
 from ..models.values import canonical
 from .anomalies import Anomaly, flattened
 

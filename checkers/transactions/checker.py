@@ -5,9 +5,10 @@ from dataclasses import dataclass, replace
 
 from msgspec import structs
 
-from ...histories.history import History
-from ...histories.transactions.columns import OK, Transactions
-from ...support.garbage_collection import without_collector
+from splitbrain.histories.history import History
+from splitbrain.histories.transactions.columns import OK, Transactions
+from splitbrain.support.garbage_collection import without_collector
+
 from ..checker import Budget, Checker
 from ..echoes import invented
 from ..linearizability.remaining_budget import Deadline

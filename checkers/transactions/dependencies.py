@@ -10,9 +10,19 @@ from itertools import pairwise
 
 from msgspec import Struct
 
-from ...histories.columns import NEVER
-from ...histories.transactions.columns import AMBIGUOUS, INFO, LIST, OK, READ, UNORDERED, UNWRITTEN, WRITE, Transactions
-from ...histories.transactions.problems import Problem
+from splitbrain.histories.columns import NEVER
+from splitbrain.histories.transactions.columns import (
+    AMBIGUOUS,
+    INFO,
+    LIST,
+    OK,
+    READ,
+    UNORDERED,
+    UNWRITTEN,
+    WRITE,
+    Transactions,
+)
+from splitbrain.histories.transactions.problems import Problem
 
 
 class Edges(Struct, frozen=True):

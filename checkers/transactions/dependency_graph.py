@@ -7,10 +7,11 @@ from typing import TypeAlias
 
 import networkx as nx
 
-from ...histories.argument_errors import as_history, mistaken
-from ...histories.history import History
-from ...histories.transactions.columns import LIST, OK, READ, Transactions
-from ...histories.transactions.open_reads import INITIAL
+from splitbrain.histories.argument_errors import as_history, mistaken
+from splitbrain.histories.history import History
+from splitbrain.histories.transactions.columns import LIST, OK, READ, Transactions
+from splitbrain.histories.transactions.open_reads import INITIAL
+
 from .anomalies import RW, WR, WW
 from .dependencies import Dependencies
 from .kernel import dependencies

@@ -5,10 +5,11 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from ...histories.history import History
-from ...histories.operation import Operation
-from ...histories.transactions.columns import SCAN, Transactions
-from ...histories.transactions.step_lists import STEPS, are_steps
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
+from splitbrain.histories.transactions.columns import SCAN, Transactions
+from splitbrain.histories.transactions.step_lists import STEPS, are_steps
+
 from ..models.values import canonical
 from ..verdict import Dependency, Evidence
 from .anomalies import RW, Anomaly, flattened

@@ -11,13 +11,14 @@ from dataclasses import replace
 from itertools import count
 from typing import Any
 
-from ...errors import OperationError
-from ...histories.formats.notations.forms import key_of
-from ...histories.initial import of_keys
-from ...histories.operation import Value
-from ...histories.transactions.columns import APPEND, DELETE, FAIL, IF_EMPTY, OK, READS, SCAN, WRITES
-from ...histories.transactions.open_reads import INITIAL, Numbered, OpenRead, recorded
-from ...histories.transactions.predicates import meets
+from splitbrain.errors import OperationError
+from splitbrain.histories.formats.notations.forms import key_of
+from splitbrain.histories.initial import of_keys
+from splitbrain.histories.operation import Value
+from splitbrain.histories.transactions.columns import APPEND, DELETE, FAIL, IF_EMPTY, OK, READS, SCAN, WRITES
+from splitbrain.histories.transactions.open_reads import INITIAL, Numbered, OpenRead, recorded
+from splitbrain.histories.transactions.predicates import meets
+
 from ..models.values import canonical, same, show
 from .scans import Scans, Unmatched
 

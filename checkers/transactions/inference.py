@@ -11,7 +11,8 @@ from typing import TypeAlias
 
 from msgspec import Struct
 
-from ...histories.transactions.open_reads import INITIAL
+from splitbrain.histories.transactions.open_reads import INITIAL
+
 from .anomalies import REALTIME, RW, WW, Reason, last_written, reason_between
 from .precedence import Graph, successors
 from .registers import Registers, WriteOrder

@@ -7,8 +7,9 @@ from array import array
 from itertools import pairwise
 from typing import Any
 
-from ...histories.transactions.columns import Transactions
-from ...support import native
+from splitbrain.histories.transactions.columns import Transactions
+from splitbrain.support import native
+
 from . import dependencies as finding
 from . import precedence, visibility
 from .dependencies import Dependencies, Edges

@@ -9,7 +9,7 @@ also keeps the order of each process, a `strong-` one that of real time.
 from collections.abc import Collection, Mapping
 from typing import Final
 
-from ...errors import UsageError
+from splitbrain.errors import UsageError
 
 STRICT: Final = "strict-serializable"
 UNCOMMITTED: Final = "read-uncommitted"

@@ -10,7 +10,8 @@ from functools import cache
 
 from msgspec.structs import replace
 
-from ...histories.transactions.columns import LIST, OK, READ, WRITE, Transactions
+from splitbrain.histories.transactions.columns import LIST, OK, READ, WRITE, Transactions
+
 from .anomalies import RW, WR, WW, Anomaly, Reason, anomaly_in, last_written, reason_between
 from .dependencies import Edges
 from .kernel import short_cycle

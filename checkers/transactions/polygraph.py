@@ -19,7 +19,8 @@ from dataclasses import dataclass, field
 from itertools import count, pairwise
 from typing import Final, NamedTuple
 
-from ...histories.transactions.open_reads import INITIAL
+from splitbrain.histories.transactions.open_reads import INITIAL
+
 from .precedence import Graph, add_time, successors
 from .registers import Registers, WriteOrder
 from .topological_order import TopologicalOrder

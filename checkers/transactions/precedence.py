@@ -6,7 +6,8 @@ from typing import Final
 
 from msgspec import Struct
 
-from ...histories.columns import NEVER
+from splitbrain.histories.columns import NEVER
+
 from ..graphs import shortest_cycle
 from .dependencies import Edges
 

@@ -9,9 +9,10 @@ from typing import Final, TypeAlias
 
 from msgspec import Struct
 
-from ...histories.columns import NEVER
-from ...histories.transactions.columns import READ, UNORDERED, Transactions
-from ...histories.transactions.open_reads import INITIAL
+from splitbrain.histories.columns import NEVER
+from splitbrain.histories.transactions.columns import READ, UNORDERED, Transactions
+from splitbrain.histories.transactions.open_reads import INITIAL
+
 from .dependencies import Dependencies, Edges
 from .versions import rank
 from .visibility import TooLongError

@@ -6,11 +6,12 @@ from typing import Any, Final
 
 from msgspec import Struct
 
-from ...errors import AnswerError, OperationError
-from ...histories.formats.notations.forms import key_of
-from ...histories.operation import Value
-from ...histories.transactions.columns import LEFT_OUT
-from ...histories.transactions.predicates import Comparison, Predicate, meets, parse
+from splitbrain.errors import AnswerError, OperationError
+from splitbrain.histories.formats.notations.forms import key_of
+from splitbrain.histories.operation import Value
+from splitbrain.histories.transactions.columns import LEFT_OUT
+from splitbrain.histories.transactions.predicates import Comparison, Predicate, meets, parse
+
 from ..models.values import show
 
 MOST: Final = 10_000_000

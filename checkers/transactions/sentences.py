@@ -5,10 +5,11 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from ...histories.operation import Value
-from ...histories.transactions.columns import APPEND, LEFT_OUT, OK, READS, Transactions
-from ...histories.transactions.open_reads import Numbered, OpenRead, recorded
-from ...histories.transactions.problems import Problem
+from splitbrain.histories.operation import Value
+from splitbrain.histories.transactions.columns import APPEND, LEFT_OUT, OK, READS, Transactions
+from splitbrain.histories.transactions.open_reads import Numbered, OpenRead, recorded
+from splitbrain.histories.transactions.problems import Problem
+
 from ..models.values import same, show
 from .anomalies import PROCESS, REALTIME, RW, WR, Anomaly, Reason, flattened, is_left_out, last_written
 from .steps import NULL

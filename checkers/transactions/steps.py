@@ -6,19 +6,31 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from msgspec.structs import replace
 
-from ...errors import OperationError
-from ...histories.columns import NEVER, OUTCOMES, Columns
-from ...histories.history import History
-from ...histories.initial import of_keys
-from ...histories.operation import Operation, Value
-from ...histories.transactions.columns import APPEND, DELETE, FAIL, IF_EMPTY, LIST, OK, READS, SCAN, Step, Transactions
-from ...histories.transactions.open_reads import OpenRead
-from ...histories.transactions.step_lists import QUERIES, STEPS, are_steps
+from splitbrain.errors import OperationError
+from splitbrain.histories.columns import NEVER, OUTCOMES, Columns
+from splitbrain.histories.history import History
+from splitbrain.histories.initial import of_keys
+from splitbrain.histories.operation import Operation, Value
+from splitbrain.histories.transactions.columns import (
+    APPEND,
+    DELETE,
+    FAIL,
+    IF_EMPTY,
+    LIST,
+    OK,
+    READS,
+    SCAN,
+    Step,
+    Transactions,
+)
+from splitbrain.histories.transactions.open_reads import OpenRead
+from splitbrain.histories.transactions.step_lists import QUERIES, STEPS, are_steps
+
 from ..models.values import canonical, show
 from ..signatures import Shape, Signature, Signatures
 
 if TYPE_CHECKING:
-    from ...histories.transactions.assembly import Assembly
+    from splitbrain.histories.transactions.assembly import Assembly
 
 NULL: Final = "<null>"
 """Stands for null where keys start with another value, because None always means the initial value."""
@@ -70,7 +82,7 @@ def with_open_reads(history: History) -> Transactions:
 
 
 def _assembled(history: History, *, phantoms: bool, expanded: bool = False) -> Transactions:
-    from ...histories.transactions.assembly import Assembly  # every check loads this module
+    from splitbrain.histories.transactions.assembly import Assembly  # every check loads this module
 
     columns = history.columns
     txn = {number for number in set(columns.f) if columns.values[number] == "txn"}

@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING, Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ...histories.transactions.columns import Transactions
-from ...histories.transactions.problems import Problem
+from splitbrain.histories.transactions.columns import Transactions
+from splitbrain.histories.transactions.problems import Problem
+
 from ..verdict import Validity
 from .analysis import IsolationAnalysis, Violation
 from .levels import (

@@ -5,10 +5,11 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import cached_property
 from itertools import chain, combinations, permutations
 
-from ...histories.operation import Value
-from ...histories.transactions.columns import FAIL, OK, READS, UNORDERED, Step, Transactions
-from ...histories.transactions.open_reads import INITIAL, OpenRead
-from ...histories.transactions.problems import Problem
+from splitbrain.histories.operation import Value
+from splitbrain.histories.transactions.columns import FAIL, OK, READS, UNORDERED, Step, Transactions
+from splitbrain.histories.transactions.open_reads import INITIAL, OpenRead
+from splitbrain.histories.transactions.problems import Problem
+
 from ..models.values import canonical, same
 from .anomalies import PROCESS, REALTIME, RW, WR, WW, Anomaly, Reason, flattened, has_adjacent_misses, shapes
 from .levels import MONOTONIC, VISIBILITY, keeps_sessions, keeps_time

@@ -4,8 +4,9 @@ from contextlib import suppress
 from datetime import UTC, datetime
 from fractions import Fraction
 
-from ...errors import HistoryError
-from ...histories.operation import Value
+from splitbrain.errors import HistoryError
+from splitbrain.histories.operation import Value
+
 from ..models.values import show
 
 

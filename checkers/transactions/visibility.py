@@ -7,7 +7,8 @@ seen, and an order close to real time leaves few of them to check.
 
 from collections.abc import Sequence
 
-from ...histories.transactions.columns import LIST, OK, READ, UNORDERED, WRITE, Transactions
+from splitbrain.histories.transactions.columns import LIST, OK, READ, UNORDERED, WRITE, Transactions
+
 from .dependencies import Dependencies
 
 STEPS = 200_000_000

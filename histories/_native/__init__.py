@@ -1,6 +1,6 @@
 """Native code for histories: C++ headers without Python in them, behind one binding."""
 
-from ...support import native
+from splitbrain.support import native
 
 try:
     from . import _reader as _reader

@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from ...errors import HistoryError, UsageError
+from splitbrain.errors import HistoryError, UsageError
+
 from .. import archives
 from ..history import History
 from ..reading import Options

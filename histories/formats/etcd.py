@@ -18,7 +18,8 @@ from functools import reduce
 from itertools import accumulate, zip_longest
 from typing import Any, Final, TypeAlias
 
-from ...errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from ..history import History
 from .known_formats import history_of
 from .notations.lines import Record

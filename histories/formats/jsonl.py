@@ -8,7 +8,8 @@ from typing import Annotated, Any, Final, TypeAlias
 import msgspec
 from msgspec.structs import asdict, astuple
 
-from ...errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from ..event import Completion, Event, Invocation, NemesisEvent
 from ..history import History
 from ..operation import BY_KEY, Outcome, Value

@@ -10,8 +10,9 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 from msgspec.structs import replace
 
-from ...errors import HistoryError
-from ...support.units import SECOND
+from splitbrain.errors import HistoryError
+from splitbrain.support.units import SECOND
+
 from ..column_functions import distinct, picked, rows_with
 from ..columns import NO_TIME, Columns
 from ..history import History

@@ -12,7 +12,8 @@ from typing import Final, Literal
 
 import msgspec
 
-from ...errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from ..history import History
 from .session_files import Listed, history_of, without_zeros
 

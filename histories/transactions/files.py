@@ -7,7 +7,8 @@ from contextlib import suppress
 from functools import cached_property
 from typing import Any
 
-from ...errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from .. import general_reader
 from ..columns import OUTCOMES, Columns
 from ..event import NemesisEvent

@@ -6,7 +6,8 @@ from typing import Final, overload
 
 import msgspec
 
-from ...errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from ..columns import Columns
 from ..event import NemesisEvent
 from ..formats.notations import edn

@@ -10,7 +10,8 @@ from collections.abc import Sequence
 from itertools import accumulate
 from typing import Final, cast
 
-from ...support import native
+from splitbrain.support import native
+
 from ..formats.detect import is_edn
 from ..formats.rows.plain import NOT_PLAIN
 from ..operation import Value

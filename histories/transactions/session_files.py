@@ -12,7 +12,8 @@ from typing import Any, Final, TypeAlias
 
 import msgspec
 
-from ...errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from .. import general_reader
 from ..formats.notations import edn
 from ..formats.notations.forms import value_of

@@ -6,7 +6,8 @@ from typing import Any, Final
 
 from msgspec import Struct
 
-from ...errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from ..history import History
 from ..labels import Labels
 from ..operation import Operation, Outcome, Value

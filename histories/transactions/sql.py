@@ -13,7 +13,8 @@ import re
 from functools import lru_cache
 from typing import Any, Final
 
-from ...errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from ..operation import Outcome, Value
 from .columns import DELETE, SCAN
 from .predicates import KEYS, LITERAL, VALUES, constants_in

@@ -13,7 +13,8 @@ from typing import Any, Final
 
 import msgspec
 
-from ...errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from ..formats.detect import is_edn
 from ..formats.field_names import HARMLESS, MACHINES, SPACES, stem, suggested
 from ..formats.notations import edn

@@ -9,9 +9,10 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from ...checkers.verdict import Evidence
-from ...histories.event import Invocation
-from ...histories.operation import Operation, Value
+from splitbrain.checkers.verdict import Evidence
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Operation, Value
+
 from ..implied_values import shown
 from ..words import answer, clipped, show
 from .duplicates import moved_twice, repeated, took_effect, written_again

@@ -8,9 +8,10 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from ...nemesis.cluster import PRIMARY_ROLES
-from ...nemesis.family import KILLS
-from ...nemesis.fault import Effect
+from splitbrain.nemesis.cluster import PRIMARY_ROLES
+from splitbrain.nemesis.family import KILLS
+from splitbrain.nemesis.fault import Effect
+
 from ..faults import fault_sentence
 from .event_sentences import kind
 from .events import Narrator

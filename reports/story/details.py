@@ -6,9 +6,10 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from ...histories.history import History
-from ...histories.operation import Operation
-from ...nemesis.fault import Effect
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
+from splitbrain.nemesis.fault import Effect
+
 from ..faults import fault_sentence
 from .causes import kills_before, omitted
 from .event_sentences import with_request

@@ -4,7 +4,8 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
-from ...histories.operation import Operation, Value
+from splitbrain.histories.operation import Operation, Value
+
 from ..words import request
 from .event_sentences import MOVES, begins, denied, does, kind, value
 from .interleaved import carries_out

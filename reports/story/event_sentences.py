@@ -5,10 +5,11 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from ...checkers.verdict import Evidence
-from ...histories.event import Invocation
-from ...histories.operation import Operation, Value
-from ...support.units import MILLISECOND
+from splitbrain.checkers.verdict import Evidence
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Operation, Value
+from splitbrain.support.units import MILLISECOND
+
 from ..implied_values import READS, WRITERS, refused
 from ..words import answer, clipped, duration, keyed_request, name, plain, request, show
 from .services import NOUNS, content, is_control, is_packet, place_of

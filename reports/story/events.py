@@ -6,7 +6,8 @@ from collections.abc import Callable, Iterator, Sequence
 from math import isfinite
 from typing import Final
 
-from ...histories.event import Invocation
+from splitbrain.histories.event import Invocation
+
 from ..words import clipped, counted, duration
 from .event_sentences import asks, begins, capitalized, invoked_operation, kind, listed, noun, oddity, payload
 from .services import file_phrases, is_control, is_packet, unsynced

@@ -8,7 +8,8 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
-from ...histories.operation import Operation
+from splitbrain.histories.operation import Operation
+
 from ..words import answer, clipped, duration, request
 from .event_sentences import LATE, MOVES, SHOWN, asks, capitalized, fields, kind, listed, noun, payload, written
 from .services import is_control, is_packet

@@ -2,7 +2,8 @@
 
 from collections.abc import Iterator, Sequence
 
-from ...nemesis.cluster import PRIMARY_ROLES
+from splitbrain.nemesis.cluster import PRIMARY_ROLES
+
 from .steps import Step
 from .story import Sentence, told_at
 from .trace import Trace

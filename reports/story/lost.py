@@ -2,7 +2,8 @@
 
 from msgspec.structs import replace
 
-from ...histories.operation import Operation, Value
+from splitbrain.histories.operation import Operation, Value
+
 from ..words import name
 from .event_sentences import begins, value, written
 from .missed_messages import Fates

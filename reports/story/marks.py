@@ -6,9 +6,10 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from ...histories.event import Invocation
-from ...histories.operation import Operation
-from ...nemesis.cluster import PRIMARY_ROLES
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Operation
+from splitbrain.nemesis.cluster import PRIMARY_ROLES
+
 from ..words import answer, clipped, duration, keyed_request
 from .event_sentences import LATE, invoked_operation, kind, noun, payload
 from .events import Narrator

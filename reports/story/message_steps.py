@@ -13,9 +13,10 @@ from typing import Any, Final
 
 import msgspec
 
-from ...histories.event import Completion, Event, Invocation, NemesisEvent
-from ...histories.operation import Value
-from ...nemesis.family import KILLS
+from splitbrain.histories.event import Completion, Event, Invocation, NemesisEvent
+from splitbrain.histories.operation import Value
+from splitbrain.nemesis.family import KILLS
+
 from .steps import ABSENT, Change, Kind, Sent, Step
 
 NUMBERS: Final = ("msg_id", "in_reply_to")

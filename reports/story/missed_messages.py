@@ -4,9 +4,10 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
-from ...histories.operation import Operation, Value
-from ...nemesis.family import KILLS
-from ...nemesis.fault import Effect, Unit
+from splitbrain.histories.operation import Operation, Value
+from splitbrain.nemesis.family import KILLS
+from splitbrain.nemesis.fault import Effect, Unit
+
 from ..times import TimeFormat
 from .event_sentences import LATE, begins, capitalized, noun, value
 from .steps import Step

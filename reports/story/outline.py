@@ -6,10 +6,11 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from ...checkers.verdict import Verdict
-from ...histories.history import History
-from ...histories.operation import Operation
-from ...nemesis.cluster import PRIMARY_ROLES
+from splitbrain.checkers.verdict import Verdict
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
+from splitbrain.nemesis.cluster import PRIMARY_ROLES
+
 from ..clients import client_names
 from ..faults import Span, active, spans
 from ..server_record import ServerRecord

@@ -8,8 +8,9 @@ from collections.abc import Collection, Sequence
 from itertools import islice
 from typing import Final
 
-from ...histories.operation import Operation
-from ...nemesis.cluster import PRIMARY_ROLES
+from splitbrain.histories.operation import Operation
+from splitbrain.nemesis.cluster import PRIMARY_ROLES
+
 from .event_sentences import kind, oddity
 from .events import Narrator, is_nested, variable
 from .services import is_control, is_packet

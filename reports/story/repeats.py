@@ -10,7 +10,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from ...histories.operation import Operation, Value
+from splitbrain.histories.operation import Operation, Value
+
 from ..words import keyed_request
 from .event_sentences import ASKS, capitalized, noun, written
 from .resends import resend

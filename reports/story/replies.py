@@ -6,7 +6,8 @@ For runs of which only the messages are known: whether others have a value is wh
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from ...histories.operation import Value
+from splitbrain.histories.operation import Value
+
 from .event_sentences import kind, listed, with_fields
 from .steps import Step
 from .trace import Trace

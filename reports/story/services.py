@@ -3,7 +3,18 @@
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from ...systems.services.segments import Data, Datagram, Fin, Rst, Segment, Syn, SynAck, Unreachable, WindowUpdate
+from splitbrain.systems.services.segments import (
+    Data,
+    Datagram,
+    Fin,
+    Rst,
+    Segment,
+    Syn,
+    SynAck,
+    Unreachable,
+    WindowUpdate,
+)
+
 from ..words import plain
 from .state_changes import with_short_ids
 from .steps import Change, FileWrite, Step

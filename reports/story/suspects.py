@@ -7,9 +7,10 @@ from typing import Any, Final, cast
 
 from msgspec.structs import replace
 
-from ...checkers.verdict import Evidence, Validity, Verdict
-from ...histories.history import History
-from ...histories.operation import Operation, Value
+from splitbrain.checkers.verdict import Evidence, Validity, Verdict
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
 from ..implied_values import READS
 from .event_sentences import written
 from .trace import occurrences

@@ -12,8 +12,9 @@ from typing import Final, cast
 
 import msgspec
 
-from ...histories.event import Invocation
-from ...histories.operation import Operation, Value
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Operation, Value
+
 from .services import is_control, is_packet
 from .steps import ABSENT, Change, FieldTuple, Sent, Step
 

@@ -5,7 +5,8 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import Final
 
-from ...nemesis.cluster import PRIMARY_ROLES
+from splitbrain.nemesis.cluster import PRIMARY_ROLES
+
 from .event_sentences import noun
 from .events import Narrator
 from .services import is_control

@@ -3,8 +3,9 @@
 from collections.abc import Callable, Sequence
 from functools import partial
 
-from ...errors import UsageError
-from ...support.units import MILLISECOND, SECOND
+from splitbrain.errors import UsageError
+from splitbrain.support.units import MILLISECOND, SECOND
+
 from ..node import Node
 from ..own_server import Client
 from ..system import Deployment, FaultModel, System, Tolerance, everyone

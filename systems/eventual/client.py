@@ -2,7 +2,8 @@
 
 from typing import Final, cast
 
-from ...histories.event import Invocation
+from splitbrain.histories.event import Invocation
+
 from ..node import ClientNode, Context
 from ..replicated import Data, Scalar
 from .messages import NEVER, Answer, Ask, Seen, Stamp

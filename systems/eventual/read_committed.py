@@ -8,7 +8,8 @@ of two servers at once: every client goes on as long as it reaches its own.
 
 from typing import Final, TypeAlias, cast
 
-from ...histories.event import Invocation
+from splitbrain.histories.event import Invocation
+
 from ..node import ClientNode, Context
 from ..replicated import Data, Scalar
 from .client import RETRY_INTERVAL

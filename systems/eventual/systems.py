@@ -4,8 +4,9 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import partial
 
-from ...errors import UsageError
-from ...support.units import SECOND
+from splitbrain.errors import UsageError
+from splitbrain.support.units import SECOND
+
 from ..system import Bug, Deployment, FaultModel, Monitor, System, Tolerance, everyone
 from . import bugs, invariants
 from .bugs import Nodes

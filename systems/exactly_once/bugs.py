@@ -4,7 +4,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final, cast
 
-from ...histories.event import Invocation
+from splitbrain.histories.event import Invocation
+
 from ..key_value import Command, Reply, Request
 from ..node import Context
 from ..replicated import Scalar

@@ -2,7 +2,8 @@
 
 from typing import Final
 
-from ...histories.event import Invocation
+from splitbrain.histories.event import Invocation
+
 from ..key_value import Reply, Request, request_of
 from ..node import ClientNode, Context
 

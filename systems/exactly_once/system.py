@@ -1,7 +1,8 @@
 """The exactly-once store as the bench sees it: nodes, fault model, monitors and bugs."""
 
-from ...errors import UsageError
-from ...support.units import SECOND
+from splitbrain.errors import UsageError
+from splitbrain.support.units import SECOND
+
 from ..system import Deployment, FaultModel, System, Tolerance
 from .bugs import PLANTED, Nodes
 from .client import SERVER

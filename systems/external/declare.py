@@ -6,8 +6,9 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from types import MappingProxyType
 
-from ...errors import UsageError
-from ...support.units import SECOND, Duration
+from splitbrain.errors import UsageError
+from splitbrain.support.units import SECOND, Duration
+
 from ..database import SERVER, Database, Group, Site, changes_members
 from ..node import ClientNode, Node
 from ..system import Deployment, FaultModel, System, Tolerance, everyone, one_of_many, one_or_minority

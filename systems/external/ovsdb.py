@@ -7,9 +7,10 @@ from contextlib import closing
 from types import MappingProxyType
 from typing import Any
 
-from ...errors import ContractError
-from ...histories.event import Invocation
-from ...histories.operation import Value
+from splitbrain.errors import ContractError
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Value
+
 from ..database import Connection, Database, Program, Refused, Site, Unknown
 from .declare import external, unequal
 

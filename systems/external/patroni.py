@@ -6,7 +6,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from ...support.units import SECOND
+from splitbrain.support.units import SECOND
+
 from ..database import Connection, Database, Program, Site
 from .commands import unprivileged
 from .declare import external

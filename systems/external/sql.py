@@ -4,7 +4,8 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import cast
 
-from ...histories.operation import Value
+from splitbrain.histories.operation import Value
+
 from ..database import Refused
 
 

@@ -7,7 +7,8 @@ token. A client that does not know whether its put took effect looks again.
 
 from typing import Final
 
-from ...histories.event import Invocation
+from splitbrain.histories.event import Invocation
+
 from ..node import ClientNode, Context, Message
 from ..replicated import Data
 from ..versioned.messages import Done, Get, Got, Mismatch, Put

@@ -4,8 +4,9 @@ from collections.abc import Iterable
 from functools import reduce
 from typing import Any, Final, cast
 
-from ...histories.event import Invocation
-from ...support.units import MILLISECOND
+from splitbrain.histories.event import Invocation
+from splitbrain.support.units import MILLISECOND
+
 from ..node import ClientNode, Context
 from .messages import Commit, Content, Decided, Found, Read, Rows, Scan, Scanned, Write, applied
 

@@ -2,8 +2,9 @@
 
 from typing import Final
 
-from ...errors import UsageError
-from ...support.units import SECOND
+from splitbrain.errors import UsageError
+from splitbrain.support.units import SECOND
+
 from ..system import TRANSACTIONAL, Deployment, FaultModel, System, Tolerance
 from .bugs import PLANTED
 from .client import SERVER, Client

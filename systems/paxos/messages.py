@@ -1,6 +1,7 @@
 """The messages that replicas send, and the intervals. Every message of a leader carries its ballot."""
 
-from ...support.units import MILLISECOND
+from splitbrain.support.units import MILLISECOND
+
 from ..node import Message
 from ..replicated import Data
 from .synod import Ballot, Vote

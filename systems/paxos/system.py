@@ -5,8 +5,9 @@ from functools import partial
 
 import msgspec
 
-from ...errors import UsageError
-from ...support.units import SECOND
+from splitbrain.errors import UsageError
+from splitbrain.support.units import SECOND
+
 from ..key_value import KeyValueClient
 from ..node import Node
 from ..system import Deployment, FaultModel, System, Tolerance, everyone, minority, one_of_many

@@ -1,6 +1,7 @@
 """Planted bugs: each is a small change to a correct node, and the bench must find it."""
 
-from ...histories.event import Invocation
+from splitbrain.histories.event import Invocation
+
 from ..node import Context
 from ..system import Bug
 from .nodes import Client, Ping, Pong, Server

@@ -1,6 +1,7 @@
 """The messages and the nodes of ping-pong."""
 
-from ...histories.event import Invocation
+from splitbrain.histories.event import Invocation
+
 from ..node import ClientNode, Context, Message, Node
 
 RETRY = 20_000_000

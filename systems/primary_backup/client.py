@@ -1,6 +1,7 @@
 """A client: finds the primary, and asks until it is answered."""
 
-from ...histories.event import Invocation
+from splitbrain.histories.event import Invocation
+
 from ..node import ClientNode, Context
 from .messages import (
     NO_VIEW,

@@ -2,8 +2,9 @@
 
 from collections.abc import Mapping
 
-from ...errors import UsageError
-from ...support.units import SECOND
+from splitbrain.errors import UsageError
+from splitbrain.support.units import SECOND
+
 from ..node import Message, Node
 from ..system import Deployment, FaultModel, System, Tolerance, one_of_many, one_or_minority
 from .bugs import PLANTED, Nodes

@@ -5,8 +5,9 @@ from random import Random
 
 import msgspec
 
-from ...histories.event import Invocation
-from ...histories.operation import Value
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Value
+
 from ..key_value import KeyValueClient, Request, scalar
 from ..node import Context, Node
 from .server import Server

@@ -2,7 +2,8 @@
 
 from collections.abc import Sequence
 
-from ...histories.event import Invocation
+from splitbrain.histories.event import Invocation
+
 from ..key_value import LOG, Command, KeyValueClient
 from ..node import Context, Message
 from ..replicated import Data

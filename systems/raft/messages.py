@@ -1,6 +1,7 @@
 """The messages and stored records of replicas, and the intervals. Every message carries its sender's term."""
 
-from ...support.units import MILLISECOND
+from splitbrain.support.units import MILLISECOND
+
 from ..node import Message
 from ..replicated import Data
 

@@ -3,8 +3,9 @@
 from dataclasses import replace
 from functools import partial
 
-from ...errors import UsageError
-from ...support.units import SECOND
+from splitbrain.errors import UsageError
+from splitbrain.support.units import SECOND
+
 from ..key_value import KeyValueClient
 from ..system import Deployment, FaultModel, System, Tolerance, everyone, minority, one_of_many
 from .admin import FEWEST, OPERATIONS, Administrator, opinion

@@ -4,8 +4,9 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
-from ...errors import UsageError
-from ...support.loading import resolve
+from splitbrain.errors import UsageError
+from splitbrain.support.loading import resolve
+
 from ..cluster import RunningCluster
 from ..database import Site, dial
 from ..external.catalogue import DATABASES, missing_driver

@@ -7,7 +7,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from ...errors import UsageError
+from splitbrain.errors import UsageError
+
 from .engine import Container, Engine
 from .settings import read_text
 

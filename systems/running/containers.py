@@ -10,7 +10,8 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
-from ...errors import UsageError
+from splitbrain.errors import UsageError
+
 from ..cluster import Address, Containers, Member
 from .clients import client_named
 from .compose import extension_of, files_of, members_of, named, project_of

@@ -12,8 +12,9 @@ from urllib.parse import unquote
 
 import msgspec
 
-from ...errors import UsageError
-from ...support.units import SECOND, nanoseconds
+from splitbrain.errors import UsageError
+from splitbrain.support.units import SECOND, nanoseconds
+
 from ..cluster import Address, RunningCluster, address_of, is_secret
 from ..external.cluster_client import ClusterClient
 from ..node import ClientNode, Node

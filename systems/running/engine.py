@@ -11,7 +11,8 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, Final
 
-from ...errors import UsageError
+from splitbrain.errors import UsageError
+
 from ..cluster import Address
 
 PATIENCE: Final = 120

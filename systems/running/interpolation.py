@@ -4,7 +4,7 @@ import re
 from collections.abc import Mapping
 from typing import Any, Final
 
-from ...errors import UsageError
+from splitbrain.errors import UsageError
 
 _VARIABLE: Final = re.compile(
     r"\$\$|\$\{(?P<name>\w+)(?:(?P<colon>:?)(?P<sign>[-+?])(?P<word>(?:[^{}]|\{[^{}]*\})*))?\}"

@@ -4,7 +4,8 @@ import re
 from typing import Final
 from urllib.parse import unquote
 
-from ...errors import UsageError
+from splitbrain.errors import UsageError
+
 from ..cluster import is_secret
 
 _FILE: Final = re.compile(r"[^:]*\.(toml|ya?ml)(#[\w-]+)?", re.IGNORECASE)

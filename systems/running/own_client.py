@@ -7,9 +7,10 @@ from pkgutil import resolve_name
 
 import msgspec
 
-from ...errors import UsageError
-from ...histories.event import Invocation
-from ...histories.operation import Value
+from splitbrain.errors import UsageError
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Value
+
 from ..database import Connection, Database, Refused, Site, end
 from ..external.cluster_client import ClusterClient, Status, Statuses
 from ..external.declare import external

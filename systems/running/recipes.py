@@ -5,7 +5,7 @@ import shlex
 from collections.abc import Mapping
 from typing import Final
 
-from ...errors import UsageError
+from splitbrain.errors import UsageError
 
 UNDO: Final = {"kill": "start", "pause": "continue", "cut": "mend"}
 VERBS: Final = (*(verb for pair in UNDO.items() for verb in pair), "logs")

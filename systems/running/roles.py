@@ -5,7 +5,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from ...errors import UsageError
+from splitbrain.errors import UsageError
+
 from ..external.catalogue import missing_driver
 from .clients import ALIASES, CLIENTS, client_named
 from .engine import Container

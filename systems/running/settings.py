@@ -7,7 +7,8 @@ from difflib import get_close_matches
 from pathlib import Path
 from typing import Final
 
-from ...errors import UsageError
+from splitbrain.errors import UsageError
+
 from ..external.cluster_client import ClusterClient
 
 COMMON: Final = {

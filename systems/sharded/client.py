@@ -2,7 +2,8 @@
 
 from collections.abc import Mapping, Sequence
 
-from ...histories.event import Invocation
+from splitbrain.histories.event import Invocation
+
 from ..key_value import NotLeader, Reply, Request, request_of
 from ..node import ClientNode, Context, Message
 from .configuration import FIRST, Configuration, shard_of

@@ -1,6 +1,7 @@
 """The messages that clients, groups and the shard master send, and the intervals."""
 
-from ...support.units import MILLISECOND
+from splitbrain.support.units import MILLISECOND
+
 from ..key_value import Output, Snapshot
 from ..node import Message
 from ..replicated import Scalar

@@ -5,8 +5,9 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from ...errors import UsageError
-from ...support.units import SECOND
+from splitbrain.errors import UsageError
+from splitbrain.support.units import SECOND
+
 from ..node import Node
 from ..paxos.replica import PaxosReplica
 from ..paxos.system import Disk, spare, spare_disk

@@ -1,7 +1,8 @@
 """The client: asks a node for a snapshot."""
 
-from ...histories.event import Invocation
-from ...histories.operation import Value
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Value
+
 from ..node import ClientNode, Context
 from .messages import Begin, Part, Picture
 

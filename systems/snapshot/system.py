@@ -3,8 +3,9 @@
 from collections.abc import Callable, Mapping
 from functools import partial
 
-from ...errors import UsageError
-from ...support.units import SECOND
+from splitbrain.errors import UsageError
+from splitbrain.support.units import SECOND
+
 from ..node import Node
 from ..system import Deployment, FaultModel, System, Tolerance, everyone
 from .bugs import PLANTED

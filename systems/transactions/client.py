@@ -2,7 +2,8 @@
 
 from typing import cast
 
-from ...histories.event import Invocation
+from splitbrain.histories.event import Invocation
+
 from ..node import Context, Message
 from ..replicated import Scalar
 from ..sharded.client import ShardClient

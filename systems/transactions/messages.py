@@ -2,7 +2,8 @@
 
 from typing import TypeAlias
 
-from ...support.units import MILLISECOND
+from splitbrain.support.units import MILLISECOND
+
 from ..node import Message
 from .operations import Argument, Pairs, keys_of
 

@@ -3,7 +3,8 @@
 from dataclasses import replace
 from functools import partial
 
-from ...errors import UsageError
+from splitbrain.errors import UsageError
+
 from ..paxos.replica import PaxosReplica
 from ..raft.replica import RaftReplica
 from ..sharded.logs import Log

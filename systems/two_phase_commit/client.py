@@ -2,7 +2,8 @@
 
 from typing import Final
 
-from ...histories.event import Invocation
+from splitbrain.histories.event import Invocation
+
 from ..node import ClientNode, Context
 from .messages import MANAGER, Begin, Changes, Outcome
 

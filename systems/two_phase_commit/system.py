@@ -2,8 +2,9 @@
 
 from functools import partial
 
-from ...errors import UsageError
-from ...support.units import SECOND
+from splitbrain.errors import UsageError
+from splitbrain.support.units import SECOND
+
 from ..system import Deployment, FaultModel, System, Tolerance, everyone
 from .bugs import PLANTED, Nodes
 from .client import Client

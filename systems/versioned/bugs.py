@@ -4,7 +4,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
-from ...histories.event import Invocation
+from splitbrain.histories.event import Invocation
+
 from ..node import Context
 from ..replicated import Scalar
 from ..system import Bug

@@ -1,6 +1,7 @@
 """Exactly-once remote procedure calls (UW dslabs, lab 1), with a server that restarts."""
 
-from ....nemesis.fault import Trigger
+from splitbrain.nemesis.fault import Trigger
+
 from ..lab import Part, case
 from ..scenario import Scenario
 from . import stores

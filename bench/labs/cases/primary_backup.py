@@ -2,7 +2,8 @@
 
 from typing import Any
 
-from ....support.units import SECOND
+from splitbrain.support.units import SECOND
+
 from ..lab import Part, case, numbered
 from ..scenario import Scenario
 from . import stores

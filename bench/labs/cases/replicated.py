@@ -2,8 +2,9 @@
 
 from collections.abc import Mapping, Sequence
 
-from ....nemesis.fault import Trigger
-from ....support.units import MILLISECOND
+from splitbrain.nemesis.fault import Trigger
+from splitbrain.support.units import MILLISECOND
+
 from ...definition.generators import Request
 from ..lab import Constructor, numbered
 from ..scenario import Scenario

@@ -1,6 +1,7 @@
 """A sharded store (UW dslabs, lab 4, parts 1 and 2; shardmaster and shardkv of MIT 6.824 and 6.5840)."""
 
-from ....systems.sharded.configuration import SHARDS, least_moves
+from splitbrain.systems.sharded.configuration import SHARDS, least_moves
+
 from ...workloads.sharded import CONFIGURATION
 from ..lab import Part, case
 from ..scenario import Scenario

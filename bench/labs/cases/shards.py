@@ -3,8 +3,9 @@
 from collections.abc import Mapping
 from typing import Any, Final
 
-from ....histories.operation import Value
-from ....systems.sharded.configuration import SHARDS, shard_of
+from splitbrain.histories.operation import Value
+from splitbrain.systems.sharded.configuration import SHARDS, shard_of
+
 from ...definition.generators import Request
 from ...workloads.sharded import CONFIGURATION
 from ..lab import Constructor, numbered

@@ -2,8 +2,9 @@
 
 from collections.abc import Callable, Sequence
 
-from ....histories.event import Invocation
-from ....support.units import MILLISECOND
+from splitbrain.histories.event import Invocation
+from splitbrain.support.units import MILLISECOND
+
 from ...definition.generators import Request
 from ..lab import Part, case
 from ..scenario import Scenario

@@ -11,9 +11,10 @@ from typing import Any, Final
 
 import msgspec
 
-from ....errors import ContractError
-from ....histories.event import Invocation
-from ....systems.storage import Disk
+from splitbrain.errors import ContractError
+from splitbrain.histories.event import Invocation
+from splitbrain.systems.storage import Disk
+
 from ...worlds.nodes.guard import Guard
 from ...worlds.nodes.host import SEND, SET, Host
 from ...worlds.nodes.links import Link

@@ -11,9 +11,9 @@ from typing import Any, Final
 from msgspec.msgpack import Decoder, Ext, encode
 from msgspec.structs import astuple
 
-from ....errors import ContractError
-from ....systems.codec import check_value
-from ....systems.node import Message
+from splitbrain.errors import ContractError
+from splitbrain.systems.codec import check_value
+from splitbrain.systems.node import Message
 
 REMEMBERED: Final = 1 << 20
 """The size of all messages that are remembered, in bytes."""

@@ -8,12 +8,13 @@ from typing import Any, Final
 
 import msgspec
 
-from ....errors import ContractError, WorldError
-from ....histories.event import Invocation
-from ....support.units import SECOND
-from ....systems.node import ClientNode, Context, Message, Node
-from ....systems.storage import kind_of_write
-from ....systems.system import Remarks
+from splitbrain.errors import ContractError, WorldError
+from splitbrain.histories.event import Invocation
+from splitbrain.support.units import SECOND
+from splitbrain.systems.node import ClientNode, Context, Message, Node
+from splitbrain.systems.storage import kind_of_write
+from splitbrain.systems.system import Remarks
+
 from ...worlds.nodes.host import HandlerError, NodeContext, functions_of
 from . import confinement, wire
 from .launching import SILENCE, Launcher

@@ -4,8 +4,8 @@ from collections.abc import Iterable, Sequence
 from os import PathLike, fspath
 from typing import TypeGuard
 
-from ....errors import ContractError
-from ....systems.database import Database, Site
+from splitbrain.errors import ContractError
+from splitbrain.systems.database import Database, Site
 
 
 def commands_of(database: Database, site: Site) -> Sequence[Sequence[str]]:

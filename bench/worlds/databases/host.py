@@ -15,9 +15,10 @@ from typing import Final, Literal
 
 import msgspec
 
-from ....errors import UsageError
-from ....nemesis.fault import Fault
-from ....systems.database import Site, dial, ports_of, programs_of
+from splitbrain.errors import UsageError
+from splitbrain.nemesis.fault import Fault
+from splitbrain.systems.database import Site, dial, ports_of, programs_of
+
 from ...definition import catalogue
 from ..machine.launch import dying_with_us
 from ..machine.networks.network import Loopback, Network, Proxies

@@ -3,7 +3,8 @@
 from collections import Counter
 from collections.abc import Callable, Mapping
 
-from ....nemesis.fault import Fault
+from splitbrain.nemesis.fault import Fault
+
 from ...definition.network_names import CARRIED
 from ..ssh.agent_connection import RemoteAgent
 from ..ssh.firewalls import Between

@@ -2,8 +2,9 @@
 
 from collections.abc import Callable, Mapping
 
-from ....nemesis.family import DISKS, Family
-from ....nemesis.fault import Effect, Fault
+from splitbrain.nemesis.family import DISKS, Family
+from splitbrain.nemesis.fault import Effect, Fault
+
 from ..machine.clients.launcher import Caller
 from ..machine.networks.network import Network
 from ..machine.networks.round_trips import RoundTrips

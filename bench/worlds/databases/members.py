@@ -9,8 +9,9 @@ from dataclasses import replace
 from itertools import cycle
 from typing import Final
 
-from ....errors import ContractError, SplitbrainError
-from ....systems.database import Database, Refused, Site, Unknown
+from splitbrain.errors import ContractError, SplitbrainError
+from splitbrain.systems.database import Database, Refused, Site, Unknown
+
 from ..crash import ending
 from ..machine.clients.launcher import Caller
 from . import adapter_calls

@@ -9,10 +9,11 @@ from contextlib import ExitStack
 from dataclasses import replace
 from pathlib import Path
 
-from ....errors import UsageError
-from ....support.interrupts import PRESSES
-from ....systems.database import Site, ports_of, programs_of
-from ....systems.system import Deployment, System
+from splitbrain.errors import UsageError
+from splitbrain.support.interrupts import PRESSES
+from splitbrain.systems.database import Site, ports_of, programs_of
+from splitbrain.systems.system import Deployment, System
+
 from ...definition.hosts import parse_host
 from ...definition.test import Test
 from ..machine.networks.network import Network

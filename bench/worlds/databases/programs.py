@@ -10,8 +10,8 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from ....errors import UsageError
-from ....systems.database import Program
+from splitbrain.errors import UsageError
+from splitbrain.systems.database import Program
 
 PATIENCE = 10.0
 """Seconds that a program has to say its version."""

@@ -6,7 +6,7 @@ from importlib.machinery import ModuleSpec
 from types import ModuleType
 from typing import Final, NoReturn, TypeVar
 
-from ....errors import UsageError
+from splitbrain.errors import UsageError
 
 T = TypeVar("T")
 

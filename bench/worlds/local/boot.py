@@ -2,9 +2,10 @@
 
 import msgspec
 
-from ....nemesis.family import Family
-from ....systems.codec import Codec
-from ....systems.system import Deployment
+from splitbrain.nemesis.family import Family
+from splitbrain.systems.codec import Codec
+from splitbrain.systems.system import Deployment
+
 from ..nodes.host import nested
 from .node import Links
 

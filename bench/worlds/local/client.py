@@ -1,6 +1,7 @@
 """A client of the local world, which is a node in the bench's own process."""
 
-from ....histories.event import Invocation
+from splitbrain.histories.event import Invocation
+
 from .frames import ToNode, carry_out
 from .node import LocalNode
 

@@ -5,14 +5,15 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 
-from ....errors import ContractError
-from ....histories.event import Invocation
-from ....histories.operation import Outcome, Value
-from ....nemesis.armed import Armed
-from ....nemesis.family import Family
-from ....nemesis.fault import Effect, Moment
-from ....nemesis.injector import LeverInjector
-from ....support.units import SECOND
+from splitbrain.errors import ContractError
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Outcome, Value
+from splitbrain.nemesis.armed import Armed
+from splitbrain.nemesis.family import Family
+from splitbrain.nemesis.fault import Effect, Moment
+from splitbrain.nemesis.injector import LeverInjector
+from splitbrain.support.units import SECOND
+
 from ..actions import Completed, Crashed, Lost, Reports
 from ..machine.networks.channel import LostError
 from ..machine.networks.wires import Place

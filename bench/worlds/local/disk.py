@@ -10,8 +10,8 @@ import struct
 from pathlib import Path
 from typing import Any, Final
 
-from ....errors import WorldError
-from ....systems.storage import Disk
+from splitbrain.errors import WorldError
+from splitbrain.systems.storage import Disk
 
 _LENGTH: Final = struct.Struct(">I")
 

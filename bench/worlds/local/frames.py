@@ -5,7 +5,8 @@ The first frame is a `Boot` (boot.py). Clients run in the bench's own process, a
 
 import msgspec
 
-from ....nemesis.fault import Fault, Moment
+from splitbrain.nemesis.fault import Fault, Moment
+
 from ..machine.networks.wires import Place
 from .boot import Boot
 from .node import LocalNode, Watched

@@ -16,11 +16,12 @@ from functools import partial
 from pathlib import Path
 from typing import Any, NoReturn
 
-from ....errors import ContractError, SplitbrainError, WorldError
-from ....nemesis.disk_after_kill import after_kill
-from ....nemesis.fault import Moment
-from ....reports.words import printable
-from ....support.standard_output import keep_output
+from splitbrain.errors import ContractError, SplitbrainError, WorldError
+from splitbrain.nemesis.disk_after_kill import after_kill
+from splitbrain.nemesis.fault import Moment
+from splitbrain.reports.words import printable
+from splitbrain.support.standard_output import keep_output
+
 from ...definition.catalogue import system as system_called
 from ..crash import sentence_of
 from ..machine.networks.channel import Channel, ClosedError

@@ -2,7 +2,8 @@
 
 from collections.abc import Mapping
 
-from ....nemesis.fault import Effect, Fault
+from splitbrain.nemesis.fault import Effect, Fault
+
 from ..machine.networks.network import Network
 from .client import Client
 from .frames import Cut, Disturb, Mend

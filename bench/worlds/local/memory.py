@@ -11,8 +11,8 @@ from typing import Any, Final, TypeAlias, get_type_hints
 
 import msgspec
 
-from ....systems.node import Node
-from ....systems.system import FaultModel
+from splitbrain.systems.node import Node
+from splitbrain.systems.system import FaultModel
 
 Reader: TypeAlias = Callable[[bytes], Any]
 """Makes of what a server's process has said about its node what the questions are asked about."""

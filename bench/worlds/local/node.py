@@ -13,15 +13,16 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple, Protocol
 
-from ....errors import ContractError
-from ....histories.event import Invocation
-from ....histories.operation import Outcome, Value
-from ....nemesis.cluster import PRIMARY_ROLES
-from ....nemesis.fault import Effect, Fault, Moment
-from ....support.units import SECOND
-from ....systems.codec import Codec
-from ....systems.node import ClientNode, Message
-from ....systems.storage import Disk
+from splitbrain.errors import ContractError
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Outcome, Value
+from splitbrain.nemesis.cluster import PRIMARY_ROLES
+from splitbrain.nemesis.fault import Effect, Fault, Moment
+from splitbrain.support.units import SECOND
+from splitbrain.systems.codec import Codec
+from splitbrain.systems.node import ClientNode, Message
+from splitbrain.systems.storage import Disk
+
 from ..crash import handler_error
 from ..machine.networks.valve import PACED
 from ..machine.networks.wires import LONGEST, Incoming, Outgoing, Place, new_socket

@@ -7,8 +7,9 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 
-from ....errors import UsageError
-from ....systems.system import System
+from splitbrain.errors import UsageError
+from splitbrain.systems.system import System
+
 from ...definition.hosts import Host, Remote, parse_host
 from ..machine.networks.channel import End, LostError
 from ..machine.networks.network import Network

@@ -7,8 +7,9 @@ from typing import Any
 
 import msgspec
 
-from ....errors import ContractError, WorldError
-from ....nemesis.family import Family
+from splitbrain.errors import ContractError, WorldError
+from splitbrain.nemesis.family import Family
+
 from ..crash import ending, tail_of
 from ..machine.launch import PATIENCE
 from ..machine.networks.channel import Channel, ClosedError, GarbledError, LostError

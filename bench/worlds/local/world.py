@@ -13,17 +13,18 @@ from pathlib import Path
 from types import FrameType, TracebackType
 from typing import Any
 
-from ....errors import ContractError, UsageError
-from ....nemesis.injector import ADMIN, LeverInjector
-from ....nemesis.levers import Levers
-from ....reports.record import Finding
-from ....reports.server_record import ServerRecord, role_spans
-from ....support.interrupts import PRESSES
-from ....support.units import SECOND
-from ....systems.codec import Codec
-from ....systems.node import Node
-from ....systems.random_streams import derive
-from ....systems.system import Deployment, FaultModel
+from splitbrain.errors import ContractError, UsageError
+from splitbrain.nemesis.injector import ADMIN, LeverInjector
+from splitbrain.nemesis.levers import Levers
+from splitbrain.reports.record import Finding
+from splitbrain.reports.server_record import ServerRecord, role_spans
+from splitbrain.support.interrupts import PRESSES
+from splitbrain.support.units import SECOND
+from splitbrain.systems.codec import Codec
+from splitbrain.systems.node import Node
+from splitbrain.systems.random_streams import derive
+from splitbrain.systems.system import Deployment, FaultModel
+
 from ...definition.test import Test
 from ..actions import Action, Arm, Healed, Report, Reports
 from ..base import BaseWorld

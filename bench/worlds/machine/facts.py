@@ -1,6 +1,7 @@
 """The facts that every run of a database shows."""
 
-from ....systems.system import System
+from splitbrain.systems.system import System
+
 from ...definition.test import Test
 
 

@@ -4,10 +4,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Generic, Protocol, TypeVar
 
-from ....nemesis.family import Family
-from ....nemesis.fault import Effect, Fault
-from ....nemesis.levers import Seen
-from ....support.units import MILLISECOND
+from splitbrain.nemesis.family import Family
+from splitbrain.nemesis.fault import Effect, Fault
+from splitbrain.nemesis.levers import Seen
+from splitbrain.support.units import MILLISECOND
+
 from .throttling import FileLimit, Slow
 from .workspace import Process
 

@@ -5,7 +5,8 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 from itertools import count
 
-from ....support.units import SECOND
+from splitbrain.support.units import SECOND
+
 from ..nodes.clock import Clock
 
 

@@ -14,8 +14,8 @@ from collections.abc import Collection, Iterator
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from ....errors import RunDirectoryError
-from ....systems.temporary import MARKER, TemporaryDirectory, abandoned
+from splitbrain.errors import RunDirectoryError
+from splitbrain.systems.temporary import MARKER, TemporaryDirectory, abandoned
 
 RECORD: Final = "owned"
 """The file in a workspace that names the processes: one on each line, the bench itself first."""

@@ -4,7 +4,8 @@ from collections.abc import Callable, Mapping, Sequence
 from itertools import cycle
 from typing import Final
 
-from ....histories.event import Invocation
+from splitbrain.histories.event import Invocation
+
 from ..actions import InvariantBroken, Report
 from .propagation import Everywhere
 from .requests import Body, answer, request

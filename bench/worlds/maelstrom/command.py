@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from ....errors import UsageError
+from splitbrain.errors import UsageError
 
 HINT = "give --bin ./node, or --bin 'python3 node.py'"
 

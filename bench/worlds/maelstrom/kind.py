@@ -6,9 +6,10 @@ from typing import Final
 
 import msgspec
 
-from ....errors import UsageError
-from ....nemesis.family import CLOCKS, DISKS, STORAGE
-from ....systems.system import System
+from splitbrain.errors import UsageError
+from splitbrain.nemesis.family import CLOCKS, DISKS, STORAGE
+from splitbrain.systems.system import System
+
 from ...definition.test import Test
 from ..abilities import Abilities, of_processes
 from ..kind import Setting, WorldKind

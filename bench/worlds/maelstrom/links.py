@@ -2,7 +2,8 @@
 
 from collections.abc import Callable, Collection
 
-from ....nemesis.fault import Effect, Fault
+from splitbrain.nemesis.fault import Effect, Fault
+
 from ..nodes.links import Link, Parcel
 
 

@@ -6,8 +6,9 @@ from typing import Any, Final
 
 import msgspec
 
-from ....errors import ContractError
-from ....systems.node import Node as Contract
+from splitbrain.errors import ContractError
+from splitbrain.systems.node import Node as Contract
+
 from .requests import Body
 
 SHOWN: Final = 100

@@ -6,8 +6,9 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from ....histories.operation import Outcome, Value
-from ....histories.value import to_json, to_value
+from splitbrain.histories.operation import Outcome, Value
+from splitbrain.histories.value import to_json, to_value
+
 from .requests import Body
 from .services import error
 

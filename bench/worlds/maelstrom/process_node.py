@@ -6,8 +6,9 @@ from pathlib import Path
 from subprocess import TimeoutExpired
 from typing import Final
 
-from ....errors import ContractError
-from ....nemesis.family import Family
+from splitbrain.errors import ContractError
+from splitbrain.nemesis.family import Family
+
 from ..machine.server_processes import Processes
 from ..machine.workspace import Process
 from .node import Node

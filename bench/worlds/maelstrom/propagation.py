@@ -2,9 +2,9 @@
 
 from collections.abc import Hashable
 
-from ....histories.event import Invocation
-from ....histories.operation import Value
-from ....support.units import SECOND
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Value
+from splitbrain.support.units import SECOND
 
 
 class Everywhere:

@@ -6,9 +6,10 @@ import time
 from datetime import datetime
 from typing import Final
 
-from ....errors import UsageError
-from ....nemesis.levers import Levers
-from ....support.interrupts import PRESSES
+from splitbrain.errors import UsageError
+from splitbrain.nemesis.levers import Levers
+from splitbrain.support.interrupts import PRESSES
+
 from ..kind import Setting
 from ..machine.launch import dying_with_us
 from ..machine.supervisor import Supervisor

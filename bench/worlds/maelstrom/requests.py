@@ -6,11 +6,12 @@ from typing import Any, NamedTuple, TypeAlias
 
 import msgspec
 
-from ....checkers.models.values import canonical
-from ....histories.event import Invocation
-from ....histories.operation import Value
-from ....histories.value import to_value
-from ....systems.system import TRANSACTIONAL
+from splitbrain.checkers.models.values import canonical
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Value
+from splitbrain.histories.value import to_value
+from splitbrain.systems.system import TRANSACTIONAL
+
 from ...definition.test import Test
 from ...definition.workload import key_names
 from ..actions import Completed

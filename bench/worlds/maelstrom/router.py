@@ -8,10 +8,11 @@ from typing import Any, Final
 
 import msgspec
 
-from ....errors import ContractError
-from ....histories.event import Invocation
-from ....nemesis.injector import LeverInjector
-from ....support.units import SECOND
+from splitbrain.errors import ContractError
+from splitbrain.histories.event import Invocation
+from splitbrain.nemesis.injector import LeverInjector
+from splitbrain.support.units import SECOND
+
 from ..actions import Crashed, Reports
 from ..crash import cause_of, ending
 from ..machine.timers import Timers

@@ -5,7 +5,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Final
 
-from ....support.units import SECOND
+from splitbrain.support.units import SECOND
+
 from ..crash import error_in
 
 ENOUGH: Final = 2

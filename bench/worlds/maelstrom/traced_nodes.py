@@ -6,9 +6,10 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
-from ....nemesis.family import Family
-from ....support.units import MILLISECOND, SECOND
-from ....systems.random_streams import derive
+from splitbrain.nemesis.family import Family
+from splitbrain.support.units import MILLISECOND, SECOND
+from splitbrain.systems.random_streams import derive
+
 from ..machine.timers import Timers
 from ..nodes.clock import WrongClock
 from ..tracer.tracer import Slice, Tracer

@@ -4,10 +4,11 @@ from datetime import UTC, datetime
 
 from msgspec.structs import replace
 
-from ....errors import ContractError, UsageError
-from ....nemesis.levers import Levers
-from ....support.interrupts import PRESSES
-from ....support.units import SECOND
+from splitbrain.errors import ContractError, UsageError
+from splitbrain.nemesis.levers import Levers
+from splitbrain.support.interrupts import PRESSES
+from splitbrain.support.units import SECOND
+
 from ..kind import Setting
 from ..machine.timers import Timers
 from ..nodes.clock import VirtualClock

@@ -6,14 +6,15 @@ from pathlib import Path
 from types import TracebackType
 from typing import Self
 
-from ....errors import ContractError
-from ....nemesis.injector import LeverInjector
-from ....nemesis.levers import Levers
-from ....reports.record import Finding
-from ....reports.server_record import ServerRecord
-from ....support.units import SECOND
-from ....systems.maelstrom import OPTIONS, nanoseconds
-from ....systems.random_streams import derive, stream
+from splitbrain.errors import ContractError
+from splitbrain.nemesis.injector import LeverInjector
+from splitbrain.nemesis.levers import Levers
+from splitbrain.reports.record import Finding
+from splitbrain.reports.server_record import ServerRecord
+from splitbrain.support.units import SECOND
+from splitbrain.systems.maelstrom import OPTIONS, nanoseconds
+from splitbrain.systems.random_streams import derive, stream
+
 from ..actions import Healed, Report, Reports
 from ..base import BaseWorld
 from ..crash import cause_of

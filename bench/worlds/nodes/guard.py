@@ -21,8 +21,8 @@ from collections.abc import Iterator
 from functools import lru_cache
 from typing import Any, Final
 
-from ....errors import ContractError
-from ....systems.node import Node
+from splitbrain.errors import ContractError
+from splitbrain.systems.node import Node
 
 _CLOCK = "use ctx.now, nanoseconds"
 _RANDOM = "use ctx.random, which is seeded"

@@ -10,14 +10,15 @@ from typing import Any, Final, NoReturn, get_args
 
 import msgspec
 
-from ....errors import ContractError
-from ....histories.event import Invocation
-from ....histories.operation import Outcome, Value
-from ....reports.words import encodable
-from ....systems.codec import check_value, handlers_of
-from ....systems.node import Context, Message, Node
-from ....systems.random_streams import stream
-from ....systems.storage import Disk, NodeStorage
+from splitbrain.errors import ContractError
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Outcome, Value
+from splitbrain.reports.words import encodable
+from splitbrain.systems.codec import check_value, handlers_of
+from splitbrain.systems.node import Context, Message, Node
+from splitbrain.systems.random_streams import stream
+from splitbrain.systems.storage import Disk, NodeStorage
+
 from .clock import Clock, WrongClock
 from .guard import check_code
 from .links import Link

@@ -11,11 +11,11 @@ from functools import cache, lru_cache
 from operator import itemgetter
 from typing import Any
 
-from ....errors import ContractError
-from ....nemesis.fault import Effect, Fault
-from ....systems.codec import check_message, tag
-from ....systems.node import Message
-from ....systems.services.segments import Datagram
+from splitbrain.errors import ContractError
+from splitbrain.nemesis.fault import Effect, Fault
+from splitbrain.systems.codec import check_message, tag
+from splitbrain.systems.node import Message
+from splitbrain.systems.services.segments import Datagram
 
 STEPS = 4095
 """A mask: distributions have this many quantiles, and one more."""

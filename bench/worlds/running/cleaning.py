@@ -6,13 +6,14 @@ from pathlib import Path
 
 import msgspec
 
-from ....errors import UsageError
-from ....systems.cluster import RunningCluster, is_secret
-from ....systems.running.clients import client_of
-from ....systems.running.description import cluster_of
-from ....systems.running.engine import Engine
-from ....systems.running.images import login_of
-from ....systems.running.settings import settings_of
+from splitbrain.errors import UsageError
+from splitbrain.systems.cluster import RunningCluster, is_secret
+from splitbrain.systems.running.clients import client_of
+from splitbrain.systems.running.description import cluster_of
+from splitbrain.systems.running.engine import Engine
+from splitbrain.systems.running.images import login_of
+from splitbrain.systems.running.settings import settings_of
+
 from .guardian import Guardian
 from .ledger import Ledger
 from .shell import shown

@@ -20,10 +20,11 @@ from typing import Final, Literal, TypeAlias
 
 import msgspec
 
-from ....errors import UsageError
-from ....systems.cluster import RunningCluster
-from ....systems.database import Site
-from ....systems.running.clients import client_of, sites_of
+from splitbrain.errors import UsageError
+from splitbrain.systems.cluster import RunningCluster
+from splitbrain.systems.database import Site
+from splitbrain.systems.running.clients import client_of, sites_of
+
 from .containers.locator import Locator
 from .ledger import Ledger, Step
 from .observers import reason_of

@@ -9,16 +9,17 @@ from typing import Final
 
 import msgspec
 
-from ....errors import UsageError
-from ....nemesis.cluster import PRIMARY_ROLES, Cluster
-from ....nemesis.effects import begin
-from ....nemesis.fault import Effect, Fault, Moment, Trigger, Unit
-from ....nemesis.resolve import resolve
-from ....reports.record import Grade
-from ....support.units import SECOND
-from ....systems.cluster import RunningCluster
-from ....systems.random_streams import stream
-from ....systems.system import FaultModel
+from splitbrain.errors import UsageError
+from splitbrain.nemesis.cluster import PRIMARY_ROLES, Cluster
+from splitbrain.nemesis.effects import begin
+from splitbrain.nemesis.fault import Effect, Fault, Moment, Trigger, Unit
+from splitbrain.nemesis.resolve import resolve
+from splitbrain.reports.record import Grade
+from splitbrain.support.units import SECOND
+from splitbrain.systems.cluster import RunningCluster
+from splitbrain.systems.random_streams import stream
+from splitbrain.systems.system import FaultModel
+
 from ...definition.probe import Probe
 from ...definition.test import Test
 from ..actions import FailedOver, FaultsOver, Injected, Lost, Report, Undone

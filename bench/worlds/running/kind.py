@@ -5,9 +5,10 @@ from contextlib import AbstractContextManager
 from dataclasses import replace
 from typing import Final
 
-from ....errors import UsageError
-from ....systems.cluster import RunningCluster
-from ....systems.system import System
+from splitbrain.errors import UsageError
+from splitbrain.systems.cluster import RunningCluster
+from splitbrain.systems.system import System
+
 from ...definition.test import Test
 from ...definition.world_names import RUNNING
 from ..abilities import Abilities

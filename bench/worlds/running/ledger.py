@@ -17,7 +17,7 @@ from typing import Final
 
 import msgspec
 
-from ....systems.cluster import RunningCluster
+from splitbrain.systems.cluster import RunningCluster
 
 TARGETING: Final = (
     *("PATH", "PYTHONPATH", "DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_CONFIG", "DOCKER_CERT_PATH", "DOCKER_TLS_VERIFY"),

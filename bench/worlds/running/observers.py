@@ -10,11 +10,11 @@ from itertools import takewhile
 from statistics import median
 from typing import Final
 
-from ....histories.event import Invocation
-from ....histories.operation import Outcome
-from ....support.units import MILLISECOND, SECOND
-from ....systems.database import Site
-from ....systems.external.cluster_client import LEADER, ClusterClient, Status
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Outcome
+from splitbrain.support.units import MILLISECOND, SECOND
+from splitbrain.systems.database import Site
+from splitbrain.systems.external.cluster_client import LEADER, ClusterClient, Status
 
 LOOK: Final = 0.1
 """Seconds between two questions to a server."""

@@ -3,18 +3,19 @@
 from collections.abc import Mapping
 from typing import Final
 
-from ....errors import UsageError
-from ....nemesis.draws import weighted
-from ....nemesis.family import Family
-from ....nemesis.fault import Fault, Trigger
-from ....nemesis.outages import bound
-from ....nemesis.partitions import SHAPES
-from ....nemesis.selection import NONE, SWARM
-from ....support.units import MILLISECOND, SECOND
-from ....systems.cluster import RunningCluster
-from ....systems.random_streams import stream
-from ....systems.running.recipes import UNDO, names_link
-from ....systems.system import FaultModel
+from splitbrain.errors import UsageError
+from splitbrain.nemesis.draws import weighted
+from splitbrain.nemesis.family import Family
+from splitbrain.nemesis.fault import Fault, Trigger
+from splitbrain.nemesis.outages import bound
+from splitbrain.nemesis.partitions import SHAPES
+from splitbrain.nemesis.selection import NONE, SWARM
+from splitbrain.support.units import MILLISECOND, SECOND
+from splitbrain.systems.cluster import RunningCluster
+from splitbrain.systems.random_streams import stream
+from splitbrain.systems.running.recipes import UNDO, names_link
+from splitbrain.systems.system import FaultModel
+
 from ...definition.test import Test
 
 VERBS: Final[Mapping[Family, str]] = {"kill": "kill", "pause": "pause", "partition": "cut", "packets.delay": "delay"}

@@ -4,9 +4,10 @@ import os
 from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime
 
-from ....nemesis.fault import Unit
-from ....systems.cluster import RunningCluster
-from ....systems.running.recipes import CONTAINER, UNDO, filled, names_link
+from splitbrain.nemesis.fault import Unit
+from splitbrain.systems.cluster import RunningCluster
+from splitbrain.systems.running.recipes import CONTAINER, UNDO, filled, names_link
+
 from ...definition.probe import Probe
 from ...definition.test import Test
 from .ledger import Step

@@ -6,7 +6,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from ....support.units import MILLISECOND, SECOND
+from splitbrain.support.units import MILLISECOND, SECOND
+
 from .observers import SILENCE, SILENT, SLOW, UNANSWERED, Symptom
 
 STALL: Final = 500 * MILLISECOND

@@ -10,11 +10,12 @@ from typing import Final, TypeVar
 
 import msgspec
 
-from ....errors import UsageError
-from ....systems.cluster import Address, RunningCluster, address_of
-from ....systems.database import Refused, Site, Unknown, dial
-from ....systems.external.cluster_client import LEADER, ClusterClient, Status
-from ....systems.running.clients import sites_of
+from splitbrain.errors import UsageError
+from splitbrain.systems.cluster import Address, RunningCluster, address_of
+from splitbrain.systems.database import Refused, Site, Unknown, dial
+from splitbrain.systems.external.cluster_client import LEADER, ClusterClient, Status
+from splitbrain.systems.running.clients import sites_of
+
 from .ledger import abandoned
 from .observers import reason_of
 

@@ -4,7 +4,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from itertools import repeat
 
-from ....errors import UsageError
+from splitbrain.errors import UsageError
+
 from .import_path import Place
 from .machine.directories import Directories
 

@@ -9,10 +9,11 @@ from inspect import iscoroutinefunction
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any
 
-from ....errors import UsageError
-from ....support.units import Duration
-from ....systems.external.declare import MINORITY
-from ....systems.system import Deployment, FaultModel, System, Tolerance
+from splitbrain.errors import UsageError
+from splitbrain.support.units import Duration
+from splitbrain.systems.external.declare import MINORITY
+from splitbrain.systems.system import Deployment, FaultModel, System, Tolerance
+
 from ..abilities import ELSEWHERE
 from .import_path import place_of
 from .machine.modules import name_service

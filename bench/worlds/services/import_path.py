@@ -8,7 +8,7 @@ from importlib.util import module_from_spec, spec_from_file_location
 from pathlib import Path
 from typing import Any
 
-from ....errors import UsageError
+from splitbrain.errors import UsageError
 
 
 @dataclass(frozen=True)

@@ -10,7 +10,8 @@ from contextlib import suppress
 from types import FrameType
 from typing import Any, Final
 
-from ....support.tracebacks import line_of
+from splitbrain.support.tracebacks import line_of
+
 from .machine.machine import Machine, PowerCut, here
 from .machine.refusal import refuse
 from .network.names import look_up

@@ -9,11 +9,12 @@ from inspect import iscoroutine
 from pathlib import Path
 from typing import Any, cast
 
-from ....errors import ContractError
-from ....histories.event import Invocation
-from ....systems.database import Refused, Site, Unknown, outcome_of
-from ....systems.node import ClientNode, Context, Node
-from ....systems.services.segments import Data, Datagram, Fin, Rst, Syn, SynAck, Unreachable, WindowUpdate
+from splitbrain.errors import ContractError
+from splitbrain.histories.event import Invocation
+from splitbrain.systems.database import Refused, Site, Unknown, outcome_of
+from splitbrain.systems.node import ClientNode, Context, Node
+from splitbrain.systems.services.segments import Data, Datagram, Fin, Rst, Syn, SynAck, Unreachable, WindowUpdate
+
 from .cluster import Cluster
 from .import_path import Place
 from .machine.addresses import Addresses

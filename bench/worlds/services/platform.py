@@ -7,12 +7,13 @@ from collections.abc import Iterable, Mapping, Sequence
 from types import FrameType
 from typing import Any, Final
 
-from ....reports.story.steps import FileWrite
-from ....support.tracebacks import file_of, is_own
-from ....systems.node import Context, Message, Node
-from ....systems.services.segments import refusal
-from ....systems.storage import without_numbers
-from ....systems.system import Remarks
+from splitbrain.reports.story.steps import FileWrite
+from splitbrain.support.tracebacks import file_of, is_own
+from splitbrain.systems.node import Context, Message, Node
+from splitbrain.systems.services.segments import refusal
+from splitbrain.systems.storage import without_numbers
+from splitbrain.systems.system import Remarks
+
 from .cluster import Cluster
 from .loop import first_task, waiting_frames
 from .machine import hashes

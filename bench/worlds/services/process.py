@@ -18,7 +18,8 @@ from typing import Any, Final
 
 import msgspec
 
-from ....support.standard_output import keep_output
+from splitbrain.support.standard_output import keep_output
+
 from .import_path import Place
 from .machine.addresses import ANY, OWN
 

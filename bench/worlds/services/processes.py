@@ -11,12 +11,13 @@ from typing import TypeVar
 
 import msgspec
 
-from ....histories.event import Invocation
-from ....histories.operation import Value
-from ....systems.database import Database, Site, Unknown
-from ....systems.external.declare import external
-from ....systems.node import ClientNode, Node
-from ....systems.system import Deployment, System
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Value
+from splitbrain.systems.database import Database, Site, Unknown
+from splitbrain.systems.external.declare import external
+from splitbrain.systems.node import ClientNode, Node
+from splitbrain.systems.system import Deployment, System
+
 from .cluster import Declaration
 from .process import Server, leader_marker, lookups, udp_marker
 from .session import Session, asked, ended, opened, unready

@@ -11,8 +11,9 @@ from math import ceil
 from random import Random
 from typing import Any, Final
 
-from ....errors import ContractError
-from ....support.units import SECOND
+from splitbrain.errors import ContractError
+from splitbrain.support.units import SECOND
+
 from .loop import abandon, forget_loops
 from .machine.machine import BOOTED, Machine, PowerCut, here
 from .machine.refusal import line_of

@@ -12,12 +12,12 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any, Final, Protocol
 
-from ....errors import ContractError, HistoryError
-from ....histories.event import Invocation
-from ....histories.operation import Value
-from ....histories.value import to_value
-from ....support.tracebacks import is_mistake
-from ....systems.database import Refused, Site, Unknown
+from splitbrain.errors import ContractError, HistoryError
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Value
+from splitbrain.histories.value import to_value
+from splitbrain.support.tracebacks import is_mistake
+from splitbrain.systems.database import Refused, Site, Unknown
 
 UNKNOWN: Final = (OSError, EOFError)
 """What a session raises, unless it says otherwise, when nobody knows whether an operation has happened."""

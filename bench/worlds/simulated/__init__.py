@@ -5,7 +5,7 @@
 
 from typing import TYPE_CHECKING
 
-from ....support.loading import resolve
+from splitbrain.support.loading import resolve
 
 if TYPE_CHECKING:
     from ..nodes.links import NetworkProfile as NetworkProfile

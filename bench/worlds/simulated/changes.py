@@ -7,7 +7,7 @@ from typing import Any, Final
 
 import msgspec
 
-from ....reports.story.steps import ABSENT, Change, FieldTuple
+from splitbrain.reports.story.steps import ABSENT, Change, FieldTuple
 
 DEEPEST: Final = 8
 """How far inside of a node's attributes changes are told apart."""

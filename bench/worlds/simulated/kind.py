@@ -2,7 +2,8 @@
 
 from typing import Final
 
-from ....systems.system import System
+from splitbrain.systems.system import System
+
 from ...definition.test import Test
 from ..abilities import Abilities
 from ..kind import Setting, WorldKind

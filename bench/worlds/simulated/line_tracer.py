@@ -12,9 +12,9 @@ from itertools import groupby
 from types import CodeType, FrameType
 from typing import Any, Final, NamedTuple
 
-from ....reports.story.steps import Call
-from ....reports.words import plain
-from ....support.tracebacks import file_of
+from splitbrain.reports.story.steps import Call
+from splitbrain.reports.words import plain
+from splitbrain.support.tracebacks import file_of
 
 _ROUTINE: Final = (StopIteration, StopAsyncIteration, CancelledError, BlockingIOError)
 """Exceptions by which iterators and event loops do their ordinary work."""

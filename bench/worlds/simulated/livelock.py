@@ -4,7 +4,8 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Final
 
-from ....support.units import MILLISECOND
+from splitbrain.support.units import MILLISECOND
+
 from .records import Record
 
 STANDSTILL: Final = 100

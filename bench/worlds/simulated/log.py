@@ -7,11 +7,12 @@ from typing import Any, Final
 
 import msgspec
 
-from ....errors import ContractError
-from ....reports.event_files import compressed, rows_in
-from ....reports.story.steps import MOST
-from ....systems.codec import tag
-from ....systems.node import Message
+from splitbrain.errors import ContractError
+from splitbrain.reports.event_files import compressed, rows_in
+from splitbrain.reports.story.steps import MOST
+from splitbrain.systems.codec import tag
+from splitbrain.systems.node import Message
+
 from .records import Record, readable
 
 CHUNK: Final = 1024

@@ -5,14 +5,15 @@ import traceback
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final
 
-from ....errors import ContractError
-from ....histories.event import Invocation
-from ....nemesis.fault import Moment
-from ....nemesis.injector import LeverInjector
-from ....support import native
-from ....systems.codec import Codec
-from ....systems.node import Message
-from ....systems.system import Monitor, Platform
+from splitbrain.errors import ContractError
+from splitbrain.histories.event import Invocation
+from splitbrain.nemesis.fault import Moment
+from splitbrain.nemesis.injector import LeverInjector
+from splitbrain.support import native
+from splitbrain.systems.codec import Codec
+from splitbrain.systems.node import Message
+from splitbrain.systems.system import Monitor, Platform
+
 from ..actions import Completed, Reports
 from ..crash import NodeError, handler_error
 from ..nodes.host import SEND, SET, Handler, HandlerError, Held, Host, NodeContext, Outputs

@@ -3,8 +3,9 @@
 from collections.abc import Callable, Sequence
 from copy import deepcopy
 
-from ....errors import ContractError
-from ....systems.system import Broken, Monitor
+from splitbrain.errors import ContractError
+from splitbrain.systems.system import Broken, Monitor
+
 from ..actions import InvariantBroken, Report
 from ..nodes.host import Host
 

@@ -14,11 +14,12 @@ from typing import Any, Final
 
 import msgspec
 
-from ....errors import ContractError
-from ....nemesis.family import Family
-from ....reports.story.steps import ABSENT, Change, FileWrite, LastState, Step
-from ....support.tracebacks import is_own
-from ....systems.node import Message, Node
+from splitbrain.errors import ContractError
+from splitbrain.nemesis.family import Family
+from splitbrain.reports.story.steps import ABSENT, Change, FileWrite, LastState, Step
+from splitbrain.support.tracebacks import is_own
+from splitbrain.systems.node import Message, Node
+
 from ..nodes.host import ANSWER, SEND, SET, Handler, Host
 from .changes import changed, emptied, frozen
 from .line_tracer import Followed, LineTracer

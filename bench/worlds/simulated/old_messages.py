@@ -9,9 +9,10 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
-from ....nemesis.fault import Effect, Fault
-from ....support.units import MILLISECOND
-from ....systems.node import Message
+from splitbrain.nemesis.fault import Effect, Fault
+from splitbrain.support.units import MILLISECOND
+from splitbrain.systems.node import Message
+
 from ..nodes.host import SEND, Host
 from ..nodes.links import chance
 

@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 from typing import Protocol, runtime_checkable
 
-from ....reports.story.steps import FileWrite
-from ....systems.node import Node
+from splitbrain.reports.story.steps import FileWrite
+from splitbrain.systems.node import Node
 
 
 @runtime_checkable

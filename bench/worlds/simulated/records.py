@@ -5,7 +5,7 @@ from typing import Any
 
 import msgspec
 
-from ....systems.node import Message
+from splitbrain.systems.node import Message
 
 Record = tuple[int, str, str, "str | None", object, int]
 """Time (nanoseconds), kind, node, source, what was handled, and for a message the time at which it was sent."""

@@ -19,8 +19,9 @@ from queue import Queue
 from threading import local
 from typing import Any, Final
 
-from ....errors import ContractError
-from ....systems.node import Message, Node
+from splitbrain.errors import ContractError
+from splitbrain.systems.node import Message, Node
+
 from .object_contents import Contents, contents, same
 
 _FIXED: Final = (type(None), int, float, complex, str, bytes, range, Enum, Message)

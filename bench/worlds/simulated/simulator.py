@@ -6,12 +6,13 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from ....histories.event import Invocation
-from ....nemesis.disk_after_kill import after_kill
-from ....nemesis.family import Family
-from ....nemesis.fault import Effect, Fault
-from ....systems.node import ClientNode, Message
-from ....systems.storage import Disk, kind_of_write
+from splitbrain.histories.event import Invocation
+from splitbrain.nemesis.disk_after_kill import after_kill
+from splitbrain.nemesis.family import Family
+from splitbrain.nemesis.fault import Effect, Fault
+from splitbrain.systems.node import ClientNode, Message
+from splitbrain.systems.storage import Disk, kind_of_write
+
 from ..nodes.host import Host
 from ..nodes.links import Link, Parcel, chance, pick, place
 from .loop import CALL, MESSAGE, TIMER, Loop

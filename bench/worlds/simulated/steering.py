@@ -8,10 +8,11 @@ from typing import Any, Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ....errors import UsageError
-from ....histories.event import Invocation
-from ....nemesis.family import Family
-from ....systems.node import Message
+from splitbrain.errors import UsageError
+from splitbrain.histories.event import Invocation
+from splitbrain.nemesis.family import Family
+from splitbrain.systems.node import Message
+
 from ...definition.moves import Move, times
 from ..nodes.host import SEND, SET, Handler, Host, Outputs
 from ..nodes.links import Link

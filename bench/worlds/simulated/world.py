@@ -7,19 +7,20 @@ from functools import partial
 from math import inf
 from typing import Any, Self
 
-from ....errors import ContractError
-from ....nemesis.fault import Trigger, Unit
-from ....nemesis.injector import ADMIN, LeverInjector
-from ....nemesis.levers import Levers
-from ....reports.record import Finding
-from ....reports.server_record import role_spans
-from ....reports.story.steps import MOST, LastState, Step
-from ....support.garbage_collection import rare_collections
-from ....support.units import MILLISECOND
-from ....systems.codec import Codec
-from ....systems.node import Node
-from ....systems.random_streams import derive
-from ....systems.system import Deployment, FaultModel, Monitor, Remarks
+from splitbrain.errors import ContractError
+from splitbrain.nemesis.fault import Trigger, Unit
+from splitbrain.nemesis.injector import ADMIN, LeverInjector
+from splitbrain.nemesis.levers import Levers
+from splitbrain.reports.record import Finding
+from splitbrain.reports.server_record import role_spans
+from splitbrain.reports.story.steps import MOST, LastState, Step
+from splitbrain.support.garbage_collection import rare_collections
+from splitbrain.support.units import MILLISECOND
+from splitbrain.systems.codec import Codec
+from splitbrain.systems.node import Node
+from splitbrain.systems.random_streams import derive
+from splitbrain.systems.system import Deployment, FaultModel, Monitor, Remarks
+
 from ...definition.moves import parse
 from ..actions import Action, Arm, Healed, Report
 from ..base import BaseWorld

@@ -2,7 +2,7 @@
 
 from importlib.util import find_spec
 
-from ....errors import UsageError
+from splitbrain.errors import UsageError
 
 if find_spec("paramiko") is None:
     raise UsageError("--world remote needs paramiko: pip install 'splitbrain[remote]'")

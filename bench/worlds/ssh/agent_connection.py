@@ -17,8 +17,9 @@ from typing import Any, Final
 import msgspec
 import paramiko
 
-from ....errors import UsageError
-from ....systems.database import dial
+from splitbrain.errors import UsageError
+from splitbrain.systems.database import dial
+
 from ...definition.hosts import Host, Remote
 from ..machine.networks.channel import GarbledError, LostError
 from . import agent

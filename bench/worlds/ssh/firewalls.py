@@ -3,9 +3,10 @@
 import socket
 from collections.abc import Iterator, Mapping, Sequence
 
-from ....errors import WorldError
-from ....nemesis.family import Family
-from ....nemesis.fault import Fault
+from splitbrain.errors import WorldError
+from splitbrain.nemesis.family import Family
+from splitbrain.nemesis.fault import Fault
+
 from ..machine.networks.channel import LostError
 from ..machine.networks.wires import Place, new_socket
 from .agent_connection import RemoteAgent

@@ -3,7 +3,8 @@
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 
-from ....errors import UsageError
+from splitbrain.errors import UsageError
+
 from ...definition.hosts import Host, Remote
 from .agent_connection import RemoteAgent
 

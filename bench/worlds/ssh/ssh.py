@@ -11,8 +11,9 @@ from typing import Any, Final
 
 import paramiko
 
-from ....errors import UsageError
-from ....systems.database import dial
+from splitbrain.errors import UsageError
+from splitbrain.systems.database import dial
+
 from ...definition.hosts import SSH, Host, Remote
 from .known_hosts import KnownHost, UntrustedError
 from .ssh_config import Route, route_to

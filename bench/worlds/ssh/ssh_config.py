@@ -15,7 +15,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from ....errors import UsageError
+from splitbrain.errors import UsageError
+
 from ...definition.hosts import SSH, Host, parse_host
 
 CONFIG: Final = "~/.ssh/config"

@@ -6,7 +6,7 @@ import zipfile
 from pathlib import Path
 from typing import Final
 
-from ....systems.system import System
+from splitbrain.systems.system import System
 
 PACKAGE: Final = __package__.partition(".")[0]
 PARTS: Final = ("support", "histories", "checkers", "systems", "nemesis", "bench", "reports")

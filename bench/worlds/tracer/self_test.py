@@ -6,7 +6,8 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
-from ....errors import UsageError, WorldError
+from splitbrain.errors import UsageError, WorldError
+
 from .tracer import Tracer
 
 _ECHO: Final = ("/bin/sh", "-c", 'read -r line; echo "$line"')

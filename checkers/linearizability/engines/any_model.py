@@ -4,7 +4,8 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from ....histories.operation import Operation
+from splitbrain.histories.operation import Operation
+
 from ...models.model import Model
 from ...verdict import Validity
 from . import kernel

@@ -8,7 +8,8 @@ from typing import Final
 
 from msgspec import Struct
 
-from ....histories.operation import Operation, Value
+from splitbrain.histories.operation import Operation, Value
+
 from ...models.model import Model
 from ...models.programs import Do, Elements, Instruction, NoProgramError, Programmed
 from ...models.values import canonical

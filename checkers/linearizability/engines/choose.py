@@ -7,8 +7,9 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from ....histories.operation import Operation
-from ....support.loading import resolve
+from splitbrain.histories.operation import Operation
+from splitbrain.support.loading import resolve
+
 from ...checker import Budget
 from ...models.model import Model
 from ...models.step_kinds import kind_of

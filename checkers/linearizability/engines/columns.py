@@ -11,7 +11,8 @@ from typing import Final
 
 from msgspec import Struct
 
-from ....histories.operation import Operation
+from splitbrain.histories.operation import Operation
+
 from ...models.model import ANY, Access, Model, State
 from ...models.values import canonical
 from .meter import NO_LIMITS, Limits, Reason, SpentError

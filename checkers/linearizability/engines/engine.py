@@ -12,7 +12,8 @@ from typing import TypeAlias
 
 from msgspec import Struct
 
-from ....histories.operation import Operation, Value
+from splitbrain.histories.operation import Operation, Value
+
 from ...models.model import Model
 from ...verdict import Validity
 from ..prepare import simplify

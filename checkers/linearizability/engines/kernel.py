@@ -12,10 +12,11 @@ from typing import Final, TypeAlias
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ....histories.column_functions import picked
-from ....histories.columns import Columns
-from ....histories.operation import Operation
-from ....support import native
+from splitbrain.histories.column_functions import picked
+from splitbrain.histories.columns import Columns
+from splitbrain.histories.operation import Operation
+from splitbrain.support import native
+
 from ...models.model import Model
 from .answer import ALL_RULES, PATIENCE, Rule, SearchResult, Way
 from .cells import CellColumns, cell_columns

@@ -11,9 +11,10 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ....histories.column_functions import grouped, kinds, picked, rows_with
-from ....histories.columns import OUTCOMES, Columns
-from ....histories.operation import Value
+from splitbrain.histories.column_functions import grouped, kinds, picked, rows_with
+from splitbrain.histories.columns import OUTCOMES, Columns
+from splitbrain.histories.operation import Value
+
 from ...models.model import Model
 from . import kernel
 from .cells import CellColumns, cell_columns

@@ -10,9 +10,10 @@ from typing import Any, Final
 
 from msgspec import Struct
 
-from ....histories.column_functions import distinct, grouped
-from ....histories.columns import OUTCOMES, Columns
-from ....histories.operation import Value
+from splitbrain.histories.column_functions import distinct, grouped
+from splitbrain.histories.columns import OUTCOMES, Columns
+from splitbrain.histories.operation import Value
+
 from ...models.model import Model
 from ...models.registers import register
 from ...models.values import SIMPLE, keys_of

@@ -9,8 +9,9 @@ from collections.abc import Sequence, Set
 from operator import itemgetter
 from typing import Any
 
-from ....histories.column_functions import among, distinct, grouped, kinds, picked, rows_with
-from ....histories.columns import Columns
+from splitbrain.histories.column_functions import among, distinct, grouped, kinds, picked, rows_with
+from splitbrain.histories.columns import Columns
+
 from ...models.object_requests import EXISTS
 from . import kernel
 from .columns import CAS, NOWHERE, READ, WRITE

@@ -5,7 +5,8 @@ from collections.abc import Hashable, Iterator, Sequence
 from json import dumps
 from typing import Final
 
-from ....histories.operation import Operation
+from splitbrain.histories.operation import Operation
+
 from ...models.model import ANY, Model, State
 from ...models.values import canonical, same
 from ..prepare import relevant

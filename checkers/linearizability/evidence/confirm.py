@@ -4,7 +4,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
-from ....histories.operation import Operation
+from splitbrain.histories.operation import Operation
+
 from ...checker import Budget
 from ...models.model import Model
 from ...verdict import Evidence, Validity

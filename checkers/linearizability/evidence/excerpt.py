@@ -10,7 +10,8 @@ from typing import Final
 
 from msgspec import Struct
 
-from ....histories.operation import Operation, Value
+from splitbrain.histories.operation import Operation, Value
+
 from ...models.model import ANY, Model
 from ...models.values import canonical
 from ...verdict import Evidence, weakened

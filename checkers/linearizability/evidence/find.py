@@ -10,7 +10,8 @@ from dataclasses import replace
 from itertools import chain
 from typing import Final
 
-from ....histories.operation import Operation, Value
+from splitbrain.histories.operation import Operation, Value
+
 from ...checker import Budget
 from ...models.model import Model
 from ...models.values import canonical

@@ -3,7 +3,8 @@
 from collections.abc import Sequence
 from typing import Final
 
-from ....histories.operation import Operation
+from splitbrain.histories.operation import Operation
+
 from ...models.model import Model
 from ..engines import kernel
 from ..engines.answer import ALL_RULES, Rule

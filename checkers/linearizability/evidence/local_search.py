@@ -8,9 +8,10 @@ from bisect import bisect_left
 from itertools import islice
 from typing import Final
 
-from ....histories.history import History
-from ....histories.operation import Operation
-from ....histories.selection import concerning
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
+from splitbrain.histories.selection import concerning
+
 from ...models.model import Model
 from ...verdict import Evidence
 from ..engines.columns import READ, WRITE

@@ -25,7 +25,8 @@ This module shares no code with the search for evidence, so that one checks the 
 from collections.abc import Iterable, Mapping, Sequence
 from math import inf
 
-from ....histories.operation import Operation
+from splitbrain.histories.operation import Operation
+
 from ...models.model import Model
 from ...models.values import canonical
 from ...verdict import Evidence, weakened

@@ -9,7 +9,8 @@ from collections.abc import Hashable, Sequence
 from itertools import accumulate
 from math import inf
 
-from ....histories.operation import Operation
+from splitbrain.histories.operation import Operation
+
 from ...models.model import ANY, Model
 from ...models.values import canonical
 

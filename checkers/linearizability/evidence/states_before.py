@@ -4,7 +4,8 @@ from collections import deque
 from itertools import count
 from typing import Final
 
-from ....histories.operation import Operation
+from splitbrain.histories.operation import Operation
+
 from ...models.model import Model, State
 from ...models.values import canonical
 from ...verdict import Evidence

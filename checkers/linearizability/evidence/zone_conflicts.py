@@ -22,7 +22,8 @@ from typing import TypeAlias
 
 from msgspec import Struct
 
-from ....histories.operation import Operation
+from splitbrain.histories.operation import Operation
+
 from ...models.model import ANY, Access, Model
 from ...models.values import canonical
 

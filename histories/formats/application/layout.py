@@ -8,7 +8,8 @@ from typing import Any, Final
 
 from msgspec import Struct
 
-from ....errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from ...reading import Reading, word
 from ..notations.forms import are_steps
 from ..notations.lines import left_out

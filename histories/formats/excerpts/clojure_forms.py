@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from ....errors import HistoryError
+from splitbrain.errors import HistoryError
 
 _TOKENS: Final = re.compile(r'"(?:[^"\\]|\\.)*"|;.*|\\.|[(\[{}\])]')
 _FENCED: Final = re.compile(r"(?ms)^```\w*[ \t\r]*$(.*?)^```")

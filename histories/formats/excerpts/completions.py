@@ -9,7 +9,8 @@ from typing import Any, Final, TypeAlias
 
 import msgspec
 
-from ....errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from ...history import History
 from ...labels import Labels
 from ..detect import is_edn

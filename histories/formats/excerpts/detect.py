@@ -3,7 +3,7 @@
 import re
 from typing import Final
 
-from ....support.loading import resolve
+from splitbrain.support.loading import resolve
 
 SIZE: Final = 1 << 16
 """In how many bytes at the beginning the marks must stand."""

@@ -10,7 +10,8 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import Final
 
-from ....errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from ..notations import edn
 from ..notations.forms import are_steps, value_of
 from .completions import Event, as_lines, event_of, invocations_of, order_of, with_invocations

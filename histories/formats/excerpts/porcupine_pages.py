@@ -10,7 +10,8 @@ from typing import Any, Final
 import msgspec
 from msgspec import Struct
 
-from ....errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from ..notations.lines import shorten
 from ..vocabulary import READING, operation
 

@@ -6,7 +6,8 @@ from itertools import chain, islice
 from operator import countOf
 from typing import Any, Final
 
-from ....errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from ...history import History
 from ...reading import ALL, ECHO, Doubt, word
 from ..application.answers import Answers

@@ -7,7 +7,8 @@ from functools import cache
 from itertools import pairwise, product
 from typing import Any
 
-from ....errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from ...reading import field_option
 from ..field_names import CIRCUMSTANCES, HARMLESS, OFFICIAL, named, stem, suggested
 from ..notations.times import is_recent, is_since_1970, is_time, nanoseconds, never_came, span, unit_of

@@ -3,7 +3,8 @@
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ....errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from ..application.layout import functions_of
 from ..field_names import OFFICIAL, named, stem, suggested
 from ..notations.times import is_time

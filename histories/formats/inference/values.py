@@ -3,7 +3,8 @@
 from itertools import permutations, product
 from typing import Any, Final
 
-from ....errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from ...reading import field_option
 from ..application.operations import PARTS
 from ..field_names import HARMLESS, LISTS, OFFICIAL, head, named

@@ -11,7 +11,8 @@ from typing import Any, Final
 
 from msgspec.structs import asdict
 
-from ....errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from ...event import Completion, Event, Invocation
 from ...history import History
 from ...value import to_value

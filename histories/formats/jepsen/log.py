@@ -5,7 +5,8 @@ from contextlib import suppress
 from functools import lru_cache
 from typing import Any, Final
 
-from ....errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from ...history import History
 from ..known_formats import history_of
 from ..notations import edn

@@ -12,7 +12,8 @@ from typing import Any, Final, TypeGuard
 
 from msgspec.structs import replace
 
-from ....errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from ...columns import Columns
 from ...event import Event, Invocation, NemesisEvent
 from ...history import History

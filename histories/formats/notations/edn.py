@@ -24,7 +24,8 @@ from fractions import Fraction
 from functools import lru_cache
 from typing import Any, Final, NamedTuple, TypeAlias
 
-from ....errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from ...operation import Value
 from .lines import shorten
 

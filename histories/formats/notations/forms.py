@@ -9,7 +9,8 @@ from typing import Any
 
 import msgspec
 
-from ....errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from ...event import NemesisEvent
 from ...operation import Value
 from ...value import ATOMS, MAX_DEPTH

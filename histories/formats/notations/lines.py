@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar
 
 import msgspec
 
-from ....errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from ...operation import Value
 
 if TYPE_CHECKING:

@@ -9,7 +9,8 @@ from typing import Any, Final
 
 import msgspec
 
-from ....errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from ..field_names import RANKS, suggested
 from ..vocabulary import INVOKE, OPERATIONS, normal, operation
 from . import logs, printed

@@ -8,8 +8,9 @@ from itertools import pairwise
 from math import inf, isfinite
 from typing import Any, Final
 
-from ....errors import HistoryError
-from ....support.units import SECOND
+from splitbrain.errors import HistoryError
+from splitbrain.support.units import SECOND
+
 from ..vocabulary import UNITS, known_meaning
 
 _DATE: Final = re.compile(

@@ -3,7 +3,8 @@
 import re
 from typing import Any, Final
 
-from ....errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from ...value import MAX_DEPTH
 from .lines import Record, Source
 from .tables import value_of

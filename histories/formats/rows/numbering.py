@@ -9,7 +9,8 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from ....errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from ...column_functions import kinds, picked
 from ...columns import NEVER, NO_TIME, OUTCOMES, Columns, numbered
 from ...operation import Value, is_of_lock

@@ -11,7 +11,8 @@ from typing import Any, Final
 
 import msgspec
 
-from ....errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from ..._native import NATIVE as NATIVE
 from ...column_functions import distinct
 from ...columns import Columns

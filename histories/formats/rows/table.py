@@ -4,7 +4,8 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from itertools import chain
 from typing import Any, Final, TypeVar, cast
 
-from ....errors import HistoryError
+from splitbrain.errors import HistoryError
+
 from ...value import SCALARS
 from ..notations.forms import value_of
 from ..notations.lines import Source

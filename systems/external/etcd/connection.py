@@ -9,8 +9,9 @@ from collections.abc import Iterable
 from contextlib import suppress
 from typing import Any
 
-from ....histories.event import Invocation
-from ....histories.operation import Value
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Value
+
 from ...database import Refused, Site, Unknown, closed_on_error
 
 CLIENTS = 2379

@@ -7,7 +7,8 @@ import socket
 from collections.abc import Iterator
 from contextlib import suppress
 
-from ....histories.operation import Value
+from splitbrain.histories.operation import Value
+
 from ...database import Connection, Refused, Site, Unknown
 from ..watches.watcher import Change, Watcher
 from .connection import Gateway, encoded

@@ -1,6 +1,7 @@
 """MariaDB Galera Cluster: every node takes writes, which are certified everywhere before they are committed."""
 
-from ....support.units import SECOND
+from splitbrain.support.units import SECOND
+
 from ...system import TRANSACTIONAL, Tolerance, one_or_minority
 from ..declare import external
 from ..drivers import DRIVER

@@ -5,9 +5,10 @@ from contextlib import AbstractContextManager
 
 import pymysql
 
-from ....histories.event import Invocation
-from ....histories.operation import Value
-from ....histories.value import to_value
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Value
+from splitbrain.histories.value import to_value
+
 from ...database import Refused, Site, Unknown
 from ..drivers import is_strict
 from ..sql import row_name, steps_of, transaction

@@ -10,9 +10,10 @@ from pymongo.client_session import ClientSession
 from pymongo.errors import PyMongoError, ServerSelectionTimeoutError
 from pymongo.read_concern import ReadConcern
 
-from ....histories.event import Invocation
-from ....histories.operation import Value
-from ....histories.value import to_value
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Value
+from splitbrain.histories.value import to_value
+
 from ...database import Refused, Site, Unknown
 from ..drivers import is_strict
 from ..sql import steps_of

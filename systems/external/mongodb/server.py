@@ -8,7 +8,8 @@ from typing import Final
 from pymongo import MongoClient
 from pymongo.errors import PyMongoError
 
-from ....support.units import SECOND
+from splitbrain.support.units import SECOND
+
 from ...database import Connection, Database, Program, Refused, Site
 from ..declare import unequal
 from ..drivers import EARLIER

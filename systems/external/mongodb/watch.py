@@ -5,7 +5,8 @@ from typing import Final
 
 from bson import Timestamp
 
-from ....histories.operation import Value
+from splitbrain.histories.operation import Value
+
 from ...database import Connection, Database, Refused, Site
 from ..watches.watcher import Change, Watcher
 from .connection import Client

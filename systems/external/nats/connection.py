@@ -6,8 +6,9 @@ from contextlib import suppress
 from nats.js.errors import KeyNotFoundError, NotFoundError
 from nats.js.kv import KeyValue
 
-from ....histories.event import Invocation
-from ....histories.operation import Value
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Value
+
 from ...database import Refused, Site, Unknown
 from .session import Session
 

@@ -8,7 +8,8 @@ from itertools import count
 
 from nats.js.api import AckPolicy, ConsumerConfig, DeliverPolicy
 
-from ....histories.operation import Value
+from splitbrain.histories.operation import Value
+
 from ...database import Connection, Site, Unknown
 from ..drivers import is_strict
 from ..watches.watcher import Change, Watcher

@@ -2,7 +2,8 @@
 
 from collections.abc import Sequence
 
-from ....errors import UsageError
+from splitbrain.errors import UsageError
+
 from ...database import Connection, Database, Program, Site
 from ..commands import run, unprivileged
 from .connection import Client

@@ -16,7 +16,8 @@ from select import select
 import psycopg
 from psycopg.pq import ExecStatus
 
-from ....histories.operation import Value
+from splitbrain.histories.operation import Value
+
 from ...database import Connection, Site, Unknown
 from ..drivers import os_errors
 from ..watches.watcher import Change, Watcher

@@ -4,9 +4,10 @@ import json
 import socket
 from contextlib import closing, suppress
 
-from ....histories.event import Invocation
-from ....histories.operation import Value
-from ....histories.value import to_value
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Value
+from splitbrain.histories.value import to_value
+
 from ...database import Refused, Site, Unknown
 
 CLIENTS, PEERS = 7000, 7001

@@ -6,7 +6,8 @@ import sys
 from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 
-from ....errors import UsageError
+from splitbrain.errors import UsageError
+
 from ...database import Connection, Database, Program, Site
 from ..declare import unequal
 from .connection import CLIENTS, PEERS, Client, ask_once

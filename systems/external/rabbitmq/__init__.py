@@ -1,6 +1,7 @@
 """RabbitMQ: a quorum queue, which is replicated by Raft."""
 
-from ....support.units import SECOND
+from splitbrain.support.units import SECOND
+
 from ..declare import external
 from ..drivers import DRIVER
 from .server import RabbitMQ

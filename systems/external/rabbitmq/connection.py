@@ -1,7 +1,8 @@
 """Carries out operations on a server of RabbitMQ."""
 
-from ....histories.event import Invocation
-from ....histories.operation import Value
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Value
+
 from ...database import Refused, Site, closed_on_error
 from ..drivers import is_strict
 from .channel import Channel

@@ -3,7 +3,8 @@
 from collections.abc import Mapping, Sequence
 from contextlib import closing
 
-from ....errors import UsageError
+from splitbrain.errors import UsageError
+
 from ...database import Connection, Database, Program, Site
 from .channel import BEAT, Channel, Closed
 from .connection import PORT, QUEUE, Client

@@ -7,8 +7,9 @@ from typing import Any
 
 from redis import BusyLoadingError, RedisError, ResponseError
 
-from ....histories.event import Invocation
-from ....histories.operation import Value
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Value
+
 from ...database import Refused, Site, Unknown
 from ..drivers import is_strict, os_errors, server_at, words
 from .link import Link, following, link

@@ -3,7 +3,8 @@
 import json
 from collections.abc import Iterator
 
-from ....histories.operation import Value
+from splitbrain.histories.operation import Value
+
 from ...database import Connection, Site
 from ..watches.watcher import Change, Watcher
 from .connection import Client

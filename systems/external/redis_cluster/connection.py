@@ -12,8 +12,9 @@ from redis.cluster import ClusterNode, RedisCluster
 from redis.exceptions import RedisClusterException
 from redis.retry import Retry
 
-from ....histories.event import Invocation
-from ....histories.operation import Value
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Value
+
 from ...database import Refused, Site, Unknown
 from ..drivers import is_strict, os_errors, server_at, words
 from ..redis.connection import COMPARE_AND_SET, ELEMENTS, key_of

@@ -5,7 +5,8 @@ from collections.abc import Sequence
 from contextlib import closing
 from typing import Final
 
-from ....support.units import SECOND
+from splitbrain.support.units import SECOND
+
 from ...database import Connection, Database, Site
 from ..redis.connection import PORT
 from ..redis.link import link

@@ -2,7 +2,8 @@
 
 from dataclasses import replace
 
-from ....support.units import SECOND
+from splitbrain.support.units import SECOND
+
 from ...system import Tolerance
 from ..declare import external
 from ..drivers import DRIVER

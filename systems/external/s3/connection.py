@@ -8,9 +8,10 @@ from typing import Any, Final, TypeAlias
 
 from botocore.exceptions import BotoCoreError, ClientError, ConnectTimeoutError, EndpointConnectionError
 
-from ....histories.event import Invocation
-from ....histories.operation import Value
-from ....histories.value import to_value
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Value
+from splitbrain.histories.value import to_value
+
 from ...database import Refused, Site, Unknown
 from ..drivers import is_strict
 from .link import bucket, code, link, reason

@@ -7,8 +7,9 @@ from dataclasses import replace
 from queue import Empty, Queue
 from typing import Final, Protocol, TypeAlias
 
-from ....histories.event import Invocation
-from ....histories.operation import Value
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Value
+
 from ...database import Database, Refused, Unknown
 from ...system import System
 

@@ -4,8 +4,9 @@ import json
 
 from kazoo.exceptions import BadVersionError, NodeExistsError, NoNodeError
 
-from ....histories.event import Invocation
-from ....histories.operation import Value
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Value
+
 from ...database import Refused, Site
 from ..drivers import is_strict
 from .session import Session

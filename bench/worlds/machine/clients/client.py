@@ -7,10 +7,11 @@ from typing import Any
 
 from msgspec.structs import astuple
 
-from .....errors import ContractError, SplitbrainError, WorldError
-from .....histories.event import Invocation
-from .....support.tracebacks import is_mistake
-from .....systems.database import Site
+from splitbrain.errors import ContractError, SplitbrainError, WorldError
+from splitbrain.histories.event import Invocation
+from splitbrain.support.tracebacks import is_mistake
+from splitbrain.systems.database import Site
+
 from ...actions import Completed
 from ...crash import out_of_files
 from ..recorder import Recorder

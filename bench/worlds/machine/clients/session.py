@@ -7,9 +7,10 @@ from functools import partial
 from time import monotonic, monotonic_ns, sleep
 from typing import Final, Protocol
 
-from .....errors import ContractError
-from .....histories.event import Invocation
-from .....systems.database import Connection, Database, Dial, Refused, Site, Unknown, end, outcome_of
+from splitbrain.errors import ContractError
+from splitbrain.histories.event import Invocation
+from splitbrain.systems.database import Connection, Database, Dial, Refused, Site, Unknown, end, outcome_of
+
 from ...actions import Completed
 from ...crash import out_of_files
 

@@ -9,7 +9,8 @@ from collections.abc import Iterator
 from random import Random
 from typing import Final
 
-from .....nemesis.fault import Fault
+from splitbrain.nemesis.fault import Fault
+
 from .valve import Valve
 
 _IP, _TCP = 14, 34

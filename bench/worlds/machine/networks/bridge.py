@@ -6,7 +6,8 @@ unshare --net python -m splitbrain.bench.worlds.machine.networks.bridge FILE_DES
 import socket
 from collections.abc import Sequence
 
-from .....nemesis.fault import Fault
+from splitbrain.nemesis.fault import Fault
+
 from .helper_process import obey, opened
 from .namespaces import Spaces, ip
 from .nft import Rules, counters, table

@@ -9,7 +9,8 @@ import threading
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from .....errors import UsageError, WorldError
+from splitbrain.errors import UsageError, WorldError
+
 from ..launch import PATIENCE, search_path
 from .channel import LARGEST
 

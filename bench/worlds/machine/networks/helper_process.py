@@ -10,7 +10,8 @@ import sys
 from collections.abc import Callable
 from typing import Any, Protocol
 
-from .....nemesis.fault import Fault
+from splitbrain.nemesis.fault import Fault
+
 from ..workspace import die_with
 from .channel import LARGEST
 

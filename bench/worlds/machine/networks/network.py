@@ -8,9 +8,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Protocol
 
-from .....errors import UsageError
-from .....nemesis.family import Family
-from .....nemesis.fault import Fault
+from splitbrain.errors import UsageError
+from splitbrain.nemesis.family import Family
+from splitbrain.nemesis.fault import Fault
+
 from ....definition.network_names import CARRIED
 from .helper_client import Between
 from .nft import TABLES

@@ -7,8 +7,8 @@ from collections.abc import Mapping, Sequence
 from random import Random
 from typing import Final
 
-from .....nemesis.fault import Fault
-from .....support.units import SECOND
+from splitbrain.nemesis.fault import Fault
+from splitbrain.support.units import SECOND
 
 LONGEST: Final = SECOND
 """How long a packet waits for bandwidth at most (nanoseconds): a queue is not endless."""

@@ -4,7 +4,7 @@ import struct
 from pathlib import Path
 from typing import Final
 
-from .....support.units import SECOND
+from splitbrain.support.units import SECOND
 
 _NANOSECONDS: Final = 0xA1B23C4D
 _ETHERNET: Final = 1

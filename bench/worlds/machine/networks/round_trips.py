@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from math import inf
 
-from .....nemesis.fault import Fault
+from splitbrain.nemesis.fault import Fault
 
 SHOWN = 4
 

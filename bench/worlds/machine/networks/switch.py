@@ -17,8 +17,9 @@ from heapq import heappop, heappush
 from pathlib import Path
 from typing import Final, NamedTuple
 
-from .....nemesis.fault import Fault
-from .....systems.random_streams import stream
+from splitbrain.nemesis.fault import Fault
+from splitbrain.systems.random_streams import stream
+
 from .backlog import Backlog
 from .channel import LARGEST
 from .helper_process import obey, opened

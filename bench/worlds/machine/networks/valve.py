@@ -6,8 +6,8 @@ from dataclasses import dataclass, field
 from random import Random
 from typing import Final
 
-from .....nemesis.fault import Fault
-from .....support.units import SECOND
+from splitbrain.nemesis.fault import Fault
+from splitbrain.support.units import SECOND
 
 PACED: Final = SECOND
 """How long a link keeps its pace after a hold. Then the rest passes at once, so that a busy link catches up."""

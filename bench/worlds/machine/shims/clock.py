@@ -5,7 +5,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from .....errors import UsageError
+from splitbrain.errors import UsageError
+
 from .library import library, preloading
 from .shared_memory import WORD, Page
 

@@ -7,7 +7,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, Literal
 
-from .....errors import UsageError
+from splitbrain.errors import UsageError
+
 from .library import library, preloading
 from .shared_memory import WORD, Page
 

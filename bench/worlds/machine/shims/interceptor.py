@@ -17,7 +17,8 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Final
 
-from .....errors import UsageError, WorldError
+from splitbrain.errors import UsageError, WorldError
+
 from ..networks.wires import Place
 from . import seccomp
 

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from .....errors import UsageError
+from splitbrain.errors import UsageError
 
 COMPILERS: Final = ("cc", "gcc", "clang")
 OPTIONS: Final = ("-shared", "-fPIC", "-O2", "-Wall", "-Wextra")

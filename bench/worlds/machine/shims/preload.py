@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import BinaryIO, Final
 
-from .....errors import UsageError
+from splitbrain.errors import UsageError
 
 _INTERPRETER: Final = 3
 _MOST: Final = 8

@@ -11,8 +11,8 @@ import tarfile
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from .....errors import UsageError
-from .....systems.running.engine import Engine, output_of
+from splitbrain.errors import UsageError
+from splitbrain.systems.running.engine import Engine, output_of
 
 NAME: Final = "splitbrain-helper"
 """An image of this name is used if there is one. The one that Splitbrain makes has a tag besides."""

@@ -10,12 +10,13 @@ import threading
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
-from .....errors import UsageError
-from .....nemesis.family import Family
-from .....nemesis.fault import Unit
-from .....support.units import SECOND
-from .....systems.cluster import RunningCluster
-from .....systems.running.engine import Container, Engine
+from splitbrain.errors import UsageError
+from splitbrain.nemesis.family import Family
+from splitbrain.nemesis.fault import Unit
+from splitbrain.support.units import SECOND
+from splitbrain.systems.cluster import RunningCluster
+from splitbrain.systems.running.engine import Container, Engine
+
 from ..guardian_connection import GuardianLine
 from ..ledger import Step
 from ..shell import SHELL

@@ -6,9 +6,10 @@ from functools import cached_property
 
 import msgspec
 
-from .....errors import UsageError
-from .....systems.cluster import Address, Member, RunningCluster
-from .....systems.running.engine import Container, Engine
+from splitbrain.errors import UsageError
+from splitbrain.systems.cluster import Address, Member, RunningCluster
+from splitbrain.systems.running.engine import Container, Engine
+
 from .tunnel import Tunnel
 
 

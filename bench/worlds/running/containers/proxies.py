@@ -6,9 +6,10 @@ from typing import Final
 
 import msgspec
 
-from .....systems.cluster import Address, Member, RunningCluster
-from .....systems.external.cluster_client import LEADER, ClusterClient
-from .....systems.running.clients import sites_of
+from splitbrain.systems.cluster import Address, Member, RunningCluster
+from splitbrain.systems.external.cluster_client import LEADER, ClusterClient
+from splitbrain.systems.running.clients import sites_of
+
 from .locator import Locator
 
 PATIENCE: Final = 3.0

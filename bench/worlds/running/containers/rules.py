@@ -2,7 +2,7 @@
 
 from collections.abc import Collection, Iterator, Sequence
 
-from .....nemesis.fault import Unit
+from splitbrain.nemesis.fault import Unit
 
 
 def dropping(table: str, sources: Collection[str], goals: Collection[str] = (), *, delayed: bool = False) -> str:

@@ -2,8 +2,8 @@
 
 from collections.abc import Mapping, Sequence
 
-from .....systems.cluster import Address, RunningCluster
-from .....systems.external.cluster_client import Status
+from splitbrain.systems.cluster import Address, RunningCluster
+from splitbrain.systems.external.cluster_client import Status
 
 
 def summary(

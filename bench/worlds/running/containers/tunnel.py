@@ -7,9 +7,10 @@ import threading
 from contextlib import suppress
 from pathlib import Path
 
-from .....errors import UsageError
-from .....systems.cluster import Address
-from .....systems.running.engine import Engine
+from splitbrain.errors import UsageError
+from splitbrain.systems.cluster import Address
+from splitbrain.systems.running.engine import Engine
+
 from . import relay
 from .helper_image import PYTHON, helper_image
 

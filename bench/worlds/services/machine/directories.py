@@ -3,9 +3,10 @@
 import shutil
 from collections.abc import Callable
 
-from .....errors import RunDirectoryError
-from .....systems.node import Storage
-from .....systems.temporary import TemporaryDirectory
+from splitbrain.errors import RunDirectoryError
+from splitbrain.systems.node import Storage
+from splitbrain.systems.temporary import TemporaryDirectory
+
 from .files import Files
 
 

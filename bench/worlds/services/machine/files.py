@@ -13,8 +13,9 @@ from pathlib import Path
 from stat import S_ISDIR
 from typing import Any
 
-from .....support.units import SECOND
-from .....systems.node import Storage
+from splitbrain.support.units import SECOND
+from splitbrain.systems.node import Storage
+
 from .machine import outside
 from .open_file import OpenFile
 from .tree import DIRECTORY, GONE, LINK, ROOT, Entry, Names, Tree

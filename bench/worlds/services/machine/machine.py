@@ -12,8 +12,9 @@ from os import chdir, getcwd  # these, not what answers to nodes
 from string import ascii_lowercase, digits
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
-from .....systems.node import Context
-from .....systems.temporary import TemporaryDirectory
+from splitbrain.systems.node import Context
+from splitbrain.systems.temporary import TemporaryDirectory
+
 from .addresses import Addresses
 from .interpreter import Interpreter
 

@@ -5,7 +5,8 @@ from collections.abc import Callable
 from types import FrameType
 from typing import Any, NoReturn
 
-from .....errors import ContractError
+from splitbrain.errors import ContractError
+
 from .machine import here
 from .modules import OURS, is_library
 

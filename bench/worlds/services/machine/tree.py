@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Final
 
-from .....systems.node import Message
+from splitbrain.systems.node import Message
 
 GONE: Final = 0
 ROOT: Final = 1

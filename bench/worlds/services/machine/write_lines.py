@@ -2,7 +2,8 @@
 
 from collections.abc import Iterable
 
-from .....reports.story.steps import FileWrite
+from splitbrain.reports.story.steps import FileWrite
+
 from .open_file import OpenFile
 from .tree import GONE, Names, Tree
 

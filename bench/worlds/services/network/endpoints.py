@@ -26,7 +26,7 @@ from socket import (
 )
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
-from .....systems.services.segments import Data, Fin, Rst, Segment, SynAck, WindowUpdate
+from splitbrain.systems.services.segments import Data, Fin, Rst, Segment, SynAck, WindowUpdate
 
 if TYPE_CHECKING:
     from .network import Network

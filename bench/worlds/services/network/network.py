@@ -11,8 +11,9 @@ from operator import index
 from socket import AF_INET6, AF_UNIX, IPPROTO_IPV6, IPV6_V6ONLY, SO_REUSEADDR, SO_REUSEPORT, SOCK_DGRAM, SOCK_STREAM
 from typing import Any, Final, TypeGuard
 
-from .....systems.node import Message
-from .....systems.services.segments import Datagram, Segment, Syn, SynAck, Unreachable, refusal
+from splitbrain.systems.node import Message
+from splitbrain.systems.services.segments import Datagram, Segment, Syn, SynAck, Unreachable, refusal
+
 from ..machine.addresses import ANY, OWN, parsed
 from ..machine.machine import Machine
 from ..machine.paths import may_change

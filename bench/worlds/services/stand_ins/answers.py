@@ -11,7 +11,8 @@ from collections.abc import Callable
 from types import ModuleType
 from typing import Any, Final
 
-from .....support.units import SECOND
+from splitbrain.support.units import SECOND
+
 from ..machine.machine import Machine
 
 PERFORMANCE: Final = -1

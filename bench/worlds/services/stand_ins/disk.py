@@ -13,7 +13,8 @@ from types import ModuleType
 from typing import Any, Final
 from zlib import crc32
 
-from .....support.units import SECOND
+from splitbrain.support.units import SECOND
+
 from ..machine.files import Files
 from ..machine.machine import Machine
 from ..machine.paths import may_change, own_path, whole_path

@@ -12,7 +12,8 @@ from multiprocessing.process import BaseProcess
 from types import ModuleType
 from typing import Any, Final, NoReturn
 
-from .....errors import ContractError
+from splitbrain.errors import ContractError
+
 from ..machine.machine import Machine, PowerCut, outside
 from ..machine.refusal import line_of, refuse, refused
 from ..network.endpoints import failed

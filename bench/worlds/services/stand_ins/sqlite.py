@@ -12,7 +12,8 @@ from contextlib import suppress
 from ctypes import CFUNCTYPE, POINTER, c_char_p, c_double, c_int, c_int64, c_void_p
 from typing import Any, Final
 
-from .....errors import ContractError
+from splitbrain.errors import ContractError
+
 from ..machine.machine import Machine, PowerCut, here
 from ..machine.paths import may_change
 

@@ -8,7 +8,8 @@ from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Sequence
 from math import inf
 
-from .....histories.operation import Operation
+from splitbrain.histories.operation import Operation
+
 from ....models.model import Model
 from ..engine import Conflict, Solution, specialist
 from .queue_items import Item

@@ -13,7 +13,8 @@ from itertools import accumulate
 from math import inf
 from typing import cast
 
-from .....histories.operation import Operation
+from splitbrain.histories.operation import Operation
+
 from ....models.counters import change
 from ....models.model import Model
 from ..engine import Conflict, InapplicableError, Solution, specialist

@@ -13,7 +13,8 @@ from math import inf
 from msgspec import Struct
 from msgspec.structs import replace
 
-from .....histories.operation import Operation
+from splitbrain.histories.operation import Operation
+
 from ....models.drains import InTurn, Turns
 from ....models.model import Model
 from ..engine import Conflict

@@ -6,7 +6,7 @@ from operator import attrgetter
 
 from msgspec import Struct
 
-from .....histories.operation import Operation
+from splitbrain.histories.operation import Operation
 
 call_of = attrgetter("call")
 

@@ -8,7 +8,8 @@ if these periods do not overlap.
 from collections.abc import Iterable, Sequence
 from itertools import chain, pairwise
 
-from .....histories.operation import Operation
+from splitbrain.histories.operation import Operation
+
 from ....models.model import Model
 from ..engine import Conflict, InapplicableError, Solution, specialist
 from .group_order import by_call, end_of

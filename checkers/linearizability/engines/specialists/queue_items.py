@@ -7,7 +7,8 @@ from math import inf
 
 from msgspec import Struct
 
-from .....histories.operation import Operation
+from splitbrain.histories.operation import Operation
+
 from .group_order import end_of
 
 LATE = 2.0**60

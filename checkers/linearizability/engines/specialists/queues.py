@@ -14,7 +14,8 @@ from typing import TypeAlias
 from msgspec import Struct
 from msgspec.structs import replace
 
-from .....histories.operation import Operation
+from splitbrain.histories.operation import Operation
+
 from ....models.model import Model
 from ....models.values import canonical
 from ..engine import Conflict, InapplicableError, Solution, specialist

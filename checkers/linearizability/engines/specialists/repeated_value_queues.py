@@ -9,7 +9,8 @@ from collections.abc import Hashable, Iterator, Sequence
 from math import inf
 from typing import Final, NamedTuple
 
-from .....histories.operation import Operation
+from splitbrain.histories.operation import Operation
+
 from ....models.drains import Turns
 from ....models.model import Model
 from ....models.values import canonical

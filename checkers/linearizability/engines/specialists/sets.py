@@ -9,7 +9,8 @@ from collections.abc import Hashable, Mapping, Sequence
 
 from msgspec.structs import replace
 
-from .....histories.operation import Operation, Value
+from splitbrain.histories.operation import Operation, Value
+
 from ....models.grow_only_sets import elements_of
 from ....models.model import Model
 from ....models.values import canonical

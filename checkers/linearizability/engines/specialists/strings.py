@@ -10,7 +10,8 @@ from bisect import bisect_left
 from collections.abc import Callable, Mapping, Sequence
 from itertools import accumulate, pairwise
 
-from .....histories.operation import Operation
+from splitbrain.histories.operation import Operation
+
 from ....models.key_values import text
 from ....models.model import Model
 from ..engine import Conflict, InapplicableError, Solution, specialist

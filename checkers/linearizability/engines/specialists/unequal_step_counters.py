@@ -14,7 +14,8 @@ from math import inf
 from random import Random
 from typing import Final, cast
 
-from .....histories.operation import Operation
+from splitbrain.histories.operation import Operation
+
 from ....models.counters import change
 from ....models.model import Model
 from ..engine import Conflict, EngineResult, InapplicableError, Problem, result_of_order
