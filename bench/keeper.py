@@ -122,7 +122,7 @@ class Keeper:
                 self.write(event)
         data: dict[str, object] = {"verdicts": judged.verdicts, "beyond": None}
         if judged.graded:
-            from splitbrain.checkers.grading import as_data  # Only an invalid history is graded.
+            from splitbrain.checkers.consistency.grading import as_data  # Only an invalid history is graded.
 
             data["beyond"] = as_data(judged.graded)
         self._write(

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Final, Unpack
 
 import msgspec
 
+from splitbrain.checkers.advice.lints import lints
 from splitbrain.checkers.checker import Budget, budget_of
-from splitbrain.checkers.lints import lints
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.errors import ContractError, RunDirectoryError, UsageError
 from splitbrain.histories.argument_errors import mistaken
@@ -453,7 +453,7 @@ def _come_to(prepared: Prepared, summary: Summary, interrupted: bool) -> tuple[F
         return tuple(fault for fault in faults if fault.unit in begun)
     if prepared.test.schedule:
         return faults
-    if prepared.kind.planner is not None:  # its plan is far longer than the run, and the faults begin in their order
+    if prepared.kind.own_faults is not None:  # its plan is far longer than the run, and the faults begin in their order
         return faults[: max(1, len(summary.units))]
     reached = tuple(fault for fault in faults if fault.unit not in summary.left)
     return reached if reached or summary.healed_at is None else faults

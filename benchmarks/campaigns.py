@@ -30,8 +30,8 @@ from splitbrain.bench.campaign.store import Store, read_rows
 from splitbrain.bench.campaign.tally import Tally
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.definition.test import Test
-from splitbrain.bench.worlds.machine.throttling import tree
-from splitbrain.bench.worlds.machine.workspace import cpu_of
+from splitbrain.bench.worlds.processes.throttling import tree
+from splitbrain.bench.worlds.processes.workspace import cpu_of
 
 TURNS = 4
 SHORT = ("ping_pong", "--operations", "10", "--faults", "none")

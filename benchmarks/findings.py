@@ -33,7 +33,7 @@ from splitbrain.bench.directories.directory import place, read_recorded
 from splitbrain.bench.driving.replay_command import command
 from splitbrain.bench.run import RunResult, run
 from splitbrain.bench.worlds.databases.programs import find
-from splitbrain.bench.worlds.machine.networks.network import missing
+from splitbrain.bench.worlds.processes.networks.network import missing
 from splitbrain.errors import SplitbrainError, UsageError
 from splitbrain.nemesis.handwritten import load_schedule
 from splitbrain.systems.database import programs_of

@@ -228,7 +228,7 @@ class History:
 
     def to_porcupine(self) -> list[Any]:
         """The operations for porcupine-py: inputs are `(f, key, input)`, and refused operations are left out."""
-        return cast(list[Any], resolve("splitbrain.checkers.as_porcupine:operations")(self))
+        return cast(list[Any], resolve("splitbrain.checkers.linearizability.as_porcupine:operations")(self))
 
     def with_operations(self, operations: Iterable[Operation]) -> "History":
         """The same history of other operations: some of its own, or its own in other words."""

@@ -66,7 +66,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 def pytest_unconfigure() -> None:
     """End the programs that an interrupted test has left. Some of them would run on for a minute."""
-    from splitbrain.bench.worlds.machine.throttling import tree
+    from splitbrain.bench.worlds.processes.throttling import tree
 
     for process in tree(os.getpid())[1:]:
         with suppress(ProcessLookupError):

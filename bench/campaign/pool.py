@@ -22,8 +22,8 @@ from splitbrain.support.interrupts import PRESSES, blocked
 from splitbrain.support.units import SECOND
 
 from ..worlds.crash import cause_of, ending
-from ..worlds.machine.launch import search_path
-from ..worlds.machine.workspace import clean, cpu_of
+from ..worlds.processes.launch import search_path
+from ..worlds.processes.workspace import clean, cpu_of
 from .forked import Forked
 from .job import Job, without_result
 from .row import DIED, INTERRUPTED, OUT_OF_MEMORY, TIMED_OUT, Row

@@ -17,7 +17,7 @@ from splitbrain.reports.event_files import as_json
 from splitbrain.support.garbage_collection import OBJECTS
 from splitbrain.support.interrupts import unblocked
 
-from ..worlds.machine.workspace import die_with
+from ..worlds.processes.workspace import die_with
 from .job import Job, broken, carry_out, without_result
 from .row import INTERRUPTED, NOT_STARTED, Row
 

@@ -23,12 +23,12 @@ from splitbrain.systems.system import System
 from ..worlds.local.boot import codec_of
 from ..worlds.local.disk import FileDisk
 from ..worlds.local.node import Links, LocalNode
-from ..worlds.machine.networks.wires import Place
 from ..worlds.maelstrom.operations import RequestedOperation, failure, operations_of, reply_of
 from ..worlds.maelstrom.requests import Body
 from ..worlds.maelstrom.services import error
 from ..worlds.nodes.clock import MonotonicClock
 from ..worlds.nodes.host import Host
+from ..worlds.processes.networks.wires import Place
 
 CLIENTS: Final = 50
 """How many requests a process works on at once."""

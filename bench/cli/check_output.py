@@ -133,7 +133,7 @@ def hint(model: str) -> str:
 
 def to_json(checked: CheckResult) -> str:
     """The results for a history, as one JSON object in one line."""
-    from splitbrain.checkers.grading import as_data
+    from splitbrain.checkers.consistency.grading import as_data
     from splitbrain.reports.explain import explain
 
     verdicts = checked.verdicts

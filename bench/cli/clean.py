@@ -44,7 +44,7 @@ def _restore_clusters(forget: bool) -> list[bool]:
 
 
 def _remove_workspaces() -> bool:
-    from ..worlds.machine.workspace import clean
+    from ..worlds.processes.workspace import clean
 
     removed = clean()
     if removed.workspaces:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import click
 
-from splitbrain.checkers import consistency_levels
+from splitbrain.checkers.consistency import levels as consistency_levels
 from splitbrain.checkers.models.catalogue import CHECKERS, MODELS
 from splitbrain.checkers.transactions.levels import MEANINGS
 from splitbrain.errors import UsageError

@@ -124,8 +124,8 @@ def families(test: Test, system: System, deployment: Deployment) -> Collection[s
     Raises UsageError for what the system does not tolerate, and for what the test names and the world lacks.
     """
     kind = kind_of(system, test)
-    if kind.planner is not None:
-        return kind.planner.families(system, test)
+    if kind.own_faults is not None:
+        return kind.own_faults.families(system, test)
     model = system.fault_model.among(deployment.groups)
     chosen = {fault.family for fault in test.schedule}
     names = chosen or parse(test.faults, model, beyond_tolerance=test.beyond_tolerance)
@@ -149,8 +149,8 @@ def provenance_of(test: Test) -> Provenance:
 
 
 def _plan(test: Test, system: System, workload: Workload, deployment: Deployment) -> tuple[Fault, ...]:
-    if planner := kind_of(system, test).planner:
-        return test.schedule or planner.plan(system, test)
+    if own_faults := kind_of(system, test).own_faults:
+        return test.schedule or own_faults.plan(system, test)
     faults = test.schedule or plan(
         test.faults,
         model=system.fault_model,

@@ -3,7 +3,7 @@
     faults ──▶ heal ──▶ probes ──▶ away ──▶ final ──▶ done
 
 The fault phase lasts until the workload is exhausted or its time is over, and no operation is open. Then everything
-is healed, each client proves that it is served again, servers go away (absences.py), and the workload's final
+is healed, each client proves that it is served again, servers go away (faults_after_heal.py), and the workload's final
 operations follow. The times of the faults are decided in fault_phase.py. A driver hands the actions to a world, and the
 world's reports back:
 
@@ -64,10 +64,10 @@ from ..worlds.actions import (
     Undo,
     Undone,
 )
-from .absences import after_heal
 from .fault_phase import NEVER, fault_phase
+from .faults_after_heal import after_heal
 from .liveness import Probes
-from .patience import Patience
+from .patient_clients import Patience
 from .phase import Phase
 from .warm_up import first_writes
 

@@ -22,7 +22,7 @@ from splitbrain.reports.story.events import Narrator
 from splitbrain.reports.story.interleaved import in_vain
 from splitbrain.reports.story.missed_messages import Fates
 from splitbrain.reports.story.outline import outline
-from splitbrain.reports.story.repeats import lost_answer, repeats
+from splitbrain.reports.story.repeated_changes import lost_answer, repeats
 from splitbrain.reports.story.stall import before_the_return, last_round, memories, waiting
 from splitbrain.reports.story.steps import LastState, Step
 from splitbrain.reports.story.story import Sentence, Story, shortened

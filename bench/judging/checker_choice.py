@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING, Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from splitbrain.checkers import consistency_levels, transactions
+from splitbrain.checkers import transactions
 from splitbrain.checkers.checker import Checker, model_in
+from splitbrain.checkers.consistency import levels as consistency_levels
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.models import Model
 from splitbrain.checkers.models.catalogue import by_name, named
@@ -113,7 +114,7 @@ def at_level(by: CheckerChoice, level: str) -> CheckerChoice:
     model = model_in(by.checkers[0])
     if model is None or level == consistency_levels.LINEARIZABLE:
         return by
-    from splitbrain.checkers.consistency import consistency
+    from splitbrain.checkers.consistency.checker import consistency
 
     return replace(by, checkers=(consistency(model, level),))
 

@@ -10,7 +10,7 @@ from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.histories.history import History
 
 if TYPE_CHECKING:
-    from splitbrain.checkers.grading import Graded
+    from splitbrain.checkers.consistency.grading import Graded
     from splitbrain.reports.record import Crash, Finding, Grade, Liveness
 
 
@@ -53,7 +53,7 @@ def grade_invalid(history: History, model: Model, verdict: Verdict, budget: Budg
     """
     if verdict.validity is not Validity.INVALID or any(f not in model.functions for f, _ in history.counts):
         return None  # The checker looked at a part of the history.
-    from splitbrain.checkers import grading  # Only what is invalid is graded.
+    from splitbrain.checkers.consistency import grading
 
     return grading.grade(history, model, budget, grading.suspects(verdict))
 
@@ -78,6 +78,6 @@ def beyond(graded: "Graded | None") -> tuple[str, ...]:
     """The grade as lines for people; none if there is no grade."""
     if graded is None:
         return ()
-    from splitbrain.checkers import grading
+    from splitbrain.checkers.consistency import grading
 
     return grading.lines(graded)

@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 from msgspec.structs import replace
 
+from splitbrain.checkers.advice.lints import lints
 from splitbrain.checkers.checker import Budget, Checker, model_in
 from splitbrain.checkers.gate import LEFT_OUT
-from splitbrain.checkers.lints import lints
 from splitbrain.checkers.models import Model, NoModelError
 from splitbrain.checkers.models.catalogue import ADVICE
 from splitbrain.checkers.models.operation_names import renamed, with_usual_names
@@ -144,7 +144,7 @@ class CheckResult(Struct, frozen=True, dict=True):
             return None
         if self.verdicts[0].checker != "linearizable":
             return None
-        from splitbrain.checkers.alternative_model import valid_instead
+        from splitbrain.checkers.advice.alternative_model import valid_instead
 
         return valid_instead(self.history, self.judges.model, self.verdicts[0], self.budget)
 

@@ -19,7 +19,7 @@ from splitbrain.support.interrupts import PRESSES
 from .grades import grade_verdicts
 
 if TYPE_CHECKING:
-    from splitbrain.checkers.grading import Graded
+    from splitbrain.checkers.consistency.grading import Graded
 
 EVIDENCE: Final = "looking for evidence"
 BEYOND: Final = "looking for weaker guarantees"

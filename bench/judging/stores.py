@@ -8,16 +8,16 @@ from msgspec.structs import replace
 
 from splitbrain.checkers import transactions
 from splitbrain.checkers.checker import Budget, Checker
-from splitbrain.checkers.convergence import converged_counter, converged_set
-from splitbrain.checkers.kafka import kafka
+from splitbrain.checkers.data_types.convergence import converged_counter, converged_set
+from splitbrain.checkers.data_types.sets import set_full
+from splitbrain.checkers.data_types.unique_ids import unique_ids
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.models import NoModelError
 from splitbrain.checkers.models.catalogue import by_name
 from splitbrain.checkers.models.operation_names import renamed, reworded
 from splitbrain.checkers.models.values import all_canonical
-from splitbrain.checkers.sets import set_full
 from splitbrain.checkers.signatures import Signatures
-from splitbrain.checkers.unique_ids import unique_ids
+from splitbrain.checkers.streams.kafka import kafka
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.errors import UsageError
 from splitbrain.histories.history import History

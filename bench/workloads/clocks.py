@@ -3,9 +3,9 @@
 import random
 from itertools import count
 
-from splitbrain.checkers.causal_order import causal_order
-from splitbrain.checkers.clocks import clock_bounds, clocks_together
-from splitbrain.checkers.convergence import converged_set
+from splitbrain.checkers.data_types.clocks import clock_bounds, clocks_together
+from splitbrain.checkers.data_types.convergence import converged_set
+from splitbrain.checkers.streams.causal_order import causal_order
 from splitbrain.support.units import SECOND
 
 from ..definition.generators import Mix, Repeat, Request

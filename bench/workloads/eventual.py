@@ -4,9 +4,9 @@ import random
 from functools import partial
 from itertools import count
 
-from splitbrain.checkers.causal import causal, causal_per_key
-from splitbrain.checkers.convergence import converged_register
-from splitbrain.checkers.read_committed import read_committed
+from splitbrain.checkers.consistency.causal import causal, causal_per_key
+from splitbrain.checkers.data_types.convergence import converged_register
+from splitbrain.checkers.transactions.read_committed import read_committed
 from splitbrain.histories.operation import Value
 from splitbrain.support.units import SECOND
 

@@ -5,9 +5,9 @@ from collections.abc import Callable
 from dataclasses import replace
 from itertools import count, cycle
 
-from splitbrain.checkers.convergence import converged_counter, converged_set
-from splitbrain.checkers.logs import log
-from splitbrain.checkers.unique_ids import unique_ids
+from splitbrain.checkers.data_types.convergence import converged_counter, converged_set
+from splitbrain.checkers.data_types.unique_ids import unique_ids
+from splitbrain.checkers.streams.logs import log
 from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.maelstrom import names_of, settle, speaks
 

@@ -4,8 +4,8 @@ import random
 from dataclasses import replace
 from itertools import count, cycle
 
-from splitbrain.checkers.convergence import converged_counter
-from splitbrain.checkers.logs_in_parts import log_in_parts
+from splitbrain.checkers.data_types.convergence import converged_counter
+from splitbrain.checkers.streams.logs_in_parts import log_in_parts
 from splitbrain.systems.maelstrom import settle
 
 from ..definition.generators import Generator, Mix, PerKey, Repeat, Request

@@ -3,7 +3,7 @@
 import random
 from itertools import count
 
-from splitbrain.checkers.queues import total_queue
+from splitbrain.checkers.data_types.queues import total_queue
 from splitbrain.support.units import SECOND
 
 from ..definition.generators import Mix, Repeat, Request

@@ -3,7 +3,7 @@
 import random
 from itertools import count
 
-from splitbrain.checkers.sets import set_full
+from splitbrain.checkers.data_types.sets import set_full
 from splitbrain.support.units import SECOND
 
 from ..definition.generators import Mix, Repeat, Request

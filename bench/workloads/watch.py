@@ -5,7 +5,7 @@ from collections import defaultdict
 from itertools import count
 from typing import Final
 
-from splitbrain.checkers.watches import watches
+from splitbrain.checkers.streams.watches import watches
 from splitbrain.errors import UsageError
 from splitbrain.support.units import MILLISECOND, SECOND
 

@@ -37,7 +37,7 @@ class Setting:
 
 
 @dataclass(frozen=True)
-class Planner:
+class OwnFaults:
     """Plans the faults of a world in place of the nemesis. They begin in their order, and outlast the run."""
 
     families: Callable[[System, Test], Collection[str]]
@@ -61,6 +61,6 @@ class WorldKind:
     """Opens a world whose nodes are objects of this process: monitors watch them, and their steps can be recorded."""
     can_be_simulated: bool = False
     """Whether the user is told after a failure that the same test runs with `--world simulated`."""
-    planner: Planner | None = None
+    own_faults: OwnFaults | None = None
     implied: tuple[str, ...] = ()
     """The options of a test that the system's name decides here, and that a command must leave out."""

@@ -14,7 +14,7 @@ from splitbrain.errors import AnswerError, OperationError
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
-from ..echoes import invented
+from .echoes import invented
 from .model import ANY, Adapted, Model, State, Step
 from .programs import CANNOT, Do, Elements, Instruction, Programmed, listed
 from .values import canonical, same, show

@@ -5,8 +5,8 @@ from collections.abc import Hashable, Iterator, Sequence
 
 from splitbrain.histories.operation import Operation
 
-from ..graphs import topological_order
 from ..models.values import canonical
+from .graphs import topological_order
 
 
 class CausalPast:

@@ -21,8 +21,8 @@ from msgspec import Struct
 
 from splitbrain.histories.operation import Operation
 
-from ..graphs import components, shortest_path
 from ..models.model import ANY
+from .graphs import components, shortest_path
 from .versions import Versions
 
 Reason = Literal["process", "read", "found-later", "overwritten-later"]

@@ -11,7 +11,7 @@ from msgspec import Struct
 
 from splitbrain.histories.operation import Operation
 
-from ..graphs import components, topological_order
+from .graphs import components, topological_order
 from .versions import Versions
 
 

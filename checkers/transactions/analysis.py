@@ -16,7 +16,7 @@ from splitbrain.histories.transactions.columns import OK, UNORDERED, Transaction
 from splitbrain.histories.transactions.open_reads import INITIAL
 from splitbrain.histories.transactions.problems import OF_LEVEL, Problem
 
-from ..graphs import shortest_path
+from ..orders.graphs import shortest_path
 from .dependencies import Dependencies, Edges
 from .kernel import chronological, dependencies, missed, overtaking, schedule, short_cycle
 from .levels import (

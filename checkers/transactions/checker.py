@@ -10,8 +10,8 @@ from splitbrain.histories.transactions.columns import OK, Transactions
 from splitbrain.support.garbage_collection import without_collector
 
 from ..checker import Budget, Checker
-from ..echoes import invented
 from ..linearizability.remaining_budget import Deadline
+from ..models.echoes import invented
 from ..signatures import Signature, Signatures
 from ..verdict import Validity, Verdict
 from .levels import LEVELS, OF_ITEMS, STRICT, in_words, level_named

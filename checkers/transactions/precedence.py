@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from splitbrain.histories.columns import NEVER
 
-from ..graphs import shortest_cycle
+from ..orders.graphs import shortest_cycle
 from .dependencies import Edges
 
 STEPS: Final = 2_000_000

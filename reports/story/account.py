@@ -15,7 +15,6 @@ from splitbrain.histories.operation import Operation, Value
 
 from ..implied_values import shown
 from ..words import answer, clipped, show
-from .duplicates import moved_twice, repeated, took_effect, written_again
 from .event_sentences import (
     ASKS,
     GIVES,
@@ -32,6 +31,7 @@ from .event_sentences import (
     with_name,
     written,
 )
+from .extra_effects import moved_twice, repeated, took_effect, written_again
 from .interleaved import halfway, rounds
 from .leaders import leaders
 from .lost import went_back

@@ -185,7 +185,7 @@ def test_nobody_waits_for_what_a_valid_history_does_not_need() -> None:
     assert "splitbrain.checkers.linearizability.checker" in loaded
     others = (
         "checkers.porcupine",
-        "checkers.grading",
+        "checkers.consistency.grading",
         "reports.explain",
         "bench.directories.directory",
         "histories.formats.jepsen.history",

@@ -13,9 +13,9 @@ from splitbrain import Budget, History, Test, Verdict, Workload
 from splitbrain.bench.cli import main
 from splitbrain.bench.definition.catalogue import WORKLOADS, workload
 from splitbrain.bench.judging.judge import Asked, judge
+from splitbrain.checkers.data_types.sets import set_full
 from splitbrain.checkers.gate import gated
 from splitbrain.checkers.models.catalogue import NAMES, named
-from splitbrain.checkers.sets import set_full
 from splitbrain.checkers.signatures import signatures_of
 from splitbrain.checkers.transactions import EVERY, isolation
 from splitbrain.errors import HistoryError, SplitbrainError

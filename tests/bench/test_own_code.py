@@ -12,7 +12,7 @@ from splitbrain.bench.driving.preparation import plan_of
 from splitbrain.bench.run import RunResult
 from splitbrain.bench.shrinking.search import shrink
 from splitbrain.checkers.checker import Budget
-from splitbrain.checkers.sets import set_full
+from splitbrain.checkers.data_types.sets import set_full
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
 from splitbrain.reports.cause import cause
@@ -20,7 +20,7 @@ from splitbrain.reports.judged_run import shrinkage
 from splitbrain.reports.record import Size
 from splitbrain.reports.server_record import RoleSpan, ServerRecord
 from splitbrain.reports.story.outline import outline
-from splitbrain.reports.story.resends import resend
+from splitbrain.reports.story.resent_requests import resend
 from splitbrain.reports.story.state_changes import in_words, lost_in_restart
 from splitbrain.reports.story.steps import ABSENT, Change, Step
 from splitbrain.reports.story.trace import Trace, tells_of

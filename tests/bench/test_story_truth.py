@@ -15,7 +15,7 @@ from splitbrain.bench.exploring.traces import as_test
 from splitbrain.bench.inquiry.rerun import observed
 from splitbrain.bench.run import RunResult
 from splitbrain.bench.shrinking.smallest import keep_smallest
-from splitbrain.reports.story.repeats import repeats
+from splitbrain.reports.story.repeated_changes import repeats
 from splitbrain.reports.story.trace import Trace
 
 

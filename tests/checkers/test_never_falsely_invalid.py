@@ -10,12 +10,12 @@ from typing import Any
 import pytest
 from samples.handmade import Step, build
 
-from splitbrain.checkers.causal import causal, causal_per_key
-from splitbrain.checkers.causal_order import causal_order
 from splitbrain.checkers.checker import Budget, Checker
-from splitbrain.checkers.clocks import clock_bounds, clocks_together
-from splitbrain.checkers.convergence import converged_counter, converged_register, converged_set
-from splitbrain.checkers.read_committed import read_committed
+from splitbrain.checkers.consistency.causal import causal, causal_per_key
+from splitbrain.checkers.data_types.clocks import clock_bounds, clocks_together
+from splitbrain.checkers.data_types.convergence import converged_counter, converged_register, converged_set
+from splitbrain.checkers.streams.causal_order import causal_order
+from splitbrain.checkers.transactions.read_committed import read_committed
 from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.operation import Outcome, Value
 

@@ -1,4 +1,4 @@
-"""Modules that a released manual or a stored run names stay where they are."""
+"""Modules that a released manual or a stored run names can still be imported by that name."""
 
 from importlib import import_module
 
@@ -15,3 +15,11 @@ bench.labs.cases.sharded bench.labs.cases.transactions bench.worlds.shims system
 @pytest.mark.parametrize("path", PATHS.split())
 def test_a_released_module_is_there(path):
     assert import_module(f"splitbrain.{path}").__name__ == f"splitbrain.{path}"
+
+
+def test_an_old_path_gives_the_objects_of_the_moved_module():
+    from splitbrain.checkers import counters
+    from splitbrain.checkers.grading import grade
+
+    assert grade is import_module("splitbrain.checkers.consistency.grading").grade
+    assert counters.__name__ == "splitbrain.checkers.counters"

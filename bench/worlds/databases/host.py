@@ -20,9 +20,9 @@ from splitbrain.nemesis.fault import Fault
 from splitbrain.systems.database import Site, dial, ports_of, programs_of
 
 from ...definition import catalogue
-from ..machine.launch import dying_with_us
-from ..machine.networks.network import Loopback, Network, Proxies
-from ..machine.shims.interceptor import Interceptor
+from ..processes.launch import dying_with_us
+from ..processes.networks.network import Loopback, Network, Proxies
+from ..processes.shims.interceptor import Interceptor
 from .programs import find, versions
 from .server import Server
 from .stand_ins import without_drivers

@@ -5,14 +5,14 @@ from collections.abc import Callable, Mapping
 from splitbrain.nemesis.family import DISKS, Family
 from splitbrain.nemesis.fault import Effect, Fault
 
-from ..machine.clients.launcher import Caller
-from ..machine.networks.network import Network
-from ..machine.networks.round_trips import RoundTrips
-from ..machine.recorder import Recorder
-from ..machine.shims.power import Outage, written_through
-from ..machine.supervisor import Supervisor
-from ..machine.workspace import Workspace
 from ..nodes.clock import Clock
+from ..processes.clients.launcher import Caller
+from ..processes.networks.network import Network
+from ..processes.networks.round_trips import RoundTrips
+from ..processes.recorder import Recorder
+from ..processes.shims.power import Outage, written_through
+from ..processes.supervisor import Supervisor
+from ..processes.workspace import Workspace
 from .members import Members
 from .server import Server
 

@@ -13,7 +13,7 @@ from splitbrain.errors import ContractError, SplitbrainError
 from splitbrain.systems.database import Database, Refused, Site, Unknown
 
 from ..crash import ending
-from ..machine.clients.launcher import Caller
+from ..processes.clients.launcher import Caller
 from . import adapter_calls
 from .server import Server
 

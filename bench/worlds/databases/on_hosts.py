@@ -16,8 +16,8 @@ from splitbrain.systems.system import Deployment, System
 
 from ...definition.hosts import parse_host
 from ...definition.test import Test
-from ..machine.networks.network import Network
-from ..machine.networks.wires import Place
+from ..processes.networks.network import Network
+from ..processes.networks.wires import Place
 from ..ssh.firewalls import Between, Firewalls, firewall_problems
 from ..ssh.reach import reach, require_none
 from ..ssh.ssh import CONNECT

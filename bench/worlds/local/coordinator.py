@@ -15,10 +15,10 @@ from splitbrain.nemesis.injector import LeverInjector
 from splitbrain.support.units import SECOND
 
 from ..actions import Completed, Crashed, Lost, Reports
-from ..machine.networks.channel import LostError
-from ..machine.networks.wires import Place
-from ..machine.supervisor import Supervisor
 from ..nodes.clock import MonotonicClock
+from ..processes.networks.channel import LostError
+from ..processes.networks.wires import Place
+from ..processes.supervisor import Supervisor
 from .client import Client
 from .frames import Became, Drift, Freeze, Jump, Meet, Port, Reached, Start, State, Thaw, Watch
 from .links import LocalLinks

@@ -7,7 +7,7 @@ import msgspec
 
 from splitbrain.nemesis.fault import Fault, Moment
 
-from ..machine.networks.wires import Place
+from ..processes.networks.wires import Place
 from .boot import Boot
 from .node import LocalNode, Watched
 

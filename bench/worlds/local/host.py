@@ -24,12 +24,12 @@ from splitbrain.support.standard_output import keep_output
 
 from ...definition.catalogue import system as system_called
 from ..crash import sentence_of
-from ..machine.networks.channel import Channel, ClosedError
-from ..machine.networks.wires import new_socket
-from ..machine.workspace import die_with
 from ..nodes.clock import MonotonicClock
 from ..nodes.host import Host
 from ..nodes.links import chance
+from ..processes.networks.channel import Channel, ClosedError
+from ..processes.networks.wires import new_socket
+from ..processes.workspace import die_with
 from .boot import Boot, codec_of
 from .disk import FileDisk, read, save
 from .frames import Became, Command, Failed, Freeze, Port, Reached, Start, State, Thaw, carry_out

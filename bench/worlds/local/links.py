@@ -4,7 +4,7 @@ from collections.abc import Mapping
 
 from splitbrain.nemesis.fault import Effect, Fault
 
-from ..machine.networks.network import Network
+from ..processes.networks.network import Network
 from .client import Client
 from .frames import Cut, Disturb, Mend
 from .server import Server

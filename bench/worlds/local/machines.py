@@ -11,10 +11,10 @@ from typing import Final, Protocol
 from urllib.parse import quote
 
 from ...definition.test import Test
-from ..machine.launch import search_path
-from ..machine.networks.channel import End
-from ..machine.networks.network import Network, network_of
-from ..machine.workspace import Workspace, clean
+from ..processes.launch import search_path
+from ..processes.networks.channel import End
+from ..processes.networks.network import Network, network_of
+from ..processes.workspace import Workspace, clean
 
 PROGRAM: Final = f"{__package__}.host"
 """The module that a server's process runs."""

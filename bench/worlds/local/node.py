@@ -24,11 +24,11 @@ from splitbrain.systems.node import ClientNode, Message
 from splitbrain.systems.storage import Disk
 
 from ..crash import handler_error
-from ..machine.networks.valve import PACED
-from ..machine.networks.wires import LONGEST, Incoming, Outgoing, Place, new_socket
 from ..nodes.clock import MonotonicClock
 from ..nodes.host import SEND, SET, Handler, Host, Outputs
 from ..nodes.links import Link, Parcel
+from ..processes.networks.valve import PACED
+from ..processes.networks.wires import LONGEST, Incoming, Outgoing, Place, new_socket
 from .disk import FileDisk
 
 

@@ -11,8 +11,8 @@ from splitbrain.errors import UsageError
 from splitbrain.systems.system import System
 
 from ...definition.hosts import Host, Remote, parse_host
-from ..machine.networks.channel import End, LostError
-from ..machine.networks.network import Network
+from ..processes.networks.channel import End, LostError
+from ..processes.networks.network import Network
 from ..ssh.agent_connection import RemoteAgent
 from ..ssh.firewalls import Between, Firewalls, firewall_problems
 from ..ssh.reach import reach, require_none

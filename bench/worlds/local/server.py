@@ -11,10 +11,10 @@ from splitbrain.errors import ContractError, WorldError
 from splitbrain.nemesis.family import Family
 
 from ..crash import ending, tail_of
-from ..machine.launch import PATIENCE
-from ..machine.networks.channel import Channel, ClosedError, GarbledError, LostError
-from ..machine.throttling import tree
-from ..machine.workspace import Process as Known
+from ..processes.launch import PATIENCE
+from ..processes.networks.channel import Channel, ClosedError, GarbledError, LostError
+from ..processes.throttling import tree
+from ..processes.workspace import Process as Known
 from .boot import Boot
 from .frames import Became, Command, Failed, Port, Reached, Said, State
 from .machines import Process

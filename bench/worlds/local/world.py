@@ -28,9 +28,9 @@ from splitbrain.systems.system import Deployment, FaultModel
 from ...definition.test import Test
 from ..actions import Action, Arm, Healed, Report, Reports
 from ..base import BaseWorld
-from ..machine.workspace import start_of
 from ..nodes.clock import MonotonicClock
 from ..nodes.host import Host
+from ..processes.workspace import start_of
 from ..world import WorldRecord
 from .boot import Boot, codec_of
 from .client import Client

@@ -9,8 +9,8 @@ from typing import Final
 from splitbrain.errors import ContractError
 from splitbrain.nemesis.family import Family
 
-from ..machine.server_processes import Processes
-from ..machine.workspace import Process
+from ..processes.server_processes import Processes
+from ..processes.workspace import Process
 from .node import Node
 
 LARGEST: Final = 1 << 16

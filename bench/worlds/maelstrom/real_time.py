@@ -11,11 +11,11 @@ from splitbrain.nemesis.levers import Levers
 from splitbrain.support.interrupts import PRESSES
 
 from ..kind import Setting
-from ..machine.launch import dying_with_us
-from ..machine.supervisor import Supervisor
-from ..machine.timers import Timers
-from ..machine.workspace import start_of
 from ..nodes.clock import MonotonicClock
+from ..processes.launch import dying_with_us
+from ..processes.supervisor import Supervisor
+from ..processes.timers import Timers
+from ..processes.workspace import start_of
 from .node import Node
 from .process_node import ProcessNode
 from .world import MaelstromWorld

@@ -15,8 +15,8 @@ from splitbrain.support.units import SECOND
 
 from ..actions import Crashed, Reports
 from ..crash import cause_of, ending
-from ..machine.timers import Timers
 from ..nodes.links import Link, Parcel, log_uniform, pick
+from ..processes.timers import Timers
 from .clients import Answers, Client, clients_of
 from .links import Links
 from .node import Message, Node, parsed

@@ -10,8 +10,8 @@ from splitbrain.nemesis.family import Family
 from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.random_streams import derive
 
-from ..machine.timers import Timers
 from ..nodes.clock import WrongClock
+from ..processes.timers import Timers
 from ..tracer.tracer import Slice, Tracer
 from .node import Node
 from .router import Router

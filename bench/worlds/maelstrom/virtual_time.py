@@ -10,8 +10,8 @@ from splitbrain.support.interrupts import PRESSES
 from splitbrain.support.units import SECOND
 
 from ..kind import Setting
-from ..machine.timers import Timers
 from ..nodes.clock import VirtualClock
+from ..processes.timers import Timers
 from ..tracer.self_test import obstacle
 from ..tracer.tracer import Tracer
 from ..world import WorldRecord

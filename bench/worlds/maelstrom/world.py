@@ -19,8 +19,8 @@ from ..actions import Healed, Report, Reports
 from ..base import BaseWorld
 from ..crash import cause_of
 from ..kind import Setting
-from ..machine.timers import Timers
-from ..machine.workspace import Workspace, clean
+from ..processes.timers import Timers
+from ..processes.workspace import Workspace, clean
 from ..world import Trace, WorldRecord
 from .clients import Answers
 from .command import command_of, folders_of

@@ -12,7 +12,7 @@ from typing import Final
 
 import msgspec
 
-from ..machine.launch import search_path
+from ..processes.launch import search_path
 from . import guardian
 from .guardian import Request, Verb
 from .ledger import Ledger, Step

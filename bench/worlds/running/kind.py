@@ -12,7 +12,7 @@ from splitbrain.systems.system import System
 from ...definition.test import Test
 from ...definition.world_names import RUNNING
 from ..abilities import Abilities
-from ..kind import Planner, Setting, WorldKind
+from ..kind import OwnFaults, Setting, WorldKind
 from ..provenance import provenance
 from ..world import World
 from .plan import VERBS, families_of, plan
@@ -45,7 +45,7 @@ KIND: Final = WorldKind(
     abilities=lambda test: Abilities(name="the running world", carried=tuple(VERBS)),
     provenance=lambda system, test: provenance(system.deploy.__module__, {}),
     open=_open,
-    planner=Planner(
+    own_faults=OwnFaults(
         families=lambda system, test: families_of(test, _cluster(system)),
         plan=lambda system, test: plan(test, _cluster(system), system.fault_model),
     ),

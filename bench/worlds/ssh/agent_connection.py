@@ -21,7 +21,7 @@ from splitbrain.errors import UsageError
 from splitbrain.systems.database import dial
 
 from ...definition.hosts import Host, Remote
-from ..machine.networks.channel import GarbledError, LostError
+from ..processes.networks.channel import GarbledError, LostError
 from . import agent
 from .server_connection import Line
 from .ssh import CONNECT, connect

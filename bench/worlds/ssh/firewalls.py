@@ -7,8 +7,8 @@ from splitbrain.errors import WorldError
 from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.fault import Fault
 
-from ..machine.networks.channel import LostError
-from ..machine.networks.wires import Place, new_socket
+from ..processes.networks.channel import LostError
+from ..processes.networks.wires import Place, new_socket
 from .agent_connection import RemoteAgent
 
 _ANSWER = dict[str, int | str] | None

@@ -14,7 +14,7 @@ from ...checker import Budget
 from ...models.model import Model
 from ...models.step_kinds import kind_of
 from ...verdict import Validity
-from . import any_model, kernel
+from . import kernel, zones_and_search
 from .engine import Decider, EngineResult, InapplicableError, Problem, limit_reached
 from .meter import NO_LIMITS, Limits, SpentError
 from .registers import Register
@@ -71,7 +71,7 @@ def decide_columns(register: Register, limits: Limits) -> EngineResult:
     A linearization is verified before it counts. An undecided register gets no reason here: it is searched again, with
     its operations at hand. Raises SpentError.
     """
-    answer, engine, numbers = any_model.decide_register(register.columns, limits)
+    answer, engine, numbers = zones_and_search.decide_register(register.columns, limits)
     validity: Validity = Validity.UNKNOWN
     order: tuple[int, ...] = ()
     if answer.valid is False:

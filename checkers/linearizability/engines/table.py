@@ -20,7 +20,7 @@ class Engine(Struct, frozen=True):
 
 
 ENGINES: Final = (
-    Engine("zones", "", ".any_model:zones", "each value is written once"),
+    Engine("zones", "", ".zones_and_search:zones", "each value is written once"),
     Engine("strings", "string", ".specialists.strings:decide"),
     Engine("sets", "set", ".specialists.sets:decide"),
     Engine("counters", "counter", ".specialists.counters:decide"),
@@ -33,7 +33,12 @@ ENGINES: Final = (
     Engine(
         "sums", "counter", ".specialists.unequal_step_counters:decide", "the counter goes in unequal steps", share=0.5
     ),
-    Engine("search", "", ".any_model:search", "values are written more than once, or the model has no simpler engine"),
+    Engine(
+        "search",
+        "",
+        ".zones_and_search:search",
+        "values are written more than once, or the model has no simpler engine",
+    ),
     Engine("porcupine", "", ".porcupine_engine:decide", "the model has more states than a table may hold"),
 )
 

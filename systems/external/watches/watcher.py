@@ -1,4 +1,4 @@
-"""Carries out the operations of the workload `watch` (checkers/watches.py) on any database with a change stream."""
+"""Carries out the workload `watch` (checkers/streams/watches.py) on any database with a change stream."""
 
 import threading
 from collections.abc import Callable, Iterator

@@ -14,8 +14,8 @@ from splitbrain.bench.campaign.loop import work_off
 from splitbrain.bench.campaign.pool import Limits, Pool
 from splitbrain.bench.campaign.row import Row
 from splitbrain.bench.definition.test import Test
-from splitbrain.bench.worlds.machine.launch import search_path
-from splitbrain.bench.worlds.machine.throttling import tree
+from splitbrain.bench.worlds.processes.launch import search_path
+from splitbrain.bench.worlds.processes.throttling import tree
 
 
 @pytest.fixture(autouse=True)

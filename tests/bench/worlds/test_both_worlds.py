@@ -4,14 +4,14 @@ from collections.abc import Iterator
 
 import pytest
 import sshd
-from notebooks import Driver, deploy, example, system
+from note_servers import Driver, deploy, example, system
 
 from splitbrain.bench.definition.network_names import NETWORKS
 from splitbrain.bench.definition.world_names import WORLDS
 from splitbrain.bench.worlds.actions import Discard, Undo
 from splitbrain.bench.worlds.choice import kind_of
 from splitbrain.bench.worlds.kind import Setting
-from splitbrain.bench.worlds.machine.networks.network import missing
+from splitbrain.bench.worlds.processes.networks.network import missing
 from splitbrain.nemesis.fault import Moment, Trigger
 from splitbrain.support.units import MILLISECOND
 

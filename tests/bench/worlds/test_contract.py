@@ -22,8 +22,8 @@ from splitbrain.bench.definition.test import Test
 from splitbrain.bench.directories.directory import read_record
 from splitbrain.bench.driving.preparation import plan_of
 from splitbrain.bench.worlds.choice import KINDS, kind_of_test
-from splitbrain.bench.worlds.machine.networks import network
-from splitbrain.bench.worlds.machine.shims import library
+from splitbrain.bench.worlds.processes.networks import network
+from splitbrain.bench.worlds.processes.shims import library
 from splitbrain.bench.worlds.tracer.self_test import obstacle
 from splitbrain.nemesis.family import CLOCKS, DISKS, FAMILIES, STORAGE
 from splitbrain.nemesis.fault import Fault, Trigger

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.bench.worlds.machine.shims.interceptor import Interceptor
-from splitbrain.bench.worlds.machine.shims.power import Outage, written_through
+from splitbrain.bench.worlds.processes.shims.interceptor import Interceptor
+from splitbrain.bench.worlds.processes.shims.power import Outage, written_through
 
 WRITER = """
 import os, sys

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from splitbrain.bench.worlds.local.frames import Command, Disturb, Failed, Freeze, Said, State, Thaw
-from splitbrain.bench.worlds.machine.networks.channel import LONGEST, Channel, ClosedError, GarbledError
+from splitbrain.bench.worlds.processes.networks.channel import LONGEST, Channel, ClosedError, GarbledError
 from splitbrain.nemesis.fault import Fault, Trigger
 
 

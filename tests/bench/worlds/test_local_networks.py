@@ -13,13 +13,13 @@ from typing import Any
 
 import msgspec
 import pytest
-from notebooks import Driver, deploy, example, system
+from note_servers import Driver, deploy, example, system
 
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
 from splitbrain.bench.worlds.local.world import LocalWorld
-from splitbrain.bench.worlds.machine.networks import network
-from splitbrain.bench.worlds.machine.networks.network import (
+from splitbrain.bench.worlds.processes.networks import network
+from splitbrain.bench.worlds.processes.networks.network import (
     KINDS,
     SWITCHED,
     WAYS,
@@ -29,7 +29,7 @@ from splitbrain.bench.worlds.machine.networks.network import (
     missing,
     network_of,
 )
-from splitbrain.bench.worlds.machine.workspace import start_of
+from splitbrain.bench.worlds.processes.workspace import start_of
 from splitbrain.errors import UsageError, WorldError
 from splitbrain.nemesis.fault import Fault
 from splitbrain.support.units import MILLISECOND

@@ -9,14 +9,14 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from notebooks import Driver, deploy, example, system
+from note_servers import Driver, deploy, example, system
 
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
 from splitbrain.bench.worlds.local.world import LocalWorld
-from splitbrain.bench.worlds.machine import workspace as owned
-from splitbrain.bench.worlds.machine.networks.network import missing
-from splitbrain.bench.worlds.machine.workspace import start_of
+from splitbrain.bench.worlds.processes import workspace as owned
+from splitbrain.bench.worlds.processes.networks.network import missing
+from splitbrain.bench.worlds.processes.workspace import start_of
 from splitbrain.errors import ContractError
 from splitbrain.histories.store import load
 from splitbrain.support.units import SECOND

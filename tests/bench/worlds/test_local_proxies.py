@@ -5,10 +5,10 @@ from typing import Any
 
 import pytest
 
-from splitbrain.bench.worlds.machine.networks.bridge import dropped
-from splitbrain.bench.worlds.machine.networks.nft import counters
-from splitbrain.bench.worlds.machine.networks.packets import Rule
-from splitbrain.bench.worlds.machine.networks.proxies import AGAIN, Link
+from splitbrain.bench.worlds.processes.networks.bridge import dropped
+from splitbrain.bench.worlds.processes.networks.nft import counters
+from splitbrain.bench.worlds.processes.networks.packets import Rule
+from splitbrain.bench.worlds.processes.networks.proxies import AGAIN, Link
 from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.fault import Fault
 from splitbrain.support.units import SECOND

@@ -12,13 +12,13 @@ from pathlib import Path
 
 import msgspec
 import pytest
-from notebooks import Driver, deploy, example, system
+from note_servers import Driver, deploy, example, system
 
 from splitbrain.bench.definition.catalogue import system as system_called
 from splitbrain.bench.worlds.local.machines import ThisMachine
 from splitbrain.bench.worlds.local.memory import memory_excerpt, reader_of
 from splitbrain.bench.worlds.local.world import LocalWorld
-from splitbrain.bench.worlds.machine.networks.channel import End
+from splitbrain.bench.worlds.processes.networks.channel import End
 from splitbrain.errors import ContractError
 from splitbrain.systems.node import Node
 from splitbrain.systems.system import FaultModel

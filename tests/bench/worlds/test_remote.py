@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 import sshd
 from msgspec.structs import replace
-from notebooks import Driver, deploy, example, system
+from note_servers import Driver, deploy, example, system
 
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import Progress, run

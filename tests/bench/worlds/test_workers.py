@@ -13,7 +13,7 @@ import pytest
 
 from splitbrain import Database, Group, Test, UsageError, external, load, run
 from splitbrain.bench.definition.network_names import CARRIED
-from splitbrain.bench.worlds.machine.networks.network import missing
+from splitbrain.bench.worlds.processes.networks.network import missing
 
 SECOND = 1_000_000_000
 HELPERS = Path(adapters.__file__).parent

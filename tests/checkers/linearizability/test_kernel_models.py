@@ -7,7 +7,7 @@ import pytest
 from oracles.step_models import MODELS, histories, is_linearizable, model_of
 
 from splitbrain.checkers.checker import Budget
-from splitbrain.checkers.linearizability.engines import any_model, choose, kernel
+from splitbrain.checkers.linearizability.engines import choose, kernel, zones_and_search
 from splitbrain.checkers.linearizability.engines.answer import ALL_RULES, Rule, Way
 from splitbrain.checkers.linearizability.engines.columns import TableColumns, TooManyStatesError, table_columns
 from splitbrain.checkers.linearizability.engines.meter import Limits, Reason
@@ -104,6 +104,6 @@ def test_states_that_are_large_use_up_the_memory() -> None:
         Operation(index=20, process=20, f="get", output="?", outcome="ok", call=50, return_=200, invoked=0)
     )
     in_python = replace(kv(), step=key_values.step)  # Its programs do not keep strings that nobody read.
-    answer = any_model.search_table(in_python, operations, Limits(bytes=50_000_000))
+    answer = zones_and_search.search_table(in_python, operations, Limits(bytes=50_000_000))
     assert answer.valid is None
     assert answer.reason is Reason.MEMORY

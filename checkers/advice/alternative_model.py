@@ -1,0 +1,113 @@
+"""Finds a similar model that accepts a history which the chosen model rejects.
+
+Histories seldom record the first value of an object or who may release a lock, so a verdict can depend on an
+assumption.
+"""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import Final
+
+import msgspec
+
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+from splitbrain.histories.selection import on_keys
+
+from ..checker import Budget, stages
+from ..data_types.counters import CHANGES
+from ..linearizability import linearizable
+from ..linearizability.engines.choose import decide
+from ..models import MODELS, Model, by_name
+from ..models.model import ANY
+from ..models.operation_names import functions
+from ..models.values import canonical
+from ..verdict import Evidence, Validity, Verdict
+
+SECONDS: Final = 10.0
+MOST: Final = 4
+"""How long another model may be looked at, and how many."""
+
+LOOK: Final = 0.1
+"""Seconds for a few operations."""
+
+NEIGHBOURS: Final = {
+    "mutex": ("mutex:anybody", "reentrant-mutex"),
+    "queue": ("unordered-queue",),
+}
+"""Models that allow more, of which the operations do not tell whether they were meant."""
+
+
+def valid_instead(history: History, model: Model, verdict: Verdict, budget: Budget) -> str | None:
+    """The name of a model that differs in what nobody recorded, and by which the history is linearizable.
+
+    `verdict` is the one by `model`: for `register` the answer may be `register:0`. None if it is not invalid, or where
+    none of the models tried makes it valid. The history is the one that was loaded, not yet in the model's words.
+    """
+    if verdict.validity is not Validity.INVALID or not verdict.evidence:
+        return None
+    if model.name.partition(":")[0] == "kv" and _is_after_a_write(history, verdict.evidence[0]):
+        return None
+    seconds = SECONDS if budget.seconds is None else min(SECONDS, budget.seconds)
+    same_hints = model.access is not None or model.name.partition(":")[0] == "bank"
+    for name in _others(model, verdict.evidence):
+        other = by_name(name)
+        if same_hints and any(_proves(each, other) for each in verdict.evidence):
+            continue
+        adapted = other.adapt(other, history)
+        # The verdict alone: nobody asks what would be wrong by a model that was only tried.
+        found = next(stages(linearizable(adapted.model), adapted.history, replace(budget, seconds=seconds)))
+        if found.validity is Validity.VALID:
+            return name
+    return None
+
+
+def _is_after_a_write(history: History, evidence: Evidence) -> bool:
+    """Whether the key certainly had a value during all of the evidence, so that its first value cannot matter."""
+    if "delete" in functions(history):
+        return False
+    earlier = on_keys(history, [evidence.key]).get(evidence.key, ())
+    first = min(evidence.operations, key=lambda each: each.call)
+    return any(each.f in ("put", "write") and each.outcome == "ok" and each.precedes(first) for each in earlier)
+
+
+def _proves(evidence: Evidence, other: Model) -> bool:
+    """Whether the evidence stands by a model with another first value or with overdraft, whose hints are the same."""
+    return decide(other, evidence.constraints, Budget(seconds=LOOK)).validity is Validity.INVALID
+
+
+def _others(model: Model, evidence: Sequence[Evidence]) -> Sequence[str]:
+    """The names of the models to try."""
+    kind = model.name.partition(":")[0]
+    if kind in NEIGHBOURS:
+        return [name for name in NEIGHBOURS[kind] if name != model.name]
+    if kind == "bank":
+        return [] if "overdraft" in model.name else [f"{model.name}{',' if ':' in model.name else ':'}overdraft"]
+    if kind not in MODELS or MODELS[kind].told is None:
+        return ()
+    values: dict[object, Value] = {canonical(value): value for value in _found(kind, model, evidence[0])}
+    return [f"{kind}:{msgspec.json.encode(value).decode()}" for value in [*values.values()][:MOST]]
+
+
+def _found(kind: str, model: Model, evidence: Evidence) -> Iterator[Value]:
+    """What the object may have held at first, if that explains what was found on it."""
+    answered = [each for each in evidence.operations if each.outcome == "ok"]
+    if kind == "counter":
+        yield from _sums(evidence.operations)
+    elif kind == "versioned":
+        yield from (each.output[0] for each in answered if isinstance(each.output, tuple) and each.output[1:] == (0,))
+    elif model.access is None:
+        yield from (each.output for each in answered if each.f in ("get", "read"))
+    else:
+        for each in answered:
+            value = model.access(each).reads
+            if value is not ANY:
+                yield each.output if each.f == "read" else each.input[0]  # type: ignore[index]  # a pair
+
+
+def _sums(operations: Sequence[Operation]) -> Iterator[int]:
+    """What was read before anything was changed. (Some first sum explains any later read: that would say nothing.)"""
+    changes = [each for each in operations if each.f in CHANGES and each.outcome != "fail"]
+    for each in operations:
+        if each.f == "read" and type(each.output) is int and all(each.precedes(change) for change in changes):
+            yield each.output

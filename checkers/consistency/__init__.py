@@ -1,0 +1,1 @@
+"""Levels below linearizability for single operations: sequential and causal consistency, sessions, staleness."""

@@ -1,0 +1,111 @@
+"""Checks that every server has every acknowledged update once the faults are over.
+
+The checker uses the reads that name a server as their input, the last one for each server and key. Reads without input
+only have to return values that were written, or a sum within the range of the additions that had begun.
+"""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
+from ..checker import Budget, Checker
+from ..findings import ValueAnomaly, verdict
+from ..models.values import canonical, show
+from ..signatures import Signature, Signatures
+from ..verdict import Verdict
+from . import counters, sets
+
+
+@dataclass(frozen=True)
+class _Converged:
+    name: str
+    operations: Signatures
+    wrong: Callable[[Sequence[Operation], Sequence[Operation]], list[ValueAnomaly]]
+
+    def signatures(self, history: History) -> Signatures:
+        return self.operations
+
+    def check(self, history: History, budget: Budget) -> Verdict:
+        last: dict[tuple[Value, Value], Operation] = {}
+        for operation in history.operations:
+            if operation.f == "read" and operation.input is not None:
+                last[operation.input, operation.key] = operation
+        unanswered = sorted({show(server) for (server, _), read in last.items() if read.outcome != "ok"})
+        finals = [read for read in last.values() if read.outcome == "ok"]
+        unknown = "" if finals and not unanswered else "no server was asked at the end"
+        if unanswered:
+            unknown = f"{', '.join(unanswered)} did not answer the last read"
+        good = "the last read has all" if len(finals) == 1 else f"all {len(finals)} last reads agree"
+        return verdict(self.name, self.wrong(history.operations, finals), good, unknown=unknown)
+
+
+def _set_wrong(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[ValueAnomaly]:
+    wrong = sets.impossible(operations)
+    added = [each for each in operations if each.f == "add" and each.outcome == "ok"]
+    for read in finals:
+        found = {canonical(value) for value in read.output} if isinstance(read.output, tuple) else set()
+        wrong += [
+            ValueAnomaly(f"missing at {show(read.input)}", each.input, (each, read))
+            for each in added
+            if each.precedes(read) and canonical(each.input) not in found
+        ]
+    return wrong
+
+
+def _counter_wrong(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[ValueAnomaly]:
+    last = {each.index for each in finals}
+    wrong = [
+        ValueAnomaly(f"{missed} at {show(read.input)}", read.output, (read,))
+        for read, bounds in counters.bounded(operations)
+        if read.index in last and (missed := bounds.missed(read.output))
+    ]
+    wrong = wrong or [
+        ValueAnomaly(f"no sum of the additions at {show(read.input)}", read.output, (read,))
+        for read in finals
+        if not counters.is_possible(read, operations)
+    ]
+    return wrong or [
+        ValueAnomaly(f"{missed} of any additions so far", read.output, (read,))
+        for read, bounds in counters.bounded(operations, lagging=True)
+        if (missed := bounds.missed(0 if read.output is None else read.output))
+    ]
+
+
+def _register_wrong(operations: Sequence[Operation], finals: Sequence[Operation]) -> list[ValueAnomaly]:
+    written = {(canonical(each.key), canonical(each.input)) for each in operations if each.f == "write"}
+    wrong = [
+        ValueAnomaly("value nobody wrote", each.output, (each,))
+        for each in operations
+        if each.f == "read"
+        and each.outcome == "ok"
+        and each.output is not None
+        and (canonical(each.key), canonical(each.output)) not in written
+    ]
+    by_key: dict[object, list[Operation]] = {}
+    for read in finals:
+        by_key.setdefault(canonical(read.key), []).append(read)
+    for each in operations:
+        if each.f in ("write", "delete") and each.outcome == "ok":
+            reads = by_key.get(canonical(each.key), [])
+            if not all(each.precedes(read) for read in reads):
+                by_key.pop(canonical(each.key))  # it was written while it was read: nothing has to agree
+    for reads in by_key.values():
+        first = reads[0]
+        other = next((each for each in reads if canonical(each.output) != canonical(first.output)), None)
+        if other is not None:
+            wrong.append(ValueAnomaly(f"{show(first.input)} and {show(other.input)} differ", first.key, (first, other)))
+    return wrong
+
+
+converged_register: Checker = _Converged(
+    "converged-register", dict.fromkeys(("read", "write", "delete"), Signature()), _register_wrong
+)
+"""The checker of registers that all servers have: `write` and `read`, the last read of each server and key counts."""
+
+converged_set: Checker = _Converged("converged-set", sets.SIGNATURES, _set_wrong)
+"""The checker of sets that grow everywhere: `add` and `read` as in sets.py."""
+
+converged_counter: Checker = _Converged("converged-counter", counters.SIGNATURES, _counter_wrong)
+"""The checker of counters that are counted everywhere: `add` and `read` as in counters.py."""

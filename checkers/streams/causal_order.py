@@ -1,0 +1,73 @@
+"""Causal order of broadcasts, as clients saw it.
+
+`add` broadcasts its input, which is a unique value. `read` returns the values that the server has delivered, in order.
+Each process uses one server, so the values that it has read or broadcast precede its next broadcast (Lamport 1978,
+happens-before). A read whose input names a server goes to that server.
+"""
+
+from collections.abc import Hashable, Sequence
+
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
+
+from ..checker import Budget, Checker
+from ..data_types.sets import SIGNATURES
+from ..findings import ValueAnomaly, verdict
+from ..models.values import canonical
+from ..signatures import Signatures
+from ..verdict import Verdict
+
+
+class _CausalOrder:
+    name = "causal-order"
+
+    def signatures(self, history: History) -> Signatures:
+        return SIGNATURES
+
+    def check(self, history: History, budget: Budget) -> Verdict:
+        wrong, count = [], 0
+        for operations in history.by_key().values():
+            before = causes(operations)
+            reads = [each for each in operations if each.f == "read" and isinstance(each.output, tuple)]
+            wrong += [finding for read in reads for finding in _too_early(read, before)]
+            count += len(reads)
+        return verdict(self.name, wrong, f"{count} reads list every value after the values that caused it")
+
+
+def causes(operations: Sequence[Operation]) -> dict[Hashable, dict[Hashable, Operation]]:
+    """For each value that was broadcast, those that its process knew of, with the operation by which it did.
+
+    A broadcast that was not answered may have come to nothing, and then causes nothing. Of a value that was broadcast
+    twice nobody can tell which broadcast was delivered.
+    """
+    known: dict[Hashable, dict[Hashable, Operation]] = {}
+    before: dict[Hashable, dict[Hashable, Operation]] = {}
+    for operation in sorted(operations, key=lambda each: each.invoked):
+        mine = known.setdefault(operation.process, {})
+        if operation.f == "add":
+            value = canonical(operation.input)
+            before[value] = {} if value in before else dict(mine)
+            if operation.outcome == "ok":
+                mine.setdefault(value, operation)
+        elif operation.f == "read" and operation.input is None and isinstance(operation.output, tuple):
+            for value in operation.output:
+                mine.setdefault(canonical(value), operation)
+    return before
+
+
+def _too_early(read: Operation, before: dict[Hashable, dict[Hashable, Operation]]) -> list[ValueAnomaly]:
+    """Values in the read that come before, or without, what caused them."""
+    assert isinstance(read.output, tuple)
+    seen: set[Hashable] = set()
+    wrong = []
+    for value in read.output:
+        for cause, operation in before.get(canonical(value), {}).items():
+            if cause not in seen:
+                wrong.append(ValueAnomaly("before what caused it", value, (operation, read)))
+                break
+        seen.add(canonical(value))
+    return wrong
+
+
+causal_order: Checker = _CausalOrder()
+"""The checker of causal broadcast."""

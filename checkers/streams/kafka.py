@@ -1,0 +1,222 @@
+"""Checks the histories of Jepsen's Kafka workload, which Maelstrom uses too.
+
+`send`, `poll` and `txn` have a list of steps. `["send", log, message]` answers `["send", log, [offset, message]]`, and
+`["poll"]` answers `["poll", {log: [[offset, message], …]}]`. `assign` and `subscribe` choose the logs of a consumer.
+
+A poll does not name its offset: a consumer continues after the last message that it received. This module follows each
+consumer, turns the steps into the operations of logs.py, and applies the rules of logs_in_parts.py.
+"""
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Final, Literal, TypeAlias
+
+from msgspec.structs import replace
+
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
+from ..checker import Budget, Checker
+from ..findings import ValueAnomaly, verdict
+from ..models.values import canonical, show
+from ..signatures import Shape, Signature, Signatures
+from ..verdict import Verdict
+from .logs import Entries, entries, offsets_given_twice, placed, polled
+from .logs_in_parts import backwards, never_shown, skipped
+
+
+class _Steps(Shape):
+    """A list in which each step has one of the types."""
+
+    def fits(self, value: Value) -> bool:
+        return isinstance(value, tuple) and all(Shape.fits(self, step) for step in value)
+
+
+_SEND: TypeAlias = Literal["send"]
+_POLL: TypeAlias = Literal["poll"]
+_OF_STEPS: Final = Signature(
+    _Steps("a list of [:send log message] and [:poll]", tuple[_SEND, Any, Any], tuple[_POLL], tuple[_POLL, None]),
+    Shape("a list of steps", tuple, None),
+)
+_ANSWERED: Final = _Steps(
+    "",
+    tuple[_SEND, Any, tuple[int | None, Any]],
+    tuple[_POLL, tuple[tuple[Any, Entries], ...] | None],
+    tuple[_POLL],
+)
+SIGNATURES: Final[Signatures] = {
+    **dict.fromkeys(("send", "poll", "txn"), _OF_STEPS),
+    **dict.fromkeys(("assign", "subscribe"), Signature(Shape("a list of logs", tuple), judged=False)),
+    **dict.fromkeys(("crash", "debug-topic-partitions"), Signature(judged=False)),
+}
+
+
+@dataclass(frozen=True)
+class _Kafka:
+    name: str = "kafka"
+
+    def signatures(self, history: History) -> Signatures:
+        return SIGNATURES
+
+    def check(self, history: History, budget: Budget) -> Verdict:
+        wrong = [ValueAnomaly("malformed answer", each.output, (each,)) for each in history if _is_misfit(each)]
+        if wrong:
+            return verdict(self.name, wrong, "")
+        logs = _by_log(history)
+        wrong = [each for rule in _RULES for each in _in_each_log(rule, logs)]
+        unshown = _in_each_log(never_shown, logs)
+        polls = [each for each in history if any(step[0] == "poll" for step in _steps(each))]
+        answered = sum(each.outcome == "ok" and not _is_unrecorded(each) for each in polls)
+        messages = sum(len(entries(each)) for operations in logs.values() for each in filter(polled, operations))
+        unpolled = [send for operations in logs.values() for send in _unpolled(operations)]
+        if polls and _is_unrecorded(polls[-1]):  # the last polls may have had what all others lack
+            doubtful, why = [each.operations[0] for each in unshown], "the answers of the last polls are not recorded"
+        else:
+            wrong += unshown
+            doubtful = [send for send in unpolled if polls and send.precedes(polls[-1])]
+            why = "too few polls of their logs followed to call them lost" if doubtful else "no poll followed them"
+        rest = f"acknowledged messages that no poll has: {len(unpolled):,}, but {why}"
+        fine = f"{answered:,} polls with {messages:,} messages agree with the messages that were sent"
+        unknown = "" if messages else "no poll returned a message, so nothing is known of the logs"
+        if messages and doubtful:
+            first = doubtful[0]
+            unknown = f"{rest}; one is {show(first.input)} in log {show(first.key)} (operation {first.index})"
+        return verdict(self.name, wrong, f"{fine}; {rest}" if unpolled else fine, unknown=unknown)
+
+
+kafka: Checker = _Kafka()
+"""The checker of such histories."""
+
+
+def _by_log(history: History) -> dict[Value, list[Operation]]:
+    """The steps on each log, as sends and polls of logs.py that keep the number of their operation."""
+    logs: dict[Value, list[Operation]] = {}
+    consumers: dict[int, _Consumer] = {}
+    first = _first_offsets(history)
+    for operation in history:
+        consumer = consumers.setdefault(operation.process, _Consumer(first))
+        for each in consumer.perform(operation):
+            logs.setdefault(each.key, []).append(each)
+    return logs
+
+
+@dataclass
+class _Consumer:
+    """The state of one client, as far as the history shows it."""
+
+    first: dict[Value, int]
+    """The smallest known offset of each log."""
+    logs: Sequence[Value] = ()
+    positions: dict[Value, int] = field(default_factory=dict)
+    """The offset at which the next poll of a log must continue, where that is known."""
+    may_rewind: set[Value] = field(default_factory=set)
+    """Logs that were assigned again since their last message. An assign may seek to the beginning."""
+    is_subscribed: bool = False
+    """Whether the system chooses the logs. It may then move the consumer between any two operations."""
+
+    def perform(self, operation: Operation) -> Iterator[Operation]:
+        if operation.f in ("assign", "subscribe") and operation.outcome != "fail":
+            self.logs = operation.input if isinstance(operation.input, tuple) else ()
+            self.positions = {log: self.positions[log] for log in self.logs if log in self.positions}
+            self.may_rewind, self.is_subscribed = {*self.positions}, operation.f == "subscribe"
+        if self.is_subscribed:
+            self.positions = {}
+        is_ok = operation.outcome == "ok"
+        for name, *rest in _steps(operation):
+            if name == "send":
+                offset, message = rest[1] if is_ok else (None, rest[1])
+                yield replace(operation, f="send", key=rest[0], input=message, output=offset)
+            elif is_ok and rest:
+                yield from self._poll(operation, dict(rest[0] or ()))
+            else:
+                self.positions = {}  # it may have received messages
+
+    def _poll(self, operation: Operation, found: dict[Value, Entries]) -> Iterator[Operation]:
+        for log in dict.fromkeys((*found, *self.logs)):
+            pairs = found.get(log) or ()
+            start = self.positions.get(log, pairs[0][0] if pairs else self.first.get(log, 0))
+            if pairs:
+                if log in self.may_rewind and pairs[0][0] == self.first[log]:
+                    start = self.first[log]
+                self.positions[log] = pairs[-1][0] + 1
+                self.may_rewind.discard(log)
+            yield replace(operation, f="poll", key=log, input=start, output=pairs)
+
+
+def _first_offsets(history: History) -> dict[Value, int]:
+    offsets: dict[Value, list[int]] = {}
+    for operation in history:
+        for name, *rest in _steps(operation) if operation.outcome == "ok" else ():
+            logs = [(rest[0], [rest[1]])] if name == "send" else (rest and rest[0]) or ()
+            for log, pairs in logs:
+                offsets.setdefault(log, []).extend(offset for offset, _ in pairs or () if offset is not None)
+    return {log: min(each) for log, each in offsets.items() if each}
+
+
+def _steps(operation: Operation) -> Any:
+    """The steps as they were answered, else as they were requested. Other operations have none."""
+    if operation.f not in ("send", "poll", "txn"):
+        return ()
+    return (operation.output if operation.outcome == "ok" else None) or operation.input
+
+
+def _is_unrecorded(operation: Operation) -> bool:
+    """Whether a poll is ok but has no answer. Some releases of Maelstrom record their last polls so."""
+    return operation.outcome == "ok" and ("poll",) in _steps(operation)
+
+
+def _is_misfit(operation: Operation) -> bool:
+    """Whether an answer is malformed, or has other steps than the request."""
+    steps = _steps(operation)
+    if operation.outcome != "ok" or not steps:
+        return False
+    if not _ANSWERED.fits(steps):
+        return True
+    asked: Any = operation.input
+    answered = [(*step[:2], step[2][1]) if step[0] == "send" else step[:1] for step in steps]
+    return canonical(tuple(answered)) != canonical(tuple(step if step[0] == "send" else step[:1] for step in asked))
+
+
+def _in_each_log(
+    rule: Callable[[Sequence[Operation]], list[ValueAnomaly]], logs: dict[Value, list[Operation]]
+) -> list[ValueAnomaly]:
+    return [
+        ValueAnomaly(f"{each.anomaly} in log {show(log)}", each.value, each.operations)
+        for log, operations in logs.items()
+        for each in rule(operations)
+    ]
+
+
+def _unpolled(operations: Sequence[Operation]) -> list[Operation]:
+    """The acknowledged sends whose message no poll has."""
+    shown = {canonical(message) for poll in filter(polled, operations) for _, message in entries(poll)}
+    sends = (each for each in operations if each.f == "send" and each.outcome == "ok")
+    return [send for send in sends if canonical(send.input) not in shown]
+
+
+def _lost(operations: Sequence[Operation]) -> list[ValueAnomaly]:
+    """Messages that a consumer skipped, and messages that nobody received although somebody received a later one."""
+    found = skipped(operations)
+    named = {canonical(each.value) for each in found}
+    received = [(offset, operation) for operation, offset, _ in placed(operations) if operation.f == "poll"]
+    if received:
+        last, poll = max(received, key=lambda each: each[0])
+        passed = [send for send in _unpolled(operations) if isinstance(send.output, int) and send.output < last]
+        found += [
+            ValueAnomaly("lost", send.input, (send, poll)) for send in passed if canonical(send.input) not in named
+        ]
+    return found
+
+
+def _uncommitted(operations: Sequence[Operation]) -> list[ValueAnomaly]:
+    """Messages that a transaction sent and polled itself, before it had committed."""
+    sent = {(each.index, canonical(each.input)) for each in operations if each.f == "send"}
+    return [
+        ValueAnomaly("polled before its commit", message, (poll,))
+        for poll in filter(polled, operations)
+        for _, message in entries(poll)
+        if (poll.index, canonical(message)) in sent
+    ]
+
+
+_RULES: Final = (offsets_given_twice, _lost, backwards, _uncommitted)

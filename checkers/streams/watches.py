@@ -1,0 +1,181 @@
+"""Checks change streams: every change arrives once, in order and without a gap, or the stream reports a compaction.
+
+    put      key, input: a unique value    output: the revision
+    delete   key                           output: the revision; None if there was no such key
+    compact  input: a revision             the changes before it may be discarded
+    watch    input: the first revision     output: [[revision, key, value], …] with None for a deletion,
+    follow   the same, on an open stream           or the first revision that a compaction has left
+    drain    the same, after the stream has had time to catch up; [] says that there are no more changes
+
+Revisions are whole numbers that grow with each change, not always by one. A read with a key follows only that key.
+"""
+
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from itertools import pairwise
+from typing import Any, Final, NamedTuple
+
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation, Value
+
+from ..checker import Budget, Checker
+from ..findings import ValueAnomaly, verdict
+from ..models.values import show
+from ..signatures import INTEGER, INTEGER_OR_NIL, Shape, Signature, Signatures
+from ..verdict import Verdict
+from . import jepsen_watches
+
+READS: Final = ("watch", "follow", "drain")
+CHANGES: Final = Shape("a list of [revision, key, value], or a revision", tuple[tuple[int, Any, Any], ...], int)
+SIGNATURES: Final = {
+    "put": Signature(output=INTEGER),
+    "delete": Signature(output=INTEGER_OR_NIL),
+    "compact": Signature(INTEGER),
+    **dict.fromkeys(READS, Signature(INTEGER, CHANGES)),
+}
+
+
+def watches() -> Checker:
+    """The checker of change streams. It also judges the histories of Jepsen's watch test for etcd."""
+    return _Watches()
+
+
+class Change(NamedTuple):
+    revision: int
+    key: Value
+    value: Value
+
+    def __str__(self) -> str:
+        happened = "deleted" if self.value is None else f"set to {show(self.value)}"
+        return f"{self.key} was {happened} at revision {self.revision}"
+
+
+@dataclass(frozen=True)
+class _Watches:
+    name: str = "watch"
+
+    def signatures(self, history: History) -> Signatures:
+        return jepsen_watches.SIGNATURES if jepsen_watches.fits(history.operations) else SIGNATURES
+
+    def check(self, history: History, budget: Budget) -> Verdict:
+        operations = history.operations
+        wrong, received, unknown = (jepsen_watches.judge if jepsen_watches.fits(operations) else _judge)(operations)
+        changes = "1 change was" if received == 1 else f"{received:,} changes were"
+        fine = f"{changes} delivered once, in order and without a gap"
+        found = verdict(self.name, wrong, fine, unknown=unknown or ("" if received else "no change was delivered"))
+        if not wrong:
+            return found
+        places = ", ".join(str(each.index) for each in wrong[0].operations)
+        several = "s" * (len(wrong[0].operations) > 1)
+        more = f", and {len(wrong) - 1:,} more" if len(wrong) > 1 else ""
+        return replace(found, reason=f"{wrong[0].anomaly}: {wrong[0].value} (operation{several} {places}){more}")
+
+
+def _judge(operations: Sequence[Operation]) -> tuple[list[ValueAnomaly], int, str]:
+    """The findings, the number of changes that were delivered, and why the history may prove too little."""
+    if odd := next((each for each in operations if not _well_formed(each)), None):
+        return [], 0, f"operation {odd.index} ({odd.f}) has another form than docs/reference/models.md describes"
+    values = [(each.key, each.input) for each in operations if each.f == "put"]
+    if len(set(values)) < len(values):
+        return [], 0, "a value was put twice under one key, so changes cannot be told apart: write unique values"
+    reads = [each for each in operations if each.f in READS and each.outcome == "ok"]
+    log = _Log(operations, reads)
+    wrong = [*log.conflicts, *log.out_of_time(), *(finding for read in reads for finding in log.judge(read))]
+    drains = {jepsen_watches.client(each): each.outcome for each in operations if each.f == "drain"}
+    unknown = next((f"{who} could not read its stream to the end" for who, last in drains.items() if last != "ok"), "")
+    wrong.sort(key=lambda finding: max(each.call for each in finding.operations))
+    return wrong, sum(len(_changes(read)) for read in reads), unknown
+
+
+class _Log:
+    """All changes that were acknowledged or delivered, each with the first operation that shows it."""
+
+    def __init__(self, operations: Sequence[Operation], reads: Sequence[Operation]) -> None:
+        possible = [each for each in operations if each.outcome != "fail"]
+        self._puts = {(each.key, each.input): each for each in possible if each.f == "put"}
+        self._compactions = [each for each in possible if each.f == "compact"]
+        self._unanswered = [each for each in possible if each.f == "delete" and each.outcome == "info"]
+        self._writers: dict[Change, Operation] = {}
+        self._known: dict[int, tuple[Change, Operation]] = {}
+        self._seen: set[Change] = set()
+        self._first: dict[int, Change] = {}
+        self.conflicts: list[ValueAnomaly] = []
+        for each in possible:
+            if each.f in ("put", "delete") and isinstance(each.output, int):
+                self._add(Change(each.output, each.key, each.input if each.f == "put" else None), each, each)
+        for read in sorted(reads, key=lambda read: read.return_ or 0):
+            for change in _changes(read):
+                if change not in self._seen:
+                    self._add(change, read, self._writer(change))
+        self._revisions = sorted(self._known)
+
+    def judge(self, read: Operation) -> Iterator[ValueAnomaly]:
+        """What is wrong with the answer to one read."""
+        start, changes, who = read.input, _changes(read), jepsen_watches.client(read)
+        assert isinstance(start, int)
+        if isinstance(read.output, int):
+            allowed = (each.input for each in self._compactions if not read.precedes(each))
+            kept = max((revision for revision in allowed if isinstance(revision, int)), default=start)
+            later = self._revisions[bisect_right(self._revisions, kept) : bisect_left(self._revisions, read.output)]
+            for revision in [start] if kept <= start else later[:1]:
+                yield ValueAnomaly(
+                    "false compaction", f"{who} was told that revision {revision} was compacted", (read,)
+                )
+            return
+        for before, change in pairwise((Change(start - 1, None, None), *changes)):
+            writer = self._writers.get(change)
+            if writer is None or read.precedes(writer):
+                yield ValueAnomaly("invented change", f"{who} was told that {change}, which nobody had done", (read,))
+            elif change.revision <= before.revision:
+                sentence = f"{who} was told that {change} when it waited for revision {before.revision + 1} or later"
+                yield ValueAnomaly("repeated or reordered change", sentence, (writer, read))
+        delivered = {change.revision for change in changes}
+        ended = read.f == "drain" and not changes
+        stop = None if ended else bisect_right(self._revisions, max(delivered, default=start - 1))
+        for revision in self._revisions[bisect_left(self._revisions, start) : stop]:
+            change, witness = self._known[revision]
+            due = not ended or (witness.f not in READS and witness.precedes(read))
+            if due and revision not in delivered and read.key in (None, change.key):
+                yield ValueAnomaly("missed change", f"{who} was never told that {change}", (witness, read))
+
+    def out_of_time(self) -> Iterator[ValueAnomaly]:
+        """Changes with a higher revision than one that was requested only after they were acknowledged."""
+        latest: tuple[Change, Operation] | None = None
+        for change, writer in sorted(self._writers.items(), key=lambda item: item[0].revision):
+            if latest is not None and writer.precedes(latest[1]):
+                yield ValueAnomaly("revision went back", f"{change}, and later {latest[0]}", (writer, latest[1]))
+            certain = change.value is not None or writer.outcome == "ok"  # which delete it was is a guess otherwise
+            if certain and (latest is None or writer.call > latest[1].call):
+                latest = change, writer
+
+    def _writer(self, change: Change) -> Operation | None:
+        """The operation that made a change whose revision no writer was told. A delete explains only one change."""
+        if change.value is not None:
+            return self._puts.get((change.key, change.value))
+        place = next((place for place, each in enumerate(self._unanswered) if each.key == change.key), None)
+        return None if place is None else self._unanswered.pop(place)
+
+    def _add(self, change: Change, witness: Operation, writer: Operation | None) -> None:
+        self._seen.add(change)
+        if writer is None:
+            return
+        self._writers[change] = writer
+        other, earlier = self._known.setdefault(change.revision, (change, witness))
+        if other != change or earlier is not witness:
+            self.conflicts.append(ValueAnomaly("revision used twice", f"{other}, and {change}", (earlier, witness)))
+        if (first := self._first.setdefault(writer.index, change)) != change:
+            sentence = f"{first}, and again at revision {change.revision}"
+            self.conflicts.append(ValueAnomaly("change applied twice", sentence, (writer, witness)))
+
+
+def _changes(read: Operation) -> list[Change]:
+    rows: Any = read.output
+    return [Change(*row) for row in rows] if isinstance(rows, tuple) else []
+
+
+def _well_formed(operation: Operation) -> bool:
+    signature = SIGNATURES.get(operation.f)
+    if signature is None or operation.outcome != "ok":
+        return True
+    return signature.input.fits(operation.input) and signature.output.fits(operation.output)

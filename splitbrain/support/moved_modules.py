@@ -1,0 +1,32 @@
+"""Keeps the released path of a module working after the module has moved into a folder."""
+
+import sys
+from collections.abc import Mapping
+from importlib import import_module
+from importlib.machinery import ModuleSpec
+from types import ModuleType
+
+
+def keep_old_paths(package: str, moved: Mapping[str, str]) -> None:
+    """Let `package.NAME` import `package.FOLDER.NAME`. `moved` has, for each folder, its names with spaces between."""
+    homes = {f"{package}.{name}": f"{package}.{folder}.{name}" for folder in moved for name in moved[folder].split()}
+    sys.meta_path.append(_OldPaths(homes))  # type: ignore[arg-type]
+
+
+class _OldPaths:
+    """A finder and loader for Python's import system. The module at an old path has the names of the moved one."""
+
+    def __init__(self, homes: Mapping[str, str]) -> None:
+        self._homes = homes
+
+    def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
+        return ModuleSpec(name, self) if name in self._homes else None  # type: ignore[arg-type]
+
+    def create_module(self, spec: ModuleSpec) -> None:
+        """None asks for an ordinary module."""
+
+    def exec_module(self, module: ModuleType) -> None:
+        moved = import_module(self._homes[module.__name__])
+        for name in dir(moved):
+            if name == "__all__" or not name.startswith("__"):
+                setattr(module, name, getattr(moved, name))
