@@ -98,7 +98,8 @@ def write_solution(lab: str, folder: Path, more: str = "") -> Path:
             lambda m: f"import {flat(resolve_name(f'{m[1]}.messages', package))} as",
             text,
         )
-        text = re.sub(r"from (\.\S+) import", lambda m: f"from {flat(resolve_name(m[1], package))} import", text)
+        of_splitbrain = r"from ((?:splitbrain)?\.\S+) import"
+        text = re.sub(of_splitbrain, lambda m: f"from {flat(resolve_name(m[1], package))} import", text)
         (folder / f"{name}.py").write_text(text)
 
     handouts.start(bundled(lab), folder)
