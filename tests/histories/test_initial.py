@@ -1,5 +1,6 @@
 """What objects held at first, where the recorder says so."""
 
+import json
 from pathlib import Path
 
 import pytest
@@ -55,3 +56,33 @@ def test_a_first_value_that_the_model_cannot_hold(tmp_path: Path) -> None:
     file.write_text('{"initial": 7}\n' + WRITE.replace("write", "enqueue") + "\n" + READ.replace("read", "dequeue"))
     assert splitbrain.check(file).validity == "unknown"
     assert "a queue cannot" in splitbrain.check(file).reason
+
+
+@pytest.mark.parametrize(("first", "validity"), [('{"x": 5}', "invalid"), ('{"value": 5}', "valid"), ("5", "valid")])
+def test_a_key_that_is_not_listed_holds_nothing(first: str, validity: str, tmp_path: Path) -> None:
+    file = tmp_path / "history"
+    file.write_text("\n".join((f'{{"initial": {first}}}', READ, READ.replace('"x"', '"y"'), WRITE)))
+    assert splitbrain.check(file).validity == validity
+
+
+@pytest.mark.parametrize(
+    ("f", "given", "answer", "validity"),
+    [
+        ("txn", [["scan", [0, 5], None]], [["scan", [0, 5], [[1, 10], [2, 10]]]], "valid"),
+        ("txn", [["r", 4, None]], [["r", 4, 10]], "invalid"),
+        ("read", None, {"1": 7, "2": 13}, "valid"),
+        ("read", None, {"1": 10, "2": 10}, "invalid"),
+    ],
+)
+def test_equal_first_values_inside_operations(
+    f: str, given: object, answer: object, validity: str, tmp_path: Path
+) -> None:
+    change = {"op": "txn", "in": [["w", 3, 30]], "out": [["w", 3, 30]]}
+    change = change if f == "txn" else {"op": "transfer", "in": [1, 2, 3], "out": None}
+    operations = [
+        {"client": 0, **change, "call": 1, "return": 4},
+        {"client": 1, "op": f, "in": given, "out": answer, "call": 2 if f == "txn" else 5, "return": 6},
+    ]
+    file = tmp_path / "history"
+    file.write_text(json.dumps({"initial": {"1": 10, "2": 10}, "operations": operations}))
+    assert splitbrain.check(file).validity == validity

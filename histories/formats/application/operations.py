@@ -186,7 +186,7 @@ def _history(cells: Cells) -> tuple[History, list[int]]:
     warnings = [*table.source.warnings, *layout.warnings, *splits, *connect_errors(len(unconnected))]
     names, values = (table.first(cells.fields(*each)) for each in (("f", "type"), ("value", "input")))
     nemesis = faults(((str(names[row]), values[row], time) for row, time in layout.faults), once=are_events)
-    history = History.from_columns(columns, nemesis, warnings, coarse=coarse, initial=_initial(cells))
+    history = History.from_columns(columns, nemesis, warnings, coarse=coarse, initial=_initial(cells, given["key"]))
     if reading.invocations and cells.fields("value", "stated"):
         own = [each is not None for each in picked(cells.answered("stated", "output"), (n for n in order if n >= 0))]
         history = understood(history, own, are_events or bool(cells.fields("key")), reading.names)
@@ -233,11 +233,18 @@ def _client(client: Any, row: int) -> int | str:
     return f"record {row + 1}" if client is None else text_of(client)
 
 
-def _initial(cells: Cells) -> Value:
-    """The value that objects held at first, or one for each key."""
+def _initial(cells: Cells, keys: Sequence[Value]) -> Value:
+    """The value that objects held at first, or one for each key.
+
+    `{"x": 5, "y": 5}` becomes 5, which is quicker to check, only if no other key can be seen: all others hold nothing.
+    """
     said = (each for field in cells.fields("initial") for each in cells.table.raw.get(field, ()) if each is not None)
     value = next(said, None)
     if not isinstance(value, dict) or not value:
         return value_of(value)
+    listed, used = {str(value_of(name)) for name in value}, {str(key) for key in {*keys} - {None}}
+    has_inner_keys = not {"txn", "transfer"}.isdisjoint(cells.kinds)
+    covers_all = listed in ({"value"}, {"default"}) and listed.isdisjoint(used)
+    covers_all |= used <= listed and not has_inner_keys
     first, *others = {*map(value_of, value.values())}
-    return (BY_KEY, value_of(value)) if others else first
+    return first if covers_all and not others else (BY_KEY, value_of(value))
