@@ -10,8 +10,8 @@ from .family import Family
 def after_kill(disk: Disk, family: Family, draw: Callable[..., float]) -> Disk:
     """The disk that a node finds when it is started again: of its unsynced writes none, or all up to some point.
 
-    Families of disk faults take the disk, or keep any of the unsynced writes, the last one perhaps in part. `draw`
-    gives a number from [0, 1) for the numbers that it is given.
+    Families of disk faults take the disk, or keep any of the unsynced writes, the last one perhaps in part. No write
+    overtakes a sync (`Disk.crash_keeping`). `draw` gives a number from [0, 1) for the numbers that it is given.
     """
     if family == "disk.loss":
         return Disk()

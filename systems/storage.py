@@ -11,7 +11,11 @@ _NUMBER = re.compile(r"\d+")
 
 
 class Disk:
-    """One node's store. Writes are visible at once, in order, and durable once a sync of them has finished."""
+    """One node's store. Writes are visible at once, in order, and durable once a sync of them has finished.
+
+    A sync is a barrier. The simulator lets a program go on while its sync is still running, but a real program waits.
+    So a write that follows a sync survives a kill only together with all that the sync makes durable.
+    """
 
     def __init__(self) -> None:
         self.visible: dict[str, object] = {}
@@ -20,8 +24,8 @@ class Disk:
         """Writes by their numbers, in order."""
         self._last = 0
         """The number of the last write, or of the last mark of a sync of some keys."""
-        self._chosen: dict[int, Collection[str]] = {}
-        """The keys that syncs make durable which are for some only, by their marks."""
+        self._syncs: dict[int, Collection[str] | None] = {}
+        """The unfinished syncs by their marks, in order, each with the keys that it makes durable (None: all)."""
 
     def __repr__(self) -> str:
         """The durable values and the unsynced writes, equal for disks with the same content."""
@@ -31,7 +35,7 @@ class Disk:
         """A disk with the same content, which can be changed without changing this one."""
         other = Disk()
         other.visible, other._durable, other._last = dict(self.visible), dict(self._durable), self._last
-        other._unsynced, other._chosen = dict(self._unsynced), dict(self._chosen)
+        other._unsynced, other._syncs = dict(self._unsynced), dict(self._syncs)
         return other
 
     @property
@@ -56,10 +60,9 @@ class Disk:
 
         Syncs finish in the order in which they began.
         """
-        if keys is not None or self._last in self._chosen:
+        if keys is not None or self._syncs.get(self._last) is not None:
             self._last += 1  # each sync that is for some keys only has a mark of its own
-        if keys is not None:
-            self._chosen[self._last] = keys
+        self._syncs[self._last] = keys
         return self._last
 
     def written_after(self, mark: int) -> tuple[str, ...]:
@@ -68,8 +71,7 @@ class Disk:
 
     def covered_by(self, mark: int) -> list[str]:
         """The keys of the unsynced writes that the sync with this mark makes durable."""
-        keys = self._chosen.get(mark)
-        return [key for number, (key, _) in self._unsynced.items() if number <= mark and (keys is None or key in keys)]
+        return [self._unsynced[number][0] for number in self._covered(mark, self._syncs.get(mark))]
 
     def changes_after(self, write: int) -> list[tuple[str, object]]:
         """The unsynced writes after the one with this number, in order, as `kind_of_write` takes them."""
@@ -77,15 +79,15 @@ class Disk:
 
     def finish(self, mark: int) -> None:
         """A sync is done: the writes before its mark are durable."""
-        keys = self._chosen.pop(mark, None)
+        keys = self._syncs.pop(mark, None)
         if keys is None and mark == self._last:
             self._apply(self._unsynced.values())
             self._unsynced.clear()
+            self._syncs.clear()
             return
-        done = [number for number in self._unsynced if number <= mark]
-        if keys is not None:
-            done = [number for number in done if self._unsynced[number][0] in keys]
-        self._apply(map(self._unsynced.pop, done))
+        if keys is None:
+            self._syncs = {later: its_keys for later, its_keys in self._syncs.items() if later > mark}
+        self._apply(map(self._unsynced.pop, self._covered(mark, keys)))
 
     @property
     def unsynced(self) -> int:
@@ -99,18 +101,29 @@ class Disk:
     def crash_keeping(self, kept: Sequence[bool], torn: float | None = None) -> None:
         """A kill that keeps any of the unsynced writes, in their order: those for which `kept` is true.
 
+        The syncs that began before the last of them have finished, so their writes are kept too.
         Of the last one kept only the first part is written if `torn` is given, as a fraction of its length: of a text,
         bytes or a tuple; any other value is as it was before.
         """
-        survivors = [write for write, is_kept in zip(self._unsynced.values(), kept, strict=True) if is_kept]
+        chosen = {number for number, is_kept in zip(self._unsynced, kept, strict=True) if is_kept}
+        last = max(chosen, default=0)
+        for mark, keys in self._syncs.items():
+            if mark < last:
+                chosen.update(self._covered(mark, keys))
+        survivors = [write for number, write in self._unsynced.items() if number in chosen]
         if survivors and torn is not None:
             key, value = survivors.pop()
             if isinstance(value, str | bytes | tuple):
                 survivors.append((key, value[: int(len(value) * torn)]))
         self._apply(survivors)
         self._unsynced.clear()
-        self._chosen.clear()
+        self._syncs.clear()
         self.visible = dict(self._durable)
+
+    def _covered(self, mark: int, keys: Collection[str] | None) -> list[int]:
+        """The numbers of the unsynced writes that a sync makes durable."""
+        unsynced = self._unsynced.items()
+        return [number for number, (key, _) in unsynced if number <= mark and (keys is None or key in keys)]
 
     def _apply(self, writes: Iterable[tuple[str, object]]) -> None:
         for key, value in writes:

@@ -14,7 +14,7 @@ from splitbrain import __version__
 PACKAGE = __package__.partition(".")[0]
 DEPENDENCIES = (msgspec,)
 """The libraries that take part in a run. The others only show it, or took part in earlier versions."""
-KERNEL = 3
+KERNEL = 4
 """The version of the simulated kernel. Raise it when a correction changes the run that a seed gives for a service."""
 
 

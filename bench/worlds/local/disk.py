@@ -7,6 +7,7 @@ The fault that killed the process decides which of these writes the next process
 import os
 import pickle
 import struct
+from collections.abc import Collection
 from pathlib import Path
 from typing import Any, Final
 
@@ -14,6 +15,7 @@ from splitbrain.errors import WorldError
 from splitbrain.systems.storage import Disk
 
 _LENGTH: Final = struct.Struct(">I")
+_SYNC_BEGINS: Final = None
 
 
 class FileDisk(Disk):
@@ -39,6 +41,10 @@ class FileDisk(Disk):
     def delete(self, key: str) -> None:
         super().delete(key)
         self._note((key,))
+
+    def mark(self, keys: Collection[str] | None = None) -> int:
+        self._note(_SYNC_BEGINS)
+        return super().mark(keys)
 
     def finish(self, mark: int) -> None:
         before = self.unsynced
@@ -92,8 +98,10 @@ def _replay(path: Path, disk: Disk) -> None:
         if end > len(data):
             break  # the process was killed in the middle of it
         record = pickle.loads(data[at + _LENGTH.size : end])
-        if isinstance(record, int):
-            Disk.finish(disk, disk.mark() - disk.unsynced + record)
+        if record is _SYNC_BEGINS:
+            Disk.mark(disk)
+        elif isinstance(record, int):
+            Disk.finish(disk, disk.writes - disk.unsynced + record)
         elif len(record) == 2:
             Disk.put(disk, *record)
         else:

@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from splitbrain.reports.story.steps import FileWrite
 from splitbrain.support.tracebacks import file_of, is_own
+from splitbrain.systems.file_tree import GONE, Names
 from splitbrain.systems.node import Context, Message, Node
 from splitbrain.systems.services.segments import refusal
 from splitbrain.systems.storage import without_numbers
@@ -21,7 +22,6 @@ from .machine.interpreter import bench
 from .machine.machine import Machine, here, outside
 from .machine.memory import data_of
 from .machine.native_code import unseeded
-from .machine.tree import GONE, Names
 from .machine.write_lines import WriteLines
 from .network.network import Network
 from .nodes import ServerNode, Service

@@ -1,24 +1,24 @@
 """The disk of a simulated service: a real directory, and a record of the data that would survive a power cut.
 
-Programs write to real files. After each handler and before each sync, the changes are noted in the node's storage.
-As in POSIX, syncing a file makes its content durable, and syncing a directory its entries. At a restart the directory
-is rebuilt from the notes that the kill has left. Files that neither Python nor SQLite has opened stay unchanged.
+Programs write to real files. After each handler and before each sync, the changes are noted in the node's storage
+(systems/file_log.py). At a restart the directory is rebuilt from the notes that the kill has left.
+Files that neither Python nor SQLite has opened stay unchanged.
 """
 
 import os
-from collections import defaultdict
 from collections.abc import Callable, Collection
 from os import fstat, lstat, stat  # these, not what answers to nodes
 from pathlib import Path
 from stat import S_ISDIR
-from typing import Any
+from typing import Any, cast
 
 from splitbrain.support.units import SECOND
+from splitbrain.systems.file_log import FileLog
+from splitbrain.systems.file_tree import DIRECTORY, GONE, LINK, ROOT, Entry, Names
 from splitbrain.systems.node import Storage
 
 from .machine import outside
 from .open_file import OpenFile
-from .tree import DIRECTORY, GONE, LINK, ROOT, Entry, Names, Tree
 from .write_lines import WriteLines
 
 Dates = tuple[int, int]
@@ -54,11 +54,9 @@ class Files:
         """The numbers of files by their inodes."""
         self.open: dict[int, OpenFile] = {}
         """The files that are open for writing, by their numbers."""
-        self._unsynced: defaultdict[int, set[str]] = defaultdict(set)
-        """The notes that a sync of a file, or of a directory, makes durable, by its number."""
-        self._tree, self._contents, self._notes = _replay(storage)
-        self._last = max(self._contents, default=ROOT)
-        """The number of the newest file."""
+        self._log = FileLog(storage)
+        self._tree = self._log.tree
+        self._contents = dict(self._log.contents)
         self._restore()
 
     def owns(self, path: str) -> bool:
@@ -69,8 +67,8 @@ class Files:
         """A handler begins. Once the service is in use, what was written to a new disk is durable."""
         if self.is_new and self._in_use():
             self.is_new = False
-            if self._unsynced:
-                self._unsynced.clear()
+            if self._log.has_unsynced:
+                self._log.synced_all()
                 self._storage.sync()
 
     # What programs do
@@ -152,7 +150,7 @@ class Files:
         """A file has another name, and whatever had that name has lost it."""
         number = self._inodes.get(lstat(path).st_ino)
         before, after = self._place(source), self._place(path)
-        if number is not None and number == self._find_in(*after):
+        if number is not None and number == self._tree.find(*after):
             return  # both were names of the same file: then nothing happens
         if number is None:
             self._name(Entry(*after, GONE))
@@ -200,7 +198,7 @@ class Files:
             change = file.change(self._date(), file.number == sure or not still)
             if change is not None:
                 start, data, size = change
-                self._note(f"{file.number} {start} {size}", data, file.number)
+                self._noted(self._log.write(file.number, start, data, size), file.number)
                 self._contents[file.number] = file.content
                 self._touch(file.number)
             if not still:
@@ -211,7 +209,7 @@ class Files:
     def unsynced(self, number: int | None) -> Collection[str]:
         """The notes that a sync of the file or directory with this number makes durable, and which it has not yet."""
         self.written(number)
-        return () if number is None else self._unsynced.pop(number, ())
+        return () if number is None else self._log.to_sync(number)
 
     def foreign(self, root: Path) -> list[Path]:
         """The files that were never opened from Python. Their directory is called `root` by now."""
@@ -227,34 +225,26 @@ class Files:
     def _name(self, *entries: Entry) -> None:
         """Note new names, after what was written before."""
         self.written()
-        before = [self._find_in(entry.directory, entry.name) for entry in entries]
+        before = [self._tree.find(entry.directory, entry.name) for entry in entries]
         if all(number == entry.number for number, entry in zip(before, entries, strict=True)):
             return
-        names = Names(entries)
-        self._tree.apply(names)
-        self._note("names", names, *(entry.directory for entry in entries))
+        self._noted(self._log.name(*entries), entries[0].directory)
         for entry in entries:
             self._touch(entry.directory)
         for number in before:
             self._forget(number)
 
-    def _note(self, what: str, value: Names | bytes, *numbers: int) -> None:
-        """Note something that a sync of any of these files or directories makes durable."""
-        self._notes += 1
-        key = f"{self._notes:012} {what}"
-        self._storage.put(key, value)
+    def _noted(self, key: str, number: int) -> None:
+        """The log has a new change of this file or directory."""
         if self.lines is not None:
-            self.lines.noted(key, value, numbers[0], self._tree)
-        for number in numbers:
-            self._unsynced[number].add(key)
+            self.lines.noted(key, cast(Names | bytes, self._storage.get(key)), number, self._tree)
 
     def _new(self, inode: int) -> int:
         """The number of a new file."""
-        self._last += 1
-        self._inodes[inode] = self._last
-        self._contents[self._last] = b""
-        self._touch(self._last)
-        return self._last
+        number = self._inodes[inode] = self._log.new_file()
+        self._contents[number] = b""
+        self._touch(number)
+        return number
 
     def _touch(self, number: int) -> None:
         """A file has changed now."""
@@ -275,7 +265,7 @@ class Files:
         directory, whole = ROOT, str(self.root)
         for part in above_it:
             whole = os.path.join(whole, part)
-            inside = self._find_in(directory, part)
+            inside = self._tree.find(directory, part)
             if not inside:  # it was not made by Python code
                 inside = self._new(stat(whole).st_ino)
                 self._name(Entry(directory, part, inside, DIRECTORY))
@@ -284,9 +274,6 @@ class Files:
 
     def _number(self, status: os.stat_result) -> int | None:
         return self._inodes.get(status.st_ino) if status.st_dev == self._device else None
-
-    def _find_in(self, directory: int, name: str) -> int:
-        return self._tree.directories.get(directory, {}).get(name, GONE)
 
     def _restore(self) -> None:
         """Make the files that the account gives."""
@@ -308,22 +295,3 @@ class Files:
                 path.write_bytes(self._contents.setdefault(number, b""))
             made[number] = path
             self._inodes[path.lstat().st_ino] = number
-
-
-def _replay(storage: Storage) -> tuple[Tree, dict[int, bytes], int]:
-    """Names and contents as they were noted, and how many notes there are."""
-    tree = Tree()
-    contents: dict[int, bytes] = {}
-    last = 0
-    for key in storage.keys():  # noqa: SIM118 - it is no mapping
-        note = storage.get(key)
-        count, *what = key.split()
-        last = int(count)
-        if isinstance(note, Names):
-            tree.apply(note)
-            contents.update({entry.number: b"" for entry in note.entries if entry.number not in contents})
-        elif isinstance(note, bytes):
-            number, start, size = map(int, what)
-            before = contents.get(number, b"").ljust(start, b"\0")
-            contents[number] = (before[:start] + note + before[start + len(note) :])[:size]
-    return tree, contents, last

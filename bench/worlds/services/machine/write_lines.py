@@ -3,9 +3,9 @@
 from collections.abc import Iterable
 
 from splitbrain.reports.story.steps import FileWrite
+from splitbrain.systems.file_tree import GONE, Names, Tree
 
 from .open_file import OpenFile
-from .tree import GONE, Names, Tree
 
 
 class WriteLines:

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Final
 
-from splitbrain.systems.node import Message
+from .node import Message
 
 GONE: Final = 0
 ROOT: Final = 1
@@ -28,9 +28,13 @@ class Entry(Message, frozen=True):
 
 
 class Names(Message, frozen=True):
-    """Entries that change together, as by a rename: a kill keeps all of them or none."""
+    """Entries that change together, as by a rename: a kill keeps all of them or none.
+
+    `needs` are the keys of earlier changes. If a kill loses one of those, it loses this one too.
+    """
 
     entries: tuple[Entry, ...]
+    needs: tuple[str, ...] = ()
 
 
 class Tree:
@@ -42,6 +46,8 @@ class Tree:
         """Where symbolic links lead to, by their numbers."""
         self.links = Counter[int]()
         """How many names a file has."""
+        self._places: dict[int, tuple[int, str]] = {}
+        """For each directory, the directory that it is in, and its name there."""
 
     def apply(self, names: Names) -> None:
         """Have these entries change."""
@@ -56,8 +62,19 @@ class Tree:
             self.links[entry.number] += 1
             if entry.kind == DIRECTORY:
                 self.directories.setdefault(entry.number, {})
+                self._places[entry.number] = entry.directory, entry.name
             elif entry.kind == LINK:
                 self.targets[entry.number] = entry.target
+
+    def find(self, directory: int, name: str) -> int:
+        """The number of the file with this name, or GONE."""
+        return self.directories.get(directory, {}).get(name, GONE)
+
+    def path_to(self, directory: int) -> Iterator[tuple[int, str]]:
+        """The entries that lead to a directory, each as a directory and a name in it, the innermost first."""
+        while directory in self._places:
+            directory, name = self._places[directory]
+            yield directory, name
 
     def kind_of(self, number: int) -> str:
         """FILE, DIRECTORY or LINK."""

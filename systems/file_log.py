@@ -1,0 +1,132 @@
+"""Files and directories as a log of changes in a node's storage, so that a power cut can keep or lose each change.
+
+The rules are those of fsync(2) and rename(2):
+
+- A sync of a file makes its content durable, and not its name. A sync of a directory makes the names in it durable.
+- A rename is atomic: after a power cut the file has its old name or its new one.
+- A sync is a barrier (storage.py).
+
+This module does no input or output. A world reports what a program did, and builds real files from the result:
+
+    disk = Disk()
+    log = FileLog(NodeStorage(disk, "", sync=lambda: None))
+    file = log.new_file()
+    log.name(Entry(ROOT, "data", file))
+    log.write(file, start=0, data=b"abc", size=3)
+    disk.finish(disk.mark(log.to_sync(file)))
+    disk = after_kill(disk, "kill", draw)  # nemesis/disk_after_kill.py
+    found = FileLog(NodeStorage(disk, "", sync=lambda: None))  # `tree` may lack the name: ROOT was not synced
+"""
+
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Sequence
+
+from .file_tree import GONE, ROOT, Entry, Names, Tree
+from .node import Storage
+
+
+class FileLog:
+    """The files of one boot. Files and directories are known by numbers, as by their inodes.
+
+    `tree` has the names as the program sees them. `contents` has the bytes that each file had at the start of the boot.
+    """
+
+    def __init__(self, storage: Storage) -> None:
+        self.tree = Tree()
+        self.contents: dict[int, bytes] = {}
+        self._storage = storage
+        self._changes = 0
+        self._newest = ROOT
+        self._unsynced: defaultdict[int, set[str]] = defaultdict(set)
+        """For each file or directory, the keys of the changes that its next sync makes durable."""
+        self._needs: dict[str, tuple[str, ...]] = {}
+        """For each unsynced change of names, the earlier changes without which it cannot be on the disk."""
+        self._latest: defaultdict[int, dict[str, str]] = defaultdict(dict)
+        """For each directory, the key of the latest change of each name in it."""
+        self._replay()
+
+    @property
+    def has_unsynced(self) -> bool:
+        """Whether some change waits for a sync."""
+        return any(self._unsynced.values())
+
+    def new_file(self) -> int:
+        """The number of a new file, directory or symbolic link, which has no name yet."""
+        self._newest += 1
+        return self._newest
+
+    def write(self, file: int, start: int, data: bytes, size: int) -> str:
+        """The file has `data` at `start` now, and is `size` bytes long. Returns the key of this change."""
+        key = self._put(f"{file} {start} {size}", data)
+        self._unsynced[file].add(key)
+        return key
+
+    def name(self, *entries: Entry) -> str:
+        """These names change together, as in a rename. Returns the key of this change."""
+        needs = tuple(sorted({key for key in self._earlier(entries) if key in self._needs}))
+        names = Names(entries, needs)
+        key = self._put("names", names)
+        self.tree.apply(names)
+        self._needs[key] = needs
+        for entry in entries:
+            self._unsynced[entry.directory].add(key)
+            self._latest[entry.directory][entry.name] = key
+        return key
+
+    def to_sync(self, number: int) -> Collection[str]:
+        """A sync of this file or directory begins. Returns the keys of the changes that it makes durable."""
+        keys = self._unsynced.pop(number, set())
+        todo = [*keys]
+        while todo:
+            needs = self._needs.pop(todo.pop(), ())
+            keys.update(needs)
+            todo += needs
+        return keys
+
+    def synced_all(self) -> None:
+        """A sync of the whole storage begins."""
+        self._unsynced.clear()
+        self._needs.clear()
+
+    def _earlier(self, entries: Sequence[Entry]) -> Iterator[str]:
+        """The changes of names that a file system writes before this one, so that no file is lost in a rename.
+
+        After `rename("log", "old")`, a new file "log" cannot be on the disk without the rename. A directory is removed
+        only after the files have left it, and a file enters a directory only after the directory has a path.
+        """
+        is_move = len({entry.directory for entry in entries}) > 1
+        for entry in entries:
+            yield self._latest[entry.directory].get(entry.name, "")
+            replaced = self.tree.find(entry.directory, entry.name)
+            if all(replaced != other.number for other in entries):
+                yield from self._latest.get(replaced, {}).values()
+            if is_move and entry.number != GONE:
+                yield from (self._latest[above].get(name, "") for above, name in self.tree.path_to(entry.directory))
+
+    def _put(self, what: str, change: Names | bytes) -> str:
+        self._changes += 1
+        key = f"{self._changes:012} {what}"
+        self._storage.put(key, change)
+        return key
+
+    def _replay(self) -> None:
+        """Apply the changes that the storage has kept, in their order."""
+        contents: defaultdict[int, bytearray] = defaultdict(bytearray)
+        applied: set[str] = set()
+        for key in self._storage.keys():  # noqa: SIM118 - it is no mapping
+            change = self._storage.get(key)
+            count, *what = key.split()
+            self._changes = int(count)
+            if isinstance(change, Names):
+                self._newest = max(self._newest, *(max(entry.directory, entry.number) for entry in change.entries))
+                if applied.issuperset(change.needs):
+                    applied.add(key)
+                    self.tree.apply(change)
+            elif isinstance(change, bytes):
+                file, start, size = map(int, what)
+                self._newest = max(self._newest, file)
+                content = contents[file]
+                content += bytes(max(0, start - len(content)))
+                content[start : start + len(change)] = change
+                del content[size:]
+        self.contents = {file: bytes(content) for file, content in contents.items()}
