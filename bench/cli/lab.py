@@ -2,7 +2,7 @@
 
 import os
 import shlex
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -144,10 +144,17 @@ def grade(handed_in: Path, secret: Path, out: Path, one: bool, own: Path | None,
     if not confinement.AVAILABLE:
         raise UsageError("grading needs the sandbox: use Linux on x86-64 or ARM64")
     exam = read_secret(secret, catalogue.from_folder(own) if own else None)
+    others = {out: "the results", secret: "the secret", exam.lab.folder: "the lab"}
     if one or submissions.is_one(handed_in):
         entries = [handed_in if handed_in.name not in ("", "..") else handed_in.resolve()]
     else:
-        entries = _entries(handed_in, {out: "the results", secret: "the secret", exam.lab.folder: "the lab"})
+        entries = _entries(handed_in, others)
+    for entry in entries:
+        ungraded = _ungraded(entry, exam.lab.name, others)
+        if ungraded and len(entries) == 1 and not one:
+            raise UsageError(_may_be_a_class(entry, ungraded))
+        submission = submissions.name_of(entry)
+        show([Line(f"warning: {file} in {submission} is not graded", "unsure") for file in ungraded])
     out.mkdir(parents=True, exist_ok=True)
     grades: list[Grade] = []
     try:
@@ -198,6 +205,23 @@ def _entries(folder: Path, others: dict[Path, str]) -> list[Path]:
     if not entries:
         raise UsageError(f"{folder} holds no submission: put a folder or a zip file for each student there")
     return entries
+
+
+def _ungraded(entry: Path, lab: str, others: Collection[Path]) -> list[str]:
+    """The files of a submission that could be solutions too, without the teacher's own files."""
+    teachers = [path.resolve() for path in others if not entry.resolve().is_relative_to(path.resolve())]
+    files = submissions.passed_over(entry, lab)
+    return [str(file) for file in files if not any(map((entry.resolve() / file).is_relative_to, teachers))]
+
+
+def _may_be_a_class(entry: Path, ungraded: Sequence[str]) -> str:
+    advice = "give a folder with an entry for each student" if entry.is_dir() else "unpack it, and grade the folder"
+    if os.path.lexists(entry / submissions.SOLUTION):
+        advice = f"rename {submissions.SOLUTION} after its student"
+    return (
+        f"{entry} may hold the work of several students, and {', '.join(ungraded)} would not be graded: {advice}; "
+        f"if it is one submission, grade it with --one"
+    )
 
 
 def _begin(pool: Workers, exam: Exam, entry: Path, out: Path) -> Callable[[], Grade]:

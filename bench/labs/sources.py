@@ -1,6 +1,7 @@
 """Reads the Python files of a solution, and imports them from memory."""
 
 import builtins
+from codecs import BOM_UTF16_BE, BOM_UTF16_LE
 from collections.abc import Callable, Iterable, Mapping
 from importlib import import_module
 from importlib.abc import Loader, MetaPathFinder
@@ -51,6 +52,8 @@ class Importer(MetaPathFinder, Loader):
         self.compiled: dict[str, CodeType | Exception] = {}
         for name, source in sources.items():
             try:
+                if source.startswith((BOM_UTF16_LE, BOM_UTF16_BE)) or b"\0" in source[:2]:
+                    raise ContractError(f"{name}.py is saved as UTF-16: save it as UTF-8")
                 self.compiled[name] = compile(source, f"{name}.py", "exec", dont_inherit=True)
             except Exception as error:
                 self.compiled[name] = error

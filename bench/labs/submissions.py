@@ -1,9 +1,11 @@
 """Finds the solution in what a student has handed in: a folder, a zip file or a Python file."""
 
 import os
+import re
 import shutil
 import zipfile
 from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from pathlib import Path, PurePosixPath
 from typing import Final
 
@@ -17,6 +19,10 @@ LITTER: Final = frozenset((".git", ".DS_Store", "__MACOSX", "__pycache__"))
 SOLUTION: Final = "solution.py"
 DEEPEST: Final = 8
 """The number of folders inside each other in which a solution is looked for."""
+CARRIERS: Final = frozenset((".py", ".ipynb", ".zip", ".tar", ".gz", ".tgz", ".bz2", ".xz", ".7z", ".rar"))
+"""The endings of files in which a solution could be."""
+
+Read = Callable[[PurePosixPath], bytes]
 
 
 def name_of(entry: Path) -> str:
@@ -51,6 +57,56 @@ def solution_in(entry: Path, lab: str, unpacked: Path) -> Path:
         raise UsageError(f"it cannot be read: {error.strerror}") from None
 
 
+def passed_over(entry: Path, lab: str) -> list[PurePosixPath]:
+    """The files in a submission that could be a solution of this lab, and that are not graded.
+
+    They may be the work of other students: `ben.py` beside a `solution.py` that does not import it, or
+    `Ben/lab1/solution.py` in a zip file that has `Anna/solution.py`.
+    """
+    try:
+        if os.path.isdir(entry):
+            files = list(_files(entry))
+            found = _unused(files, lab, lambda file: _read(entry / file))
+            archives = [each for each in files if each.suffix.lower() == ".zip" and each not in found]
+            return found + [archive / each for archive in archives for each in passed_over(entry / archive, lab)]
+        if entry.suffix.lower() == ".zip":
+            _require_ordinary(entry)
+            with _opened(entry) as (sizes, read):
+                return _unused(sizes, lab, read)
+    except (OSError, UsageError):
+        pass  # The submission cannot be read, and its row says so.
+    return []
+
+
+def _unused(files: Collection[PurePosixPath], lab: str, read: Read) -> list[PurePosixPath]:
+    graded: set[PurePosixPath] = set()
+    folder = None
+    with suppress(UsageError):  # Then none of the files is graded.
+        folder = _chosen(files, lab, read)
+        graded = {_only(files)} if folder is None else _imported(folder / SOLUTION, files, read)
+
+    def could_be_solution(file: PurePosixPath) -> bool:
+        if file.suffix.lower() not in CARRIERS or file.name in ("given.py", "conftest.py"):
+            return False
+        if file.parent / MARKER in files and lab_in(read(file.parent / MARKER)) not in (lab, ""):
+            return False
+        is_part_of_another = file.parent != folder and file.parent / SOLUTION in files and file.name != SOLUTION
+        return not is_part_of_another and not file.name.startswith("test_")
+
+    return sorted(file for file in files if file not in graded and could_be_solution(file))
+
+
+def _imported(solution: PurePosixPath, files: Collection[PurePosixPath], read: Read) -> set[PurePosixPath]:
+    """The solution, and the files beside it that it imports, also through each other."""
+    found, waiting = {solution}, [solution]
+    while waiting:
+        lines = re.findall(r"(?m)^.*\bimport\b.*", read(waiting.pop()).decode(errors="replace"))
+        named = {solution.with_name(f"{word}.py") for word in re.findall(r"\w+", " ".join(lines))}
+        waiting += [file for file in named - found if file in files]
+        found.update(waiting)
+    return found
+
+
 def _from_file(file: Path, lab: str, unpacked: Path) -> Path:
     if file.suffix.lower() not in (".py", ".zip"):
         raise UsageError("it is not a folder, a zip file or a Python file")
@@ -65,6 +121,19 @@ def _from_file(file: Path, lab: str, unpacked: Path) -> Path:
 
 def _unzipped(file: Path, lab: str) -> Mapping[str, bytes]:
     """The Python files beside the solution, by their names."""
+    with _opened(file) as (sizes, read):
+        folder = _chosen(sizes, lab, read)
+        if folder is None:
+            return {SOLUTION: read(_only([path for path in sizes if path.suffix == ".py"]))}
+        modules = [path for path in sizes if path.parent == folder and _is_module(path)]
+        if sum(sizes[path] for path in modules) > LARGEST:
+            raise UsageError(TOO_LARGE)
+        return {path.name: read(path) for path in modules}
+
+
+@contextmanager
+def _opened(file: Path) -> Iterator[tuple[Mapping[PurePosixPath, int], Read]]:
+    """The files in a zip file with their sizes, and a function that reads one. Raises UsageError if it is damaged."""
     try:
         with zipfile.ZipFile(file) as archive:
             named = {PurePosixPath(each.filename.replace("\\", "/")): each for each in archive.infolist()}
@@ -74,20 +143,14 @@ def _unzipped(file: Path, lab: str) -> Mapping[str, bytes]:
                 with archive.open(members[path]) as member:
                     return member.read(LARGEST + 1)
 
-            folder = _chosen(members, lab, read)
-            if folder is None:
-                return {SOLUTION: read(_only([path for path in members if path.suffix == ".py"]))}
-            modules = [path for path in members if path.parent == folder and _is_module(path)]
-            if sum(members[path].file_size for path in modules) > LARGEST:
-                raise UsageError(TOO_LARGE)
-            return {path.name: read(path) for path in modules}
+            yield {path: member.file_size for path, member in members.items()}, read
     except UsageError:
         raise
     except Exception as error:  # Each method of compression has its own errors.
         raise UsageError(f"the zip file cannot be read: {type(error).__name__}: {error}") from None
 
 
-def _chosen(files: Collection[PurePosixPath], lab: str, read: Callable[[PurePosixPath], bytes]) -> PurePosixPath | None:
+def _chosen(files: Collection[PurePosixPath], lab: str, read: Read) -> PurePosixPath | None:
     """The folder of solution.py. Of several, that which was started for this lab counts, and then the outermost."""
 
     def rank(folder: PurePosixPath) -> tuple[bool, int]:

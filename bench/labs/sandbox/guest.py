@@ -27,6 +27,8 @@ PATIENCE: Final = 1
 """A handler is interrupted after it has computed for this many seconds, at the latest after twice as many."""
 SMALL: Final = 200
 """The size in bytes up to which the result of `probe` goes with each reply, which spares the simulator a question."""
+MOST_PRINTED: Final = 100_000
+"""How many characters are kept of the text that one handler prints."""
 
 
 class Guest:
@@ -41,7 +43,7 @@ class Guest:
         self._encoded = b""
         self._offers_probe = False
         self._busy = False
-        sys.stdout = sys.stderr = self._printed = io.StringIO()
+        sys.stdout = sys.stderr = self._printed = _Printed()
         signal.signal(signal.SIGPROF, self._interrupt)
         signal.setitimer(signal.ITIMER_PROF, PATIENCE, PATIENCE)
 
@@ -128,6 +130,14 @@ class Guest:
         if self._busy:
             raise KeyboardInterrupt  # which `except Exception` in the loop does not catch
         self._busy = True
+
+
+class _Printed(io.StringIO):
+    """The text that a handler prints. An endless loop that prints must end by its time, not by a lack of memory."""
+
+    def write(self, text: str, /) -> int:
+        super().write(text[: max(0, MOST_PRINTED - self.tell())])
+        return len(text)
 
 
 class _ReportingDisk(Disk):

@@ -111,6 +111,7 @@ def test_a_link_in_a_solution_is_not_followed() -> None:
     [
         ("1 / 0", "ZeroDivisionError: division by zero (in Server.on_Ping, solution.py:6)"),
         ("while True: pass", "without returning (in Server.on_Ping, solution.py:6)"),
+        ("while True: print('waiting' * 1000)", "without returning (in Server.on_Ping, solution.py:6)"),
         ("self.large = b'x' * 2**30", "more than 256 MB"),
         ("for _ in range(200): ctx.send(ctx.id, msg)\nreturn", "a storm of more than 20,000"),
         ("import os; os._exit(0)", "its process ended"),
@@ -173,6 +174,47 @@ def negative(run):
     assert main.run(shlex.split(failed["command"])[1:]) == 1
     shutil.copy("secret.py", "all/ada")
     assert main.run(["lab", "grade", "all", "--secret", "all/ada/secret.py"]) == 254
+
+
+@pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-16-be"])
+def test_a_solution_in_utf_16_is_told_to_use_utf_8(encoding: str) -> None:
+    solution = pinging("pass") / "solution.py"
+    solution.write_text(solution.read_text(), encoding)
+    assert "solution.py is saved as UTF-16: save it as UTF-8" in marked(solution.parent).reason
+
+
+@pytest.mark.parametrize(
+    ("given", "files", "lost"),
+    [
+        ("class", ["solution.py", "anna.py", "ben.py", "cleo/main.py"], "anna.py, ben.py, cleo/main.py"),
+        ("class.zip", ["Anna/solution.py", "Ben/1/solution.py", "Cleo/lab.zip"], "Ben/1/solution.py, Cleo/lab.zip"),
+        ("class", ["Lab 1/Anna/solution.py", "Lab 1/Ben/1/solution.py"], "Ben/1/solution.py"),
+        ("class", ["Lab 1/anna.py", "Lab 1/ben.tar.gz"], "ben.tar.gz"),
+    ],
+)
+def test_a_class_is_not_taken_for_one_student(
+    given: str, files: list[str], lost: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    Path("secret.py").write_text('LAB, SEEDS = "ping_pong", [1]')
+    for file in files:
+        Path("class", file).parent.mkdir(parents=True, exist_ok=True)
+        Path("class", file).write_text("x =")
+    shutil.make_archive("class", "zip", "class")
+    assert main.run(["lab", "grade", given, "--secret", "secret.py"]) == 254
+    assert f"{lost} would not be graded" in capsys.readouterr().err
+    assert not Path("grades").exists()
+
+
+def test_a_warning_names_each_file_that_is_not_graded(capsys: pytest.CaptureFixture[str]) -> None:
+    Path("secret.py").write_text('LAB, SEEDS = "ping_pong", [1]')
+    for file in ("ada/solution.py", "ada/old/solution.py", "ada/bob.py", "eve/solution.py"):
+        Path("all", file).parent.mkdir(parents=True, exist_ok=True)
+        Path("all", file).write_text("x =")
+    assert main.run(["lab", "grade", "all", "--secret", "secret.py", "--workers", "1"]) == 0
+    assert re.findall(r"warning: (.+) is not graded", capsys.readouterr().out) == [
+        "bob.py in ada",
+        "old/solution.py in ada",
+    ]
 
 
 @pytest.mark.slow

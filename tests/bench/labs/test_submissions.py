@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain.bench.labs.submissions import is_one, solution_in
+from splitbrain.bench.labs.submissions import is_one, passed_over, solution_in
 from splitbrain.errors import UsageError
 
 RAFT = 'lab = "raft"'
@@ -72,3 +72,25 @@ def test_a_loose_file_counts_but_a_link_does_not(tmp_path: Path) -> None:
 def test_a_stray_solution_does_not_hide_a_class(tmp_path: Path) -> None:
     assert is_one(handed_in(tmp_path / "one", {"solution.py": "", "log.py": ""}))
     assert not is_one(handed_in(tmp_path / "class", {"solution.py": "", "ada/solution.py": ""}))
+
+
+@pytest.mark.parametrize("name", ["ada", "ada.zip"])
+@pytest.mark.parametrize(
+    ("files", "ungraded"),
+    [
+        ({"solution.py": "import log", "log.py": "from disk import x", "disk.py": "", "given.py": ""}, []),
+        ({"solution.py": "", "test_mine.py": "", "p/solution.py": "", "p/lab.toml": 'lab = "paxos"'}, []),
+        ({"a/solution.py": "", "a/log.py": "", "b/solution.py": ""}, ["a/solution.py", "b/solution.py"]),
+        ({"solution.py": "", "bob.py": "import solution", "eve/x.ipynb": ""}, ["bob.py", "eve/x.ipynb"]),
+        ({"mine.py": ""}, []),
+    ],
+)
+def test_files_that_could_be_other_solutions(
+    tmp_path: Path, name: str, files: dict[str, str], ungraded: list[str]
+) -> None:
+    assert [*map(str, passed_over(handed_in(tmp_path / name, files), "raft"))] == ungraded
+
+
+def test_other_solutions_in_the_only_zip_file_of_a_folder(tmp_path: Path) -> None:
+    handed_in(tmp_path / "all.zip", {"ada/solution.py": "", "bob/1/solution.py": ""})
+    assert [*map(str, passed_over(tmp_path, "raft"))] == ["all.zip/bob/1/solution.py"]
