@@ -42,10 +42,11 @@ from ..worlds.abilities import require_platform
 from ..worlds.choice import kind_of_test
 from . import completion
 from .campaign_file import Contents, of_tests, read
-from .common_options import isolation, runs_dir
+from .common_options import runs_dir
 from .help import OF_TESTS, Command
 from .json_output import Document, Output, json_option, path_of, tally_document
 from .option_types import length, number, size
+from .project_defaults import isolation
 from .result_files import WRITTEN, require_folder, written
 from .run_options import Requested, run_options
 from .terminal import Status, announce, show, shown_path

@@ -15,6 +15,7 @@ from splitbrain.support.units import SECOND
 from .checking import check_paths
 from .help import Command
 from .option_types import length, number, size
+from .project_defaults import isolation
 from .verbosity import verbosity_options
 
 _GIBIBYTE: Final = 2**30
@@ -29,7 +30,7 @@ _GIBIBYTE: Final = 2**30
         "splitbrain check latest",
     ),
     groups={
-        "Meaning of the history": "--model --level --workload --initial",
+        "Meaning of the history": "--model --level --workload --initial --isolated",
         "Reading the files": "--format --fields --answers --f --runs-dir",
         "Search": "--engine --time --memory --configurations",
         "Output": "--verbose --quiet --json --report",
@@ -107,6 +108,7 @@ _GIBIBYTE: Final = 2**30
 @click.option(
     "--runs-dir", type=click.Path(file_okay=False), default="runs", help="Directory in which `latest` is looked up."
 )
+@isolation
 @verbosity_options
 def command(paths: tuple[str, ...], time: int, memory: int, configurations: int, runs_dir: str, **options: Any) -> int:
     """Judge each HISTORY, a file, a run directory, or a folder of them: is it linearizable? `-` is standard input.

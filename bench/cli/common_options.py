@@ -13,7 +13,6 @@ from splitbrain.checkers.checker import BYTES, CONFIGURATIONS, SECONDS, Budget
 from splitbrain.support.units import SECOND
 
 from ..definition.hosts import PYTHON, Remote, parse_host, read_hosts
-from ..definition.project import ISOLATED
 from .option_types import length, number, size
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -41,16 +40,6 @@ def _ignored_if_new(context: click.Context, option: click.Parameter, runs: Path)
     if not context.resilient_parsing and not os.path.exists(runs):
         context.call_on_close(ignore)
     return runs
-
-
-def isolation(command: F) -> F:
-    """The option that ignores defaults. `project_defaults.py` looks for it before the command line is parsed."""
-    return click.option(
-        ISOLATED,
-        is_flag=True,
-        expose_value=False,
-        help="Ignore the defaults in [tool.splitbrain] of pyproject.toml that change the test.",
-    )(command)
 
 
 def budget(command: F) -> F:

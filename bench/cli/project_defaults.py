@@ -2,13 +2,18 @@
 
 import os
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from typing import Any, Final
+from itertools import takewhile
+from typing import Any, Final, TypeVar
 
 import click
 
 from splitbrain.errors import UsageError
 
+from ..definition.paths import command_from, name_from, path_from
 from ..definition.project import HARMLESS, ISOLATED, SHARED, project_table
+from .output import echo
+
+F = TypeVar("F", bound=Callable[..., Any])
 
 TESTING: Final = ("run", "campaign")
 """The commands that take all their options from the main table."""
@@ -17,7 +22,7 @@ TESTING: Final = ("run", "campaign")
 def defaults_for(
     name: str, arguments: Sequence[str], names: Collection[str], load: Callable[[str], click.Command]
 ) -> dict[str, object]:
-    """The defaults of the command `name`, by the names of its parameters.
+    """The defaults of the command `name`, by the names of its parameters. A note names those that are taken.
 
     `names` are all commands, and `load` loads one. Raises UsageError for a key or a value that is wrong.
     """
@@ -28,50 +33,104 @@ def defaults_for(
     main = {key: value for key, value in table.items() if not (key in names and isinstance(value, dict))}
     own = table.get(name, {}) if name not in main else {}
     _require_known(own, options, f"{path}: [tool.splitbrain.{name}]")
+    if not main.keys() <= {*SHARED, *(options if name in TESTING else ())}:
+        known = [key for each in TESTING for key in _options(load(each))]
+        _require_known(main, known, f"{path}: [tool.splitbrain]", tables=names)
     if name not in TESTING:
         main = {key: value for key, value in main.items() if key in SHARED}
-    elif not main.keys() <= options.keys():
-        known = [key for each in TESTING for key in _options(load(each))]
-        _require_known(main, known, f"{path}: [tool.splitbrain]")
-    chosen = {key: value for key, value in {**main, **own}.items() if key in options}
-    flags = {word.partition("=")[0] for word in arguments}
-    if ISOLATED in flags or (name == "campaign" and any(word.lower().endswith(".toml") for word in arguments)):
-        chosen = {key: value for key, value in chosen.items() if key in HARMLESS}
+    offered = {key: value for key, value in {**main, **own}.items() if key in options}
+    taken = _not_overridden(offered, options, name, arguments)
+    defaults = {str(options[key].name): _value(options[key], key, value, path) for key, value in taken.items()}
+    is_quiet = taken.get("quiet") or not {"-q", "--quiet"}.isdisjoint(arguments)
+    if taken and not (is_quiet and taken.keys() <= {*HARMLESS}):
+        echo(_note(path, taken), err=True)
+    return defaults
+
+
+def isolation(command: F) -> F:
+    """The option that ignores defaults. `defaults_for` looks for it before the command line is parsed."""
+    return click.option(
+        ISOLATED,
+        is_flag=True,
+        expose_value=False,
+        help="Ignore the defaults in [tool.splitbrain] of pyproject.toml that change the test or its verdict.",
+    )(command)
+
+
+def _not_overridden(
+    defaults: Mapping[str, Any], options: Mapping[str, click.Parameter], name: str, arguments: Sequence[str]
+) -> dict[str, Any]:
+    flags = {word.partition("=")[0] for word in takewhile(lambda word: word != "--", arguments)}
     if not flags.isdisjoint(("--seeds", "--for")):  # They exclude each other, so each replaces both defaults.
-        chosen = {key: value for key, value in chosen.items() if key not in ("seeds", "for")}
-    return {str(options[key].name): _value(options[key], key, value, path) for key, value in chosen.items()}
+        flags |= {"--seeds", "--for"}
+    if ISOLATED in flags or (name == "campaign" and any(word.lower().endswith(".toml") for word in arguments)):
+        defaults = {key: value for key, value in defaults.items() if key in HARMLESS}
+    given = {key for key in defaults if not flags.isdisjoint((*options[key].opts, *options[key].secondary_opts))}
+    return {key: value for key, value in defaults.items() if key not in given}
 
 
-def _options(command: click.Command) -> dict[str, click.Option]:
-    options = (each for each in command.params if isinstance(each, click.Option) and ISOLATED not in each.opts)
-    return {flag[2:]: option for option in options for flag in option.opts if flag.startswith("--")}
+def _note(path: str, defaults: Mapping[str, Any]) -> str:
+    import json  # A small check does without it.
+
+    from splitbrain.reports.words import printable
+
+    pairs = (f"{key} = {json.dumps(value, ensure_ascii=False, default=str)}" for key, value in defaults.items())
+    return printable(f"note: defaults from {os.path.relpath(path)}: {', '.join(pairs)}")
 
 
-def _require_known(keys: Iterable[str], known: Collection[str], where: str) -> None:
+def _options(command: click.Command) -> dict[str, click.Parameter]:
+    """The options by their keys. An argument that is called like a shared option, as that of `serve`, counts too."""
+    found: dict[str, click.Parameter] = {}
+    for each in command.params:
+        if isinstance(each, click.Option):
+            found |= {flag[2:]: each for flag in each.opts if flag.startswith("--") and flag != ISOLATED}
+        elif (key := str(each.name).replace("_", "-")) in SHARED:
+            found[key] = each
+    return found
+
+
+def _require_known(keys: Iterable[str], known: Collection[str], where: str, tables: Collection[str] = ()) -> None:
     for key in keys:
         if key not in known:
             from difflib import get_close_matches
 
-            close = get_close_matches(key, known, 1)
+            close = get_close_matches(key, [*known, *(each for each in tables if each != key)], 1)
             hint = f"did you mean {close[0]}?" if close else "the keys are flags without the dashes, such as runs-dir"
             raise UsageError(f"{where} has no key {key!r}: {hint}")
 
 
-def _value(option: click.Option, key: str, value: Any, path: str) -> object:
-    """The value as the command line would have it. A relative path starts at the folder of the file."""
-    if option.is_flag:
+def _value(option: click.Parameter, key: str, value: Any, path: str) -> object:
+    """The value as the command line would have it."""
+    if isinstance(option, click.Option) and option.is_flag:
         if not isinstance(value, bool):
             raise UsageError(f"{path}: {key} is {value!r}: give true or false")
         return value
     if isinstance(value, Mapping) and option.multiple:
         value = [f"{name}={each}" for name, each in value.items()]
+    if isinstance(value, bool | Mapping) or (isinstance(option.type, click.Path) and not isinstance(value, str)):
+        raise UsageError(f"{path}: {key} is {str(value).lower()}: give the value that would follow --{key}, in quotes")
     words = [str(each) for each in (value if isinstance(value, list) else [value])]
     words = words if option.multiple else [",".join(words)]
-    if isinstance(option.type, click.Path):
-        words = [os.path.relpath(os.path.join(os.path.dirname(path), word)) for word in words]
+    words = [_from_folder(os.path.dirname(path), option, word) for word in words]
     try:
         for word in words:
             option.type.convert(word, None, None)
     except click.BadParameter as error:
         raise UsageError(f"{path}: {key}: {error.message}") from None
     return words if option.multiple else words[0]
+
+
+def _from_folder(folder: str, option: click.Parameter, word: str) -> str:
+    """A relative path starts at the folder of `pyproject.toml`."""
+    if isinstance(option.type, click.Path):
+        return os.path.relpath(os.path.join(folder, word))
+    match option.name:
+        case "faults" | "identity" | "known_hosts":
+            return path_from(folder, word)
+        case "workload" if ":" in word:
+            return name_from(folder, word)
+        case "binaries":
+            return command_from(folder, word)
+        case "upgrade":
+            return ":".join(command_from(folder, program) for program in word.split(":"))
+    return word

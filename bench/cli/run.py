@@ -32,11 +32,12 @@ from ..directories.directory import link_latest, place
 from ..exits import BAD_INPUT, INVALID, NOT_A_PASS, worst
 from ..run import Progress, RunResult
 from . import completion
-from .common_options import draw_seed, isolation, runs_dir, shrinking
+from .common_options import draw_seed, runs_dir, shrinking
 from .explain import explain_run
 from .help import OF_TESTS, Command
 from .json_output import Document, Output, json_option, result_document, tally_document
 from .option_types import number
+from .project_defaults import isolation
 from .result_files import WRITTEN, require_folder, written
 from .run_options import Requested, run_options
 from .run_output import run_and_show

@@ -12,7 +12,7 @@ from ..serving.server import RunServer
 
 
 @click.command()
-@click.argument("directory", default="runs", type=click.Path(file_okay=False, path_type=Path))
+@click.argument("runs_dir", metavar="[DIRECTORY]", default="runs", type=click.Path(file_okay=False, path_type=Path))
 @click.option(
     "--host",
     default="127.0.0.1",
@@ -28,21 +28,21 @@ from ..serving.server import RunServer
     metavar="N",
     help="Port to listen on; 0 chooses a free one.",
 )
-def command(directory: Path, host: str, port: int) -> None:
-    """Show the runs in DIRECTORY (by default `runs`) in a browser, also while a campaign is running.
+def command(runs_dir: Path, host: str, port: int) -> None:
+    """Show the runs in DIRECTORY (by default where runs are kept) in a browser, also while a campaign is running.
 
     Failures come first. Runs can be filtered by system and cause, and two can be shown side by side. Ctrl-C ends it.
     """
     try:
-        server = RunServer(directory, host, port)
+        server = RunServer(runs_dir, host, port)
     except (OSError, UnicodeError) as error:
         reason = getattr(error, "strerror", error)
         raise UsageError(f"cannot listen on {host}, port {port}: {reason}: choose another --port or --host") from None
     with server, suppress(KeyboardInterrupt):
-        if not directory.is_dir():
-            click.echo(printable(f"note: {directory} does not exist yet"), err=True)
+        if not runs_dir.is_dir():
+            click.echo(printable(f"note: {runs_dir} does not exist yet"), err=True)
         if not server.is_private:
-            warning = f"other machines can read {directory}, without a password; leave out --host to prevent this"
+            warning = f"other machines can read {runs_dir}, without a password; leave out --host to prevent this"
             click.echo(printable(f"warning: {warning}"), err=True)
-        click.echo(printable(f"Serving {directory} at {server.url} (Ctrl-C ends it)"))
+        click.echo(printable(f"Serving {runs_dir} at {server.url} (Ctrl-C ends it)"))
         server.serve_forever()

@@ -87,7 +87,42 @@ def test_defaults_hold_in_subfolders_and_the_command_line_wins(printed, tmp_path
     printed(0, "run exactly_once --seed 1 --time 4s")
     test = latest(tmp_path / "kept")
     assert (test.clients, test.keys, test.time, set(test.faults.split(","))) == (2, 2, 4 * 10**9, {"kill", "pause"})
-    assert printed(0, "check latest").startswith("VALID")
+    assert "VALID" in printed(0, "check latest").split()
+
+
+def test_the_defaults_that_are_taken_are_named(printed, monkeypatch):
+    Path("pyproject.toml").write_text('[tool.splitbrain.check]\nlevel = "sequential"\ntime = "9s"\n')
+    Path("below").mkdir()
+    monkeypatch.chdir("below")
+    stale = [(0, "write", 1), (0, "write", 2), (1, "read", 1)]
+    rows = [{"client": c, "op": f, "value": v, "start": 2 * n, "end": 2 * n + 1} for n, (c, f, v) in enumerate(stale)]
+    Path("stale.json").write_text(json.dumps(rows))
+    note = 'note: defaults from ../pyproject.toml: level = "sequential"'
+    assert note in printed(0, "check stale.json --time 5s -q").splitlines()
+    assert "pyproject" not in printed(1, "check stale.json --isolated")
+
+
+def test_paths_in_defaults_start_at_the_folder_of_the_file(printed, monkeypatch):
+    Path("pyproject.toml").write_text('[tool.splitbrain]\nfaults = "plan.json"\nruns-dir = "build/runs"\n')
+    Path("plan.json").write_text('[{"family": "pause", "at": "5ms", "lasts": "20ms"}]')
+    Path("below").mkdir()
+    monkeypatch.chdir("below")
+    assert "--faults ../plan.json" in printed(0, "run exactly_once --seed 1")
+    monkeypatch.setattr("splitbrain.bench.serving.server.RunServer.serve_forever", lambda self: None)
+    assert "Serving ../build/runs at" in printed(0, "serve --port 0")
+
+
+@pytest.mark.parametrize(
+    ("text", "problem"),
+    [
+        ("[tool.splitbrain.chek]\ntime = '1s'", "has no key 'chek': did you mean check?"),
+        ("[tool.splitbrain]\nruns-dir = true", "runs-dir is true: give the value"),
+        ("[tool.splitbrain]\nruns_dir = 'x'", "did you mean runs-dir?"),
+    ],
+)
+def test_a_wrong_default_stops_a_check_too(printed, text, problem):
+    Path("pyproject.toml").write_text(text)
+    assert problem in printed(254, "check latest")
 
 
 def test_a_printed_command_repeats_the_test_whatever_the_defaults_are(printed):

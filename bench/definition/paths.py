@@ -1,0 +1,35 @@
+"""Rewrites the relative paths in an option that was written for another folder, so that it works in this one."""
+
+import os
+
+
+def path_from(folder: str, path: str) -> str:
+    """The path as it is here, if the folder has such a file. Any other text stays: it may be a name."""
+    there = os.path.join(folder, path)
+    if not path or os.path.isabs(path) or not os.path.isfile(there) or os.path.samefile(folder, "."):
+        return path
+    here = os.path.relpath(there)
+    return here if os.sep in here else os.path.join(".", here)  # A bare name would be looked up on the PATH.
+
+
+def command_from(folder: str, command: str) -> str:
+    """The same for each word of a command such as `python3 node.py --config=n.toml`, or for the path of a program."""
+    if (program := path_from(folder, command)) != command:
+        return program
+    import shlex  # A small check does without it.
+
+    try:
+        words = shlex.split(command)
+    except ValueError:
+        return command
+    halves = (word.rpartition("=") for word in words)
+    moved = [before + sign + path_from(folder, path) for before, sign, path in halves]
+    return command if moved == words else shlex.join(moved)
+
+
+def name_from(folder: str, name: str) -> str:
+    """The same for a system or workload: `store:system` and `store.py:system` both become `../store.py:system`."""
+    module, colon, attribute = name.rpartition(":") if ":" in name else (name, "", "")
+    file = module if not colon or module.endswith(".py") else f"{module}.py"
+    moved = path_from(folder, file)
+    return name if moved == file else moved + colon + attribute
