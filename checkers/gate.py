@@ -48,6 +48,20 @@ def gated(
     ]
 
 
+def malformed_answer(checkers: Sequence[Checker], history: History, budget: Budget) -> AnswerError | None:
+    """The error for an answer that its kind of operation can never have, such as a number from a `cas`."""
+    for checker in checkers:
+        try:
+            if error := _misshapen(checker, signatures_of(checker, history), history):
+                raise error
+            next(stages(checker, history, budget))
+        except AnswerError as error:
+            return error
+        except OperationError:
+            continue
+    return None
+
+
 def _foreign(declared: Sequence[Signatures | None], history: History) -> Counter[str]:
     """How many operations of each name no checker knows. A failed operation had no effect, and does not count."""
     found: Counter[str] = Counter()

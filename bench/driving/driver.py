@@ -14,7 +14,7 @@ from splitbrain.nemesis.fault import Effect, Fault
 from splitbrain.reports.record import Finding
 
 from ..judging.live_check import Watch
-from ..worlds.crash import OUT_OF_FILES, crash_of, out_of_files
+from ..worlds.crash import OUT_OF_FILES, crash_of, out_of_files, sentence_of
 from ..worlds.world import World, WorldRecord
 from .preparation import Prepared
 from .runner import Runner, Summary
@@ -90,7 +90,8 @@ def drive(
     """Drive the run to its end, or to the first violation.
 
     Where the code of the system goes wrong the run ends, and the runner knows of a crash. Raises ContractError if that
-    happens while the nodes start. (When the first operation comes depends on the seed, and must not decide.)
+    happens while the nodes start, or in the warm-up of a database. (When the first operation comes depends on the seed,
+    and must not decide.)
     """
     runner.expect(world.restart)
     started = world.now if prepared.kind.repeatable else 0
@@ -119,5 +120,7 @@ def drive(
     except (ContractError, SystemExit) as error:
         if world.now == started:
             raise
+        if runner.phase == "warm-up" and not runner.summary.crashes:
+            raise ContractError(f"before any fault, {sentence_of(error)}") from None
         runner.handle(crash_of(error), world.now)
     return Ending()

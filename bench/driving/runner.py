@@ -21,7 +21,7 @@ from typing import TypeVar
 from msgspec import Struct
 from msgspec.structs import replace
 
-from splitbrain.errors import ContractError, HistoryError, SplitbrainError
+from splitbrain.errors import ContractError, HistoryError, SplitbrainError, UsageError
 from splitbrain.histories.event import Completion, Invocation, NemesisEvent
 from splitbrain.histories.journal import Journal
 from splitbrain.histories.operation import Outcome, Value
@@ -69,7 +69,7 @@ from .faults_after_heal import after_heal
 from .liveness import Probes
 from .patient_clients import Patience
 from .phase import Phase
-from .warm_up import first_writes
+from .warm_up import warm_up
 
 T = TypeVar("T")
 R = TypeVar("R")
@@ -110,14 +110,15 @@ class Summary:
 class Runner:
     """See the module's text. Everything that happens is written to `journal`, invocations before they are performed.
 
-    Raises ContractError for an answer that is none, and if the workload's own code raises.
+    Raises ContractError for an answer that is none, and if the workload's own code raises. Raises UsageError if
+    operations do not work in the warm-up (warm_up.py).
     """
 
     __slots__ = (
         "_absences", "_answered", "_begun", "_bound", "_clients", "_count", "_crashes", "_drawn", "_faults",
         "_findings", "_free", "_healed_at", "_healing", "_journal", "_lost", "_next_deadline", "_now", "_open",
         "_outbox", "_patience", "_phases", "_probed", "_probes", "_process", "_promised", "_threads",
-        "_timeouts", "_wait", "_warmed_at", "_workload", "script",
+        "_timeouts", "_wait", "_warm_up", "_warmed_at", "_workload", "script",
     )  # fmt: skip
 
     def __init__(self, test: Test, system: System, workload: Workload, plan: Sequence[Fault], journal: Journal) -> None:
@@ -140,8 +141,9 @@ class Runner:
         self._faults, requests = fault_phase(test, system, workload, calls, plan)
         self._phases = self._plan_phases(test, calls, requests)
         self._warmed_at = 0
-        if first := first_writes(test, system, workload, calls, self._bound):
-            self._phases.insert(0, Phase("warm-up", first, first.deadline))
+        self._warm_up = warm_up(test, system, workload, calls, promised)
+        if self._warm_up is not None:
+            self._phases.insert(0, Phase("warm-up", self._warm_up, self._warm_up.deadline))
         self._process = list(range(test.clients))
         self._free = list(range(test.clients))
         self._open: dict[int, Open] = {}
@@ -385,8 +387,10 @@ class Runner:
             del self._phases[0]
         if self._phases and self._phases[0].away is not None:
             self._outbox.append(Inject(self._phases[0].away))
-        if ended.name == "warm-up":
-            self._warmed_at = self._now
+        if ended.name == "warm-up" and self._warm_up is not None:
+            if self._warm_up.problem and not (self._crashes or self._lost):
+                raise UsageError(self._warm_up.problem)
+            self._warmed_at = self._now if self._warm_up.is_extra else 0
             self._faults.begin(self._now)
         if ended.name == "faults":
             self._healing = True

@@ -1,28 +1,278 @@
-"""The first writes of a run on a database. Its servers may be ready long before the cluster as a whole takes one."""
+"""Tries a database and its adapter before any fault.
 
+Servers may be ready long before the cluster as a whole takes a write, so faults wait for the warm-up. And an operation
+that does not work without faults shows a mistake in the adapter, for which a verdict would blame the system.
+
+The operations of the warm-up are part of the history, like all others.
+"""
+
+from collections.abc import Callable, Sequence
+from collections.abc import Generator as Coroutine
+from dataclasses import replace
+from typing import Final, TypeAlias
+
+from splitbrain.checkers.checker import Budget
+from splitbrain.checkers.gate import malformed_answer
+from splitbrain.histories.event import Completion, Event
+from splitbrain.histories.history import History
+from splitbrain.support.units import MILLISECOND, SECOND, seconds_of
+from splitbrain.systems.database import READS, Database
 from splitbrain.systems.system import System
 
-from ..definition.generators import Request
+from ..definition.generators import DONE, Context, Done, Generator, Request, Step, Update, Wait
 from ..definition.test import Test
 from ..definition.workload import Calls, Workload
-from .liveness import Probes
 from .writes import WRITES
 
+FIRST_SUCCESS: Final = 30 * SECOND
+"""How long a cluster has for its first success, unless its adapter states `starts_within`."""
+OTHER_KINDS: Final = 10 * SECOND
+"""How long one kind of operation may fail while writes succeed, unless the adapter states `starts_within`."""
+PAUSE: Final = 50 * MILLISECOND
+"""The time between a failure and the next try."""
+MAY_BE_REFUSED: Final = frozenset({"dequeue", "put-if"})
+"""A refusal is a right answer to these probes: the queue may be empty, and the tag does not match."""
 
-def first_writes(test: Test, system: System, workload: Workload, calls: Calls, bound: int) -> Probes | None:
-    """A write that each client repeats until it succeeds, for `bound` nanoseconds at most.
+Draw: TypeAlias = Callable[[], Request]
+Script: TypeAlias = Coroutine[Request, Completion, None]
+"""Yields one request after another, and is sent the completion of each."""
 
-    None unless the bench has started a database and draws the requests of a bundled workload. A user's workload may
-    count on being the first to write.
+
+class WarmUp:
+    """The generator of a warm-up. When it is done, `problem` says what did not work; "" if everything did."""
+
+    problem = ""
+    is_extra = True
+    """Whether its operations come on top of the workload's, and so do not count as tested."""
+
+    def next(self, context: Context) -> Step:
+        raise NotImplementedError
+
+    def update(self, update: Update) -> None:
+        raise NotImplementedError
+
+    def deadline(self, thread: int, now: int) -> int:
+        """Until when an operation has time that is invoked now."""
+        raise NotImplementedError
+
+
+def warm_up(test: Test, system: System, workload: Workload, calls: Calls, promised: int | None) -> WarmUp | None:
+    """The warm-up of a run; None unless the bench has started a database and draws the requests.
+
+    `promised` is the time within which the system serves each client (nanoseconds), if it promises that.
     """
-    is_started = system.database is not None and system.cluster is None
-    if not is_started or test.requests or workload.script or ":" in test.workload or not calls.probes:
+    if system.database is None or system.cluster is not None or test.requests or workload.script:
         return None
+    stated = 0
+    if system.database.starts_within != Database.starts_within:
+        stated = round(seconds_of("starts_within", system.database.starts_within) * SECOND)
+    patience = max(stated or FIRST_SUCCESS, promised or 0, test.timeout)
+    if ":" in test.workload:
+        return FirstSuccess(calls.faults, test.timeout, patience)
+    if not calls.probes:
+        return None
+    return EachKind(test, workload, calls.probes, promised, patience, stated or OTHER_KINDS)
 
-    def write() -> Request:
-        for draw in calls.probes:
+
+class FirstSuccess(WarmUp):
+    """The first requests of a user's workload, slowly, until one succeeds.
+
+    Such a workload may count on being the first to write, and its probes may fail until it has. So nothing is added.
+    """
+
+    is_extra = False
+
+    def __init__(self, requests: Generator, timeout: int, patience: int) -> None:
+        self._requests = requests
+        self._timeout = timeout
+        self._patience = patience
+        self._end: int | None = None
+        self._again = 0
+        self._served = False
+        self._failure: Update | None = None
+
+    def next(self, context: Context) -> Step:
+        self._end = self._end or context.now + self._patience
+        if self._served:
+            return DONE
+        if context.now >= self._end:
+            if self._failure is not None:
+                self.problem = _not_served("no operation succeeded", self._patience, self._failure)
+            return DONE
+        if context.now < self._again:
+            return Wait(self._again)
+        step = self._requests.next(context)
+        if isinstance(step, Request):
+            self._again = context.now + PAUSE
+        return step
+
+    def update(self, update: Update) -> None:
+        self._requests.update(update)
+        if update.completion is None:
+            return
+        if update.completion.outcome == "ok":
+            self._served, self.problem = True, ""
+        else:
+            self._failure = update
+
+    def deadline(self, thread: int, now: int) -> int:
+        return now + self._timeout
+
+
+class EachKind(WarmUp):
+    """Each client repeats a write until it succeeds. Then one of them tries each other kind of the probes.
+
+    `patience` is the time for the first writes, and `per_kind` that for each other kind (nanoseconds).
+    """
+
+    def __init__(
+        self, test: Test, workload: Workload, probes: Sequence[Draw], promised: int | None, patience: int, per_kind: int
+    ) -> None:
+        self._workload = workload
+        self._probes = probes
+        self._serves_all = promised is not None
+        self._timeout = test.timeout
+        self._patience = patience
+        self._per_kind = per_kind
+        self._end: int | None = None
+        """When the time for the first writes is over."""
+        self._unserved = dict.fromkeys(range(test.clients), 0)
+        """The threads without a successful write, and when each may try again."""
+        self._failures: dict[int, Update] = {}
+        self._written: Update | None = None
+        self._events: list[Event] = []
+        self._script: Script | None = None
+        self._due: Request | Done | None = None
+        """The script's next request; None while one is open."""
+        self._again = 0
+
+    def next(self, context: Context) -> Step:
+        if self._script is None:
+            step = self._first_write(context)
+            if not isinstance(step, Done):
+                return step
+            if self._written is None or (self._unserved and self._serves_all):
+                self.problem = self._without_writes()
+                return DONE
+            self._script = self._other_kinds(self._written)
+            self._due = next(self._script, DONE)
+        if isinstance(self._due, Request) and context.now < self._again:
+            return Wait(self._again)
+        if isinstance(self._due, Request):
+            request, self._due = self._due, None
+            return request
+        return self._due or Wait()
+
+    def update(self, update: Update) -> None:
+        completion = update.completion
+        self._events.append(completion or update.op)
+        if completion is None:
+            return
+        again = completion.time + (0 if completion.outcome == "ok" else PAUSE)
+        if self._script is not None:
+            self._again = again
+            try:
+                self._due = self._script.send(completion)
+            except StopIteration:
+                self._due = DONE
+        elif completion.outcome != "ok":
+            self._unserved[update.thread], self._failures[update.thread] = again, update
+        else:
+            if self._written is None and not self._serves_all:  # Followers may refuse their clients for good.
+                self._end = completion.time + self._timeout
+            self._written = update
+            del self._unserved[update.thread]
+
+    def deadline(self, thread: int, now: int) -> int:
+        if self._script is not None:
+            return now + max(self._timeout, self._per_kind)
+        if self._serves_all and self._end is not None:
+            return max(self._end, now + self._timeout)
+        return now + self._timeout
+
+    def _first_write(self, context: Context) -> Step:
+        """DONE once no write is open, and all clients were served or the time is over."""
+        self._end = self._end or context.now + self._patience
+        free = [thread for thread in context.free if thread in self._unserved]
+        if not free or context.now >= self._end:
+            return DONE if len(context.free) == len(context.threads) else Wait()
+        thread = min(free, key=self._unserved.__getitem__)
+        if context.now < self._unserved[thread]:
+            return Wait(self._unserved[thread])
+        return replace(self._write(), thread=thread)
+
+    def _write(self) -> Request:
+        for draw in self._probes:
             if (request := draw()).f in (*WRITES, "txn"):
                 break
         return request
 
-    return Probes(dict.fromkeys(range(test.clients), (write,)), bound)
+    def _without_writes(self) -> str:
+        failure = self._failures[min(self._unserved)]
+        if self._written is None:
+            return _not_served(f"no {failure.op.f} succeeded", self._patience, failure)
+        clients = ", ".join(f"c{thread}" for thread in self._unserved)
+        return (
+            f"before any fault, no {failure.op.f} of {clients} succeeded within {self._patience / SECOND:g} s, "
+            f"although one of {self._written.op.node} did: {_error(failure.completion)}. If only a leader takes "
+            "writes, let each client try all of site.servers(); if not every client is to be served, set liveness=None"
+        )
+
+    def _other_kinds(self, first: Update) -> Script:
+        """Tries each kind until it is answered. A write after each failure shows whether the system still serves."""
+        written = Request(first.op.f, first.op.key, first.op.input)
+        for draw in self._probes:
+            since: int | None = None  # since when this kind fails, and all writes succeed
+            unserved: int | None = None  # when a write failed first
+            while (request := _following(draw(), written)).f != written.f:
+                tried = yield replace(request, thread=first.thread)
+                if _is_answer(request, tried):
+                    break
+                write = self._write()
+                done = yield replace(write, thread=first.thread)
+                if done.outcome != "ok":
+                    since, unserved = None, unserved or done.time
+                    if done.time - unserved >= self._patience:
+                        return  # The system has stopped serving. That is for the run to judge.
+                    continue
+                written, since = write, since or tried.time
+                if tried.time - since >= self._per_kind:
+                    self.problem = (
+                        f"before any fault, no {request.f} succeeded within {self._per_kind / SECOND:g} s, although "
+                        f"each {write.f} did: {_error(tried)}. {self._sends(request.f)}"
+                    )
+                    return
+        self.problem = self._malformed()
+
+    def _malformed(self) -> str:
+        """Names the first answer that its kind of operation can never have; "" if there is none."""
+        history = History.from_events(self._events)
+        if (error := malformed_answer(self._workload.checkers, history, Budget())) is None:
+            return ""
+        return f"before any fault, {error}. {self._sends(history.operations[error.operation].f)}"
+
+    def _sends(self, f: str) -> str:
+        return f"The workload {self._workload.name} sends {f}: handle it in `invoke`, or choose another --workload"
+
+
+def _following(request: Request, written: Request) -> Request:
+    """The request in a form that no client may refuse after this write: it reads or replaces what was written."""
+    if request.f == "cas" and isinstance(request.input, tuple):
+        return replace(request, key=written.key, input=(written.input, request.input[1]))
+    return replace(request, key=written.key) if request.f in READS and request.key is not None else request
+
+
+def _is_answer(request: Request, completion: Completion) -> bool:
+    return completion.outcome == "ok" or (completion.outcome == "fail" and request.f in MAY_BE_REFUSED)
+
+
+def _not_served(what: str, patience: int, failure: Update) -> str:
+    return (
+        f"before any fault, {what} within {patience / SECOND:g} s; the last {failure.op.f} of {failure.op.node} ended "
+        f"with: {_error(failure.completion)}. Check the adapter and the servers' logs, or set `starts_within` for a "
+        "cluster that needs longer"
+    )
+
+
+def _error(completion: Completion | None) -> str:
+    return (completion and completion.error) or "no reason given"

@@ -99,7 +99,7 @@ class Tiring(Plain):
 
     def invoke(self, op):
         self.writes += op.f == "write"
-        if op.f == "write" and self.writes > 1 and op.operation < 22:
+        if op.f == "write" and self.writes > 1 and op.operation < 23:
             raise NotYetError
         return self.client.invoke(op)
 
@@ -110,6 +110,15 @@ class Broken(Plain):
 
     def invoke(self, op):
         raise KeyError("x")
+
+
+class BreaksLater(Plain):
+    def connect(self, site):
+        self.client = Client(site)
+        return self
+
+    def invoke(self, op):
+        return {}["x"] if op.operation > 5 else self.client.invoke(op)
 
 
 class Crashing(Broken):

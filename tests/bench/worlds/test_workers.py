@@ -11,7 +11,7 @@ from pathlib import Path
 import adapters
 import pytest
 
-from splitbrain import Database, Group, Test, UsageError, external, load, run
+from splitbrain import ContractError, Database, Group, Test, UsageError, external, load, run
 from splitbrain.bench.definition.network_names import CARRIED
 from splitbrain.bench.worlds.processes.networks.network import missing
 
@@ -80,8 +80,13 @@ def test_no_operation_of_a_driver_in_c_succeeds_during_a_full_partition(c_driver
     assert any(each.outcome == "ok" and each.invoked > stop for each in history.operations)
 
 
-def test_an_exception_of_a_client_is_a_crash_that_names_its_line():
-    result = run(of("Broken", clients=1))
+def test_an_exception_of_a_client_before_any_fault_is_an_error_that_names_its_line():
+    with pytest.raises(ContractError, match=r"before any fault, client c0: KeyError: 'x' \(adapters.py:"):
+        run(of("Broken", clients=1))
+
+
+def test_a_later_exception_of_a_client_is_a_crash_that_names_its_line():
+    result = run(of("BreaksLater", clients=1))
     assert (result.record.grade, result.exit_code, result.found_by) == ("crashed", 1, ("crash",))
     assert result.record.sentence.startswith("client c0: KeyError: 'x' (adapters.py:")
 
@@ -112,7 +117,7 @@ def test_the_run_begins_when_the_cluster_takes_a_write():
     outcomes = [each.outcome for each in result.history.operations]
     assert result, result.record.sentence
     assert outcomes[-20:] == ["ok"] * 20
-    assert len(outcomes) - outcomes.count("fail") == 2 + 20 + 2 * 2 + 5  # first writes, the test, probes, last reads
+    assert len(outcomes) - outcomes.count("fail") == 3 + 20 + 2 * 2 + 5  # warm-up, the test, probes, last reads
 
 
 def test_the_first_writes_do_not_make_a_run_without_writes_valid():
