@@ -221,7 +221,6 @@ def run(
         say(Progress("writing the report", result.record.ended_at, driven.played.summary.operations))
         keeper.rest(result.record, judging.judged, driven.played, servers)
     interrupted = PRESSES.taken() or result.interrupted or keeper.interrupted
-    vars(result.history)["began"] = result.record.started_at
     return replace_data(result, directory=keeper.path, unwritten=keeper.unwritten, interrupted=interrupted)
 
 
@@ -413,12 +412,13 @@ class _Analysis:
         """Write what is known by now."""
         keeper, played = self._keeper, self._driven.played
         keeper.results(record, judged, played.history, self._driven.events)
+        history = played.history.with_source(began=record.started_at)
         self.judged = judged
         self.result = RunResult(
             test=self._prepared.test,
             record=record,
-            history=played.history,
-            verdicts=tuple(verdict.of(played.history) for verdict in judged.verdicts),
+            history=history,
+            verdicts=tuple(verdict.of(history) for verdict in judged.verdicts),
             directory=keeper.path,
             unwritten=keeper.unwritten,
             next=judged.next,

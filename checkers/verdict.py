@@ -119,7 +119,7 @@ class Verdict:
         """Take the words "valid", "invalid" and "unknown" too. Raises UsageError for any other."""
         if self.validity not in tuple(Validity):
             raise UsageError(f"a verdict is valid, invalid or unknown, not {self.validity!r}")
-        vars(self)["validity"] = Validity(self.validity)
+        object.__setattr__(self, "validity", Validity(self.validity))
 
     @property
     def grade(self) -> str:

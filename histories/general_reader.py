@@ -44,8 +44,7 @@ def _with_or_without_calls(name: str, data: bytes, format: str, options: Options
         if not events:
             raise
     history = completions.history_of(events, lambda whole: _foreign(name, whole, "elle", options))
-    vars(history).update(reread=partial(read, name, data, format, options))
-    return history
+    return history.with_reader(partial(read, name, data, format, options))
 
 
 def _foreign(name: str, data: bytes, format: str, options: Options) -> History:
@@ -64,5 +63,5 @@ def _foreign(name: str, data: bytes, format: str, options: Options) -> History:
         reading = etcd_report.with_watches(reading, files.watches(name), options)
     history = apply(reading, records)
     if reading.questions or reading.answers:  # else the bytes need not be kept
-        vars(history).update(reread=partial(read, name, data, format, options))
+        return history.with_reader(partial(read, name, data, format, options))
     return history

@@ -2,11 +2,9 @@
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
-from dataclasses import dataclass
-from functools import cached_property, partial
-from heapq import heappop, heappush
-from operator import itemgetter
-from typing import TYPE_CHECKING, Any, ClassVar, cast, overload
+from dataclasses import dataclass, field
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, TypeVar, cast, overload
 
 from msgspec.structs import replace
 
@@ -15,16 +13,19 @@ from splitbrain.support.loading import resolve
 
 from .argument_errors import as_history, mistaken
 from .columns import OUTCOMES, Columns
-from .event import Completion, Event, Invocation, NemesisEvent
+from .event import Event, NemesisEvent
 from .labels import NO_LABELS, Labels
-from .operation import Operation, Outcome, Value, is_of_lock
-from .value import ATOMS, to_key, to_value
+from .operation import Operation, Outcome, Value
+from .pairing import events_of, paired
+from .reading import Options, Reading, Spelled
+from .source import File, Source, same_part
+from .value import to_value
 
 if TYPE_CHECKING:
     import pandas as pd
     from matplotlib.axes import Axes
 
-    from .reading import Reading, Spelled
+H = TypeVar("H", bound="History")
 
 
 @dataclass(frozen=True, repr=False)
@@ -35,6 +36,7 @@ class History:
     about what a loader had to leave out or to rearrange. Where `coarse`, events are in the order of their times, and
     nobody knows the order of those of different processes at one time. `initial` is what each object held at first, if
     the recorder says so. `labels` has the names of clients and the kind of times in the file, for reports.
+    `source` says where the history came from; its parts keep that.
     """
 
     operations: tuple[Operation, ...] = ()
@@ -43,14 +45,7 @@ class History:
     coarse: bool = False
     initial: Value = None
     labels: Labels = NO_LABELS
-    reading: "ClassVar[Reading | None]" = None
-    """How the file of another recorder was read."""
-    began: ClassVar[int | None] = None
-    """When its run began, if it comes from one. Reports count times from there."""
-    null_stands_for: ClassVar[int | None] = None
-    """The first value that the format of the file prescribes. Reads of it were loaded as reads of null."""
-    reread: "ClassVar[partial[History] | None]" = None
-    """Reads that file again with further options."""
+    source: "Source[History]" = field(default=Source(), compare=False)
 
     if TYPE_CHECKING:  # what may be given, of which the fields are made
 
@@ -62,6 +57,7 @@ class History:
             coarse: bool = False,
             initial: Value = None,
             labels: Labels = ...,
+            source: "Source[History]" = ...,
         ) -> None: ...
 
     def __post_init__(self) -> None:
@@ -77,7 +73,7 @@ class History:
         if not all(isinstance(event, NemesisEvent) for event in nemesis):
             raise HistoryError("what the nemesis did is a list of splitbrain.NemesisEvent")
         warnings = (self.warnings,) if isinstance(self.warnings, str) else tuple(self.warnings)
-        vars(self).update(operations=operations, nemesis=nemesis, warnings=warnings, coarse=self.coarse or coarse)
+        _set(self, operations=operations, nemesis=nemesis, warnings=warnings, coarse=self.coarse or coarse)
 
     @classmethod
     def from_events(cls, events: Iterable[Event], warnings: Sequence[str] = ()) -> "History":
@@ -90,10 +86,8 @@ class History:
         """
         if not isinstance(events, Iterable):
             raise mistaken("History.from_events() takes events", events, as_history(events))
-        operations, nemesis = _Pairing().pair(events)
-        history = cls.__new__(cls)  # whose values were looked at already
-        vars(history).update(operations=operations, nemesis=nemesis, warnings=tuple(warnings))
-        return history
+        operations, nemesis = paired(events)
+        return cls._unchecked(operations=operations, nemesis=nemesis, warnings=tuple(warnings))
 
     @classmethod
     def from_columns(
@@ -106,10 +100,44 @@ class History:
         initial: Value = None,
     ) -> "History":
         """A history of operations in columns, which become `Operation` objects only when they are first asked for."""
-        history = InColumns.__new__(InColumns)
-        vars(history).update(columns=columns, nemesis=tuple(nemesis), warnings=tuple(warnings))
-        vars(history).update(coarse=coarse, initial=initial)
+        return InColumns._unchecked(
+            columns=columns, nemesis=tuple(nemesis), warnings=tuple(warnings), coarse=coarse, initial=initial
+        )
+
+    @classmethod
+    def _unchecked(cls: type[H], **fields: object) -> H:
+        """A history of fields whose values were looked at already. Those that are not given have their defaults."""
+        history = object.__new__(cls)
+        _set(history, **fields)
         return history
+
+    @property
+    def reading(self) -> Reading | None:
+        """How the file of another recorder was read."""
+        return self.source.reading
+
+    @property
+    def began(self) -> int | None:
+        """When its run began, if it comes from one. Reports count times from there."""
+        return self.source.began
+
+    @property
+    def null_stands_for(self) -> int | None:
+        """The first value that the format of its file prescribes."""
+        return self.source.null_stands_for
+
+    @property
+    def reread(self) -> "Callable[[Options], History] | None":
+        """Reads its file again with further options. For a part of a history, that gives the same part."""
+        return None if self.source.file is None else self._reread
+
+    def _reread(self, options: Options) -> "History":
+        file = self.source.file
+        assert file is not None
+        other = file.read(options)
+        if self.columns is not file.loaded.columns:
+            other = other.with_operations(same_part(self.operations, file.loaded.operations, other.operations))
+        return other if self.initial == file.loaded.initial else other.with_initial(self.initial)
 
     @cached_property
     def columns(self) -> Columns:
@@ -182,7 +210,7 @@ class History:
         Nemesis events are put among the others by their time.
         """
         waiting = list(reversed(self.nemesis))
-        for event in _in_order(self.operations):
+        for event in events_of(self.operations):
             while waiting and waiting[-1].time <= event.time:
                 yield waiting.pop()
             yield event
@@ -232,56 +260,65 @@ class History:
 
     def with_operations(self, operations: Iterable[Operation]) -> "History":
         """The same history of other operations: some of its own, or its own in other words."""
-        history = History.__new__(History)  # whose values were looked at already
-        kept = {name: getattr(self, name) for name in ("nemesis", "warnings", "coarse", "initial", "labels")}
-        vars(history).update(kept, operations=tuple(operations))
-        return history
+        return History._unchecked(**self._facts(), operations=tuple(operations))
 
     def with_columns(self, columns: Columns, *warnings: str) -> "History":
         """The same history of operations in other words, with further warnings."""
-        warnings = (*self.warnings, *warnings)
-        history = History.from_columns(columns, self.nemesis, warnings, coarse=self.coarse, initial=self.initial)
-        vars(history).update(labels=self.labels)
-        return history
+        return InColumns._unchecked(**self._facts(), columns=columns).with_warnings((*self.warnings, *warnings))
+
+    def with_warnings(self, warnings: Iterable[str]) -> "History":
+        """The same history with these warnings in place of its own."""
+        return self._with(warnings=tuple(warnings))
+
+    def with_initial(self, initial: Value) -> "History":
+        """The same history with these first values."""
+        return self.with_columns(self.columns)._with(initial=initial)
 
     def with_labels(self, labels: Labels) -> "History":
         """The same history, with the names of clients and the kind of times that its file has."""
-        history = self.with_columns(self.columns)
-        vars(history).update(labels=labels)
-        return history
+        return self._with(labels=labels)
 
-    def with_reading(self, reading: "Reading") -> "History":
+    def with_source(self, **facts: Any) -> "History":
+        """The same history with other facts in its source, as in `with_source(began=0)`."""
+        return self._with(source=replace(self.source, **facts))
+
+    def with_reading(self, reading: Reading) -> "History":
         """The same history with the reading that gave it, and with a warning for each open question."""
-        history = self.with_columns(self.columns, *map(str, reading.questions))
-        vars(history).update(reading=reading)
-        return history
+        return self.with_columns(self.columns, *map(str, reading.questions)).with_source(reading=reading)
+
+    def with_reader(self, read: "Callable[[Options], History]") -> "History":
+        """The same history with the function that reads its file again, with further options."""
+        loaded = self.with_columns(self.columns)
+        return loaded.with_source(file=File(read, loaded))
+
+    def _facts(self) -> dict[str, object]:
+        """All fields but the operations."""
+        return {name: getattr(self, name) for name in ("nemesis", "warnings", "coarse", "initial", "labels", "source")}
+
+    def _with(self, **fields: object) -> "History":
+        """A copy with other fields, on which nothing that is cached depends."""
+        return self._unchecked(**{**vars(self), **fields})
 
     @classmethod
-    def from_records(cls, records: Iterable[object], fields: "Spelled" = "", answers: "Spelled" = "") -> "History":
+    def from_records(cls, records: Iterable[object], fields: Spelled = "", answers: Spelled = "") -> "History":
         """The history in a list of dictionaries, dataclasses or named tuples, one for each operation or event.
 
         `{"client": 0, "op": "write", "value": 3, "start": 0.1, "end": 0.2}`: their fields may have any names that those
         of files may have, and `fields` says what is not understood, as in `{"client": "worker"}`.
         """
-        from .dictionaries import from_records  # which imports this module
-
-        return from_records(records, fields, answers)
+        return cast(History, resolve("splitbrain.histories.dictionaries:from_records")(records, fields, answers))
 
     @classmethod
-    def from_pandas(cls, frame: "pd.DataFrame", fields: "Spelled" = "", answers: "Spelled" = "") -> "History":
+    def from_pandas(cls, frame: "pd.DataFrame", fields: Spelled = "", answers: Spelled = "") -> "History":
         """The history in a data frame: one of `to_pandas`, or a row for each operation or event of any recorder.
 
         `fields` says what columns mean that are not understood, as in `"client=worker,input=argument"`, or a mapping.
         """
-        from .table import from_pandas  # which imports this module
-
-        return from_pandas(frame, fields, answers)
+        return cast(History, resolve("splitbrain.histories.table:from_pandas")(frame, fields, answers))
 
     def to_pandas(self) -> "pd.DataFrame":
         """A data frame with one row per operation (columns: see `histories.table`). Imports pandas."""
-        from .table import to_pandas  # which imports this module
-
-        return to_pandas(self)
+        return cast("pd.DataFrame", resolve("splitbrain.histories.table:to_pandas")(self))
 
     @cached_property
     def _by_key(self) -> dict[Value, tuple[Operation, ...]]:
@@ -327,84 +364,10 @@ class InColumns(History):
         return len(self.columns)
 
 
-class _Pairing:
-    """Pairs the events of one history. Raises `HistoryError` while it stands at the event that breaks a rule."""
-
-    def __init__(self) -> None:
-        self.invocations: list[tuple[int, Invocation]] = []
-        self.completions: list[tuple[int, Completion] | None] = []
-        self.nemesis: list[NemesisEvent] = []
-        self.position: dict[int, int] = {}
-        """Operation number to position in the two lists."""
-        self.busy: dict[int, int] = {}
-        """Process to the number of its operation that is open, or ended `info`."""
-
-    def pair(self, events: Iterable[Event]) -> tuple[tuple[Operation, ...], tuple[NemesisEvent, ...]]:
-        rank = 0
-        for event in events:
-            kind = type(event)
-            if kind is Invocation:
-                self.invoke(rank, event)  # type: ignore[arg-type]  # `type() is` is twice as fast as isinstance here
-            elif kind is Completion:
-                self.complete(rank, event)  # type: ignore[arg-type]
-            elif isinstance(event, NemesisEvent):
-                self.nemesis.append(event)
-                continue
-            else:
-                raise HistoryError(f"{kind.__name__} is not an event of a history")
-            rank += 1
-        pairs = zip(self.invocations, self.completions, strict=True)
-        operations = tuple([_operation(index, *pair) for index, pair in enumerate(pairs)])
-        return operations, tuple(self.nemesis)
-
-    def invoke(self, rank: int, event: Invocation) -> None:
-        number, process = event.operation, event.process
-        if number in self.position:
-            raise HistoryError(f"operation {number} is invoked a second time: every operation needs its own number")
-        if process in self.busy and not self._is_of_lock(process, event):
-            raise HistoryError(self._why_busy(event))
-        if type(event.key) is not str or type(event.input) not in ATOMS:
-            event = replace(event, key=to_key(event.key), input=to_value(event.input))
-        self.busy[process] = number
-        self.position[number] = len(self.invocations)
-        self.invocations.append((rank, event))
-        self.completions.append(None)
-
-    def complete(self, rank: int, event: Completion) -> None:
-        number, process = event.operation, event.process
-        position = self.position.get(number)
-        if position is None:
-            raise HistoryError(f"operation {number} is completed ({event.outcome}) but was never invoked")
-        invocation = self.invocations[position][1]
-        if self.completions[position] is not None:
-            raise HistoryError(f"operation {number} is completed a second time ({event.outcome})")
-        if invocation.process != process:
-            raise HistoryError(
-                f"operation {number} is completed by process {process} but was invoked by process {invocation.process}"
-            )
-        if event.time < invocation.time:
-            raise HistoryError(
-                f"operation {number} completes at {event.time} ns, before its invocation at {invocation.time} ns"
-            )
-        if type(event.output) not in ATOMS:
-            event = replace(event, output=to_value(event.output))
-        self.completions[position] = (rank, event)
-        if event.outcome != "info":
-            self.busy.pop(process, None)
-
-    def _is_of_lock(self, process: int, event: Invocation) -> bool:
-        """Whether both this and the last operation of the process are of locks, and that was not answered."""
-        last = self.position[self.busy[process]]
-        return is_of_lock(event.f) and is_of_lock(self.invocations[last][1].f)
-
-    def _why_busy(self, event: Invocation) -> str:
-        last = self.busy[event.process]
-        ended = self.completions[self.position[last]] is not None
-        state = f"after its operation {last} ended info" if ended else f"while its operation {last} is open"
-        return (
-            f"process {event.process} invokes operation {event.operation} {state}: "
-            "its thread must go on under a fresh process number"
-        )
+def _set(history: History, **fields: object) -> None:
+    """Give fields to a history that is still being made."""
+    for name, value in fields.items():
+        object.__setattr__(history, name, value)
 
 
 def _count(number: int, what: str) -> str:
@@ -436,92 +399,3 @@ def _items(what: str, given: Iterable[Any]) -> Iterable[Any]:
     ):
         return given
     raise mistaken(f"History() takes {what}", given, as_history(given))
-
-
-def _operation(index: int, invoked: tuple[int, Invocation], completed: tuple[int, Completion] | None) -> Operation:
-    call, invocation = invoked
-    if completed is None:
-        return Operation(
-            index=index,
-            process=invocation.process,
-            f=invocation.f,
-            key=invocation.key,
-            input=invocation.input,
-            call=call,
-            invoked=invocation.time,
-            node=invocation.node,
-        )
-    rank, completion = completed
-    return Operation(
-        index=index,
-        process=invocation.process,
-        f=invocation.f,
-        key=invocation.key,
-        input=invocation.input,
-        output=completion.output,
-        outcome=completion.outcome,
-        call=call,
-        return_=None if completion.outcome == "info" else rank,
-        invoked=invocation.time,
-        completed=completion.time,
-        node=invocation.node,
-        error=completion.error,
-    )
-
-
-def _in_order(operations: Iterable[Operation]) -> list[Invocation | Completion]:
-    """The events of the operations by rank. A completion `info` has no rank of its own: it fills one left over."""
-    events: list[tuple[int, Invocation | Completion]] = []
-    unknown: list[Operation] = []
-    for operation in operations:
-        events.append((operation.call, _invocation(operation)))
-        if operation.return_ is not None:
-            events.append((operation.return_, _completion(operation)))
-        elif operation.completed is not None:
-            unknown.append(operation)
-    events.sort(key=itemgetter(0))
-    if not unknown:
-        return [event for _, event in events]
-    return _fill_gaps(events, unknown)
-
-
-def _fill_gaps(
-    events: Sequence[tuple[int, Invocation | Completion]], unknown: Iterable[Operation]
-) -> list[Invocation | Completion]:
-    """The events with the completions `info` of the operations in the gaps of the ranks, earliest completed first."""
-    filled: list[Invocation | Completion] = []
-    called = {operation.call: operation for operation in unknown}
-    eligible: list[tuple[int, int, Operation]] = []
-    for rank, event in events:
-        while len(filled) < rank and eligible:
-            filled.append(_completion(heappop(eligible)[2]))
-        filled.append(event)
-        if rank in called:
-            operation = called[rank]
-            heappush(eligible, (operation.completed or 0, operation.index, operation))
-    while eligible:
-        filled.append(_completion(heappop(eligible)[2]))
-    return filled
-
-
-def _invocation(operation: Operation) -> Invocation:
-    return Invocation(
-        operation=operation.index,
-        process=operation.process,
-        f=operation.f,
-        key=operation.key,
-        input=operation.input,
-        time=operation.invoked,
-        node=operation.node,
-    )
-
-
-def _completion(operation: Operation) -> Completion:
-    return Completion(
-        operation=operation.index,
-        process=operation.process,
-        outcome=operation.outcome,
-        output=operation.output,
-        time=operation.invoked if operation.completed is None else operation.completed,
-        error=operation.error,
-    )

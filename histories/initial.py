@@ -50,6 +50,4 @@ def with_initial(history: History, initial: Value) -> History:
         if initial not in (None, history.null_stands_for):
             raise UsageError(f"in this format every key holds {history.null_stands_for} at first: leave out --initial")
         return history
-    changed = history.with_columns(history.columns)
-    vars(changed).update(initial=initial, reading=history.reading)
-    return changed
+    return history.with_initial(initial)

@@ -59,9 +59,7 @@ def load_with(path: str | os.PathLike[str], format: str | None, options: Options
     data, warning = _unwrapped(name, data)
     found = None if format else transactions.read(name, data, options)
     history = read(name, data, format, options) if found is None else found
-    if warning:
-        vars(history).update(warnings=(warning, *history.warnings))
-    return history
+    return history.with_warnings((warning, *history.warnings)) if warning else history
 
 
 def _unwrapped(name: str, data: bytes) -> tuple[bytes, str]:

@@ -328,7 +328,7 @@ class System:
         workloads = (given,) if isinstance(given, str) else tuple(given) if isinstance(given, Iterable) else (given,)
         if not all(isinstance(each, str) for each in workloads):
             raise mistaken("`workloads` are names, such as 'register', or 'my_module:workload' for one of yours", given)
-        vars(self)["workloads"] = workloads
+        object.__setattr__(self, "workloads", workloads)
         if not isinstance(self.fault_model, FaultModel):
             raise mistaken("the `fault_model` of a system is a splitbrain.FaultModel", self.fault_model)
         for monitor in self.monitors:

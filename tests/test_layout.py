@@ -104,6 +104,17 @@ def test_no_two_folders_import_each_other() -> None:
         assert not list(networkx.simple_cycles(folders)), package
 
 
+def test_nobody_writes_into_a_frozen_object() -> None:
+    """An object may complete itself while it is made. `vars()` is written to only where it belongs to foreign code."""
+    of_foreign_code = ("bench/labs/", "bench/worlds/services/", "bench/worlds/databases/stand_ins", "bench/suites/")
+    through_vars = r"(vars\([\w.]+\)|\.__dict__)(\[[^]]+\] = |\.(update|setdefault|pop)\(| \|= )"
+    into_a_history = r"__setattr__\([\w.]*history\b"
+    for path in MODULES:
+        name, text = str(path.relative_to(ROOT)), path.read_text()
+        assert name.startswith(of_foreign_code) or not re.search(through_vars, text), name
+        assert name == "histories/history.py" or not re.search(into_a_history, text), name
+
+
 def test_no_relative_import_leaves_its_top_level_folder() -> None:
     """An editor opens `nemesis/pacing.py` by its real path, where `..support` leads nowhere."""
     for path, node in import_statements():

@@ -56,7 +56,7 @@ class Workload:
 
     def __post_init__(self) -> None:
         """Raises UsageError for a checker that is none."""
-        vars(self)["checkers"] = tuple(self.checkers)
+        object.__setattr__(self, "checkers", tuple(self.checkers))
         for checker in self.checkers:
             if not callable(getattr(checker, "check", None)) or not hasattr(checker, "name"):
                 instead = "splitbrain.linearizable('register') is one"

@@ -315,7 +315,7 @@ def _without_left_out(history: History) -> History:
     kept = history.filter(lambda operation: operation.f != LEFT_OUT)
     if len(kept) < len(history):
         warning = f"--f left out {len(history) - len(kept):,} of {len(history):,} operations"
-        vars(kept).update(warnings=(*kept.warnings, warning))
+        return kept.with_warnings((*kept.warnings, warning))
     return kept
 
 

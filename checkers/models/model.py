@@ -157,7 +157,7 @@ class Model:
         if not callable(self.step):
             raise mistaken("the `step` of a model is a function of a state and an operation", self.step)
         _require_hash(self.initial)
-        vars(self)["functions"] = frozenset(self.functions)
+        object.__setattr__(self, "functions", frozenset(self.functions))
 
     def __repr__(self) -> str:
         """Its name and operations in a line."""

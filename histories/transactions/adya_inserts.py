@@ -20,9 +20,9 @@ def as_transactions(history: History) -> History:
     if {f for f, _ in history.counts} != {"insert"} or not all(map(_parts, history)):
         return history
     found = history.with_operations(map(_transaction, history))
-    vars(found).update(reading=history.reading and replace(history.reading, questions=(), names={}, answers={}))
-    vars(found).update(warnings=tuple(each for each in history.warnings if not each.startswith("the file does not")))
-    return found
+    settled = history.reading and replace(history.reading, questions=(), names={}, answers={})
+    warnings = (each for each in history.warnings if not each.startswith("the file does not"))
+    return found.with_source(reading=settled, file=None).with_warnings(warnings)
 
 
 def _parts(operation: Operation) -> tuple[int, str, int] | None:

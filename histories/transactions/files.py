@@ -17,6 +17,7 @@ from ..history import History, InColumns
 from ..labels import Labels
 from ..operation import Operation, Outcome
 from ..reading import Options, Reading
+from ..source import Source
 from .columns import Transactions
 
 BEGINNING = 1 << 16
@@ -112,14 +113,12 @@ class TransactionFile(InColumns):
 
     def __reduce__(self) -> tuple[Any, ...]:
         """A copy reads the text again, because the columns refer to it through functions that cannot be pickled."""
-        return read, (self.path, self.data, {})
+        return read, (self.path, self.data, {}), {"warnings": self.warnings, "source": self.source}
 
     @classmethod
     def of(cls, path: str, data: bytes, given: Transactions) -> "TransactionFile":
         """The history in the text of a file."""
-        history = object.__new__(cls)
-        vars(history).update(path=path, data=data, transactions=given, warnings=(), coarse=False, initial=None)
-        return history
+        return cls._unchecked(path=path, data=data, transactions=given)
 
     @cached_property
     def labels(self) -> Labels:
@@ -127,7 +126,10 @@ class TransactionFile(InColumns):
         return Labels("clock" if self.reading is None else "nanoseconds" if found and found.has_times else "positions")
 
     @cached_property
-    def reading(self) -> Reading | None:  # type: ignore[override]
+    def source(self) -> Source[History]:  # type: ignore[override]
+        return Source(self._reading())
+
+    def _reading(self) -> Reading | None:
         """The constant reading of the file, if it is in a format of Jepsen."""
         in_edn = is_edn(self.data)
         if not in_edn and "process" not in first_object(self.data[:BEGINNING]):
@@ -150,8 +152,10 @@ class TransactionFile(InColumns):
 
     @cached_property
     def outline(self) -> Columns:
-        found = self.transactions.outline
-        return found.columns(self.transactions) if found and found.has_times else self.columns
+        given, found = self.transactions, self.transactions.outline
+        if found is None or not found.has_times:
+            return self.columns
+        return found.columns(given.process, given.outcome, given.call, given.return_)
 
     @cached_property
     def nemesis(self) -> tuple[NemesisEvent, ...]:

@@ -15,7 +15,6 @@ from ..formats.notations.forms import text_of, value_of
 from ..general_reader import read
 from ..operation import Value
 from ..value import to_value
-from .columns import Transactions
 
 TXN: Final = 1
 """The number of the one function there is."""
@@ -41,18 +40,20 @@ class Outline(msgspec.Struct, frozen=True):
     nemesis: tuple[NemesisEvent, ...]
     has_times: bool
 
-    def columns(self, given: Transactions) -> Columns:
-        """The operations in columns."""
-        size, first = len(given), TXN + len(self.texts)
+    def columns(
+        self, process: "array[int]", outcome: "array[int]", call: "array[int]", return_: "array[int]"
+    ) -> Columns:
+        """The operations in columns, with those columns that the transactions have."""
+        size, first = len(process), TXN + len(self.texts)
         return Columns(
-            process=given.process,
+            process=process,
             f=array("i", [TXN]) * size,
             key=array("i", [0]) * size,
             input=array("i", range(first, first + size)),
             output=array("i", range(first + size, first + 2 * size)),
-            outcome=given.outcome,
-            call=given.call,
-            return_=given.return_,
+            outcome=outcome,
+            call=call,
+            return_=return_,
             invoked=self.invoked,
             completed=self.completed,
             node=_after_txn(self.node),

@@ -50,8 +50,7 @@ def without_zeros(listed: Sequence[Listed]) -> History:
         (session, outcome, tuple((f, key, value if value or key in zeros else None) for f, key, value in steps))
         for session, outcome, steps in listed
     )
-    vars(history).update(null_stands_for=0)
-    return history
+    return history.with_source(null_stands_for=0)
 
 
 def read_events(path: str, data: bytes) -> History | None:

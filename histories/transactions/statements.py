@@ -89,8 +89,7 @@ def read(name: str, data: bytes, options: Options) -> History | None:
     warnings = [*source.warnings, *sorted(log.table.warnings), *_passed_over(unused, options, name)]
     history = history_of(statements, name, warnings, unit=log.unit)
     named = {meaning: (field,) for meaning, field in fields.items()}
-    vars(history).update(reading=Reading(fields=named | {"none": unused}, records=len(records)))
-    return history
+    return history.with_source(reading=Reading(fields=named | {"none": unused}, records=len(records)))
 
 
 def _passed_over(unused: Sequence[str], options: Options, path: str) -> Iterator[str]:

@@ -53,14 +53,14 @@ def history_of(events: Sequence[Event], read: Callable[[bytes], History]) -> His
     """The history of the completions. `read` reads events in JSON. Raises `HistoryError`."""
     if (order := order_of(events)) is not None:
         history = read(as_lines(with_invocations(events, order)))
-        vars(history).update(warnings=(_NO_CALLS, *history.warnings))
-        return history
+        return history.with_warnings((_NO_CALLS, *history.warnings))
     invocations, at_once = [*invocations_of(events)], [0] * len(events)
     moments, coarse = in_time_order([each["process"] for each in events], at_once, at_once)
     history = read(as_lines((events[~n] if n < 0 else invocations[n]) | {"time": 0} for n in moments))
     labels = Labels("none", clients=history.labels.clients)
-    vars(history).update(warnings=(_NO_ORDER, *history.warnings), coarse=coarse, labels=labels)
-    return history
+    warnings = (_NO_ORDER, *history.warnings)
+    unordered = History.from_columns(history.columns, history.nemesis, warnings, coarse=coarse, initial=history.initial)
+    return unordered.with_labels(labels).with_source(reading=history.reading)
 
 
 def order_of(events: Sequence[Event]) -> str | None:
