@@ -33,6 +33,10 @@ AS_ON_LINUX = {
     "select": "ready 1 at 3.0\nleft 2 at 3.0\nready 0 at 5.5\nset 0 at 5.5\n",
     "timerfd": "rang 1 at 2.0\nrang 2 at 4.5\n",
     "timer_create": "rang 7 at 2.0\nrang 7 at 3.0\n",
+    "copied timerfd": "rang 1 at 1.0\nrang in the child 1 at 2.0\n",
+    "signalfd": "took 14 at 1.0\npolled 1 at 2.0\npolled 0 at 3.0\n",
+    "background": "adopted 0 at 1.0\n",
+    "orphan": "signalled No such process at 3.0\n",
     "socket timeout": "received Resource temporarily unavailable at 1.0\nsent a part 1 at 2.0\n",
     "children": "code 3 at 1.0\nsignal 9 at 2.0\npiped\nsystem 0 at 3.0\n",
     "first thread ends": "alone 0 at 1.0\n",
@@ -92,12 +96,13 @@ def test_the_machine_looks_the_same_in_each_run(probe: str, tmp_path_factory: py
     first, second = (traced(tmp_path_factory.mktemp(name), probe, "machine") for name in ("a", "longer"))
     assert first == second
     assert "MemTotal: 4194304 kB" in first.output
+    assert f"{32 << 30} bytes free" in first.output
 
 
 def test_a_call_that_is_not_simulated_is_named(probe: str, tmp_path: Path) -> None:
-    ended = traced(tmp_path, probe, "signalfd")
-    assert ended.output == "signalfd Function not implemented at 0.0\n"
-    assert ended.remarks == ["called signalfd, which is not simulated, and got the error ENOSYS"]
+    ended = traced(tmp_path, probe, "message queue")
+    assert ended.output == "opened Function not implemented at 0.0\n"
+    assert ended.remarks == ["called mq_open, which is not simulated, and got the error ENOSYS"]
 
 
 @pytest.mark.slow

@@ -21,6 +21,7 @@ struct Page {
     int64_t looks_left;         // a thread yields after so many more looks at the clock
     Time origins[clock_count];  // the value of each clock at time 0
     timespec no_time;           // zeros, for calls that must not wait
+    Word signals;               // the set of a call that the tracer has a thread make
     char path[64];              // the file that a call opens in place of the one that it names
 };
 

@@ -2,6 +2,8 @@
 #pragma once
 #include <fcntl.h>
 #include <poll.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -32,6 +34,11 @@ auto uninterrupted(Call call) {
         if (auto result = call(); result >= 0 || errno != EINTR) return result;
 }
 
+inline bool is_ready(int descriptor, short events) {
+    pollfd one{descriptor, events, 0};
+    return uninterrupted([&] { return poll(&one, 1, 0); }) > 0;
+}
+
 class Descriptor {
 public:
     Descriptor() = default;
@@ -48,14 +55,35 @@ public:
     explicit operator bool() const { return number_ >= 0; }
     int operator*() const { return number_; }
 
-    bool is_ready(short events) const {
-        pollfd one{number_, events, 0};
-        return uninterrupted([&] { return poll(&one, 1, 0); }) > 0;
-    }
+    bool is_ready(short events) const { return tracer::is_ready(number_, events); }
 
 private:
     int number_ = -1;
 };
+
+inline ino_t inode_of(const Descriptor& descriptor) {
+    struct stat status;
+    check(fstat(*descriptor, &status), "a descriptor cannot be examined");
+    return status.st_ino;
+}
+
+inline int unread_bytes(const Descriptor& descriptor) {
+    int count = 0;
+    ioctl(*descriptor, FIONREAD, &count);
+    return count;
+}
+
+// Makes a call on a descriptor that a program may have set to block.
+template <class Call>
+auto without_blocking(const Descriptor& descriptor, Call call) {
+    int flags = fcntl(*descriptor, F_GETFL);
+    fcntl(*descriptor, F_SETFL, flags | O_NONBLOCK);
+    auto result = call();
+    int error = errno;
+    fcntl(*descriptor, F_SETFL, flags);
+    errno = error;
+    return result;
+}
 
 struct Pipe {
     Descriptor reader, writer;

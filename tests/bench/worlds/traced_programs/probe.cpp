@@ -8,6 +8,7 @@
 #include <sys/select.h>
 #include <sys/signalfd.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
 #include <sys/timerfd.h>
@@ -50,6 +51,12 @@ static void handle(int signal, int flags = 0) {
     action.sa_handler = [](int signal) { say("signal", signal); };
     action.sa_flags = flags;
     sigaction(signal, &action, nullptr);
+}
+
+static sigset_t block_signal(int signal, int how = SIG_BLOCK) {
+    sigset_t one;
+    sigemptyset(&one), sigaddset(&one, signal), sigprocmask(how, &one, nullptr);
+    return one;
 }
 
 static void write_later() { sleep(3), write(ends[1], "x", 1); }
@@ -169,9 +176,29 @@ static std::map<std::string, void (*)()> cases = {
         puts("done");
     }},
     {"signalfd", [] {
-        sigset_t none{};
-        say("signalfd", signalfd(-1, &none, 0));
+        sigset_t alarms = block_signal(SIGALRM);
+        signalfd_siginfo taken;
+        pollfd file{dup(signalfd(-1, &alarms, 0)), POLLIN, 0};
+        alarm(1), read(file.fd, &taken, sizeof taken), say("took", taken.ssi_signo);
+        alarm(1), say("polled", poll(&file, 1, 5000)), read(file.fd, &taken, sizeof taken);
+        say("polled", poll(&file, 1, 1000));
     }},
+    {"copied timerfd", [] {
+        int first = timerfd_create(CLOCK_MONOTONIC, 0);
+        itimerspec times{{0, 0}, {1, 0}};
+        timerfd_settime(first, 0, &times, nullptr);
+        pollfd copy{fcntl(first, F_DUPFD, 0), POLLIN, 0};
+        close(first), say("rang", poll(&copy, 1, 5000));
+        if (fork()) return void(wait(nullptr));
+        timerfd_settime(copy.fd, 0, &times, nullptr), say("rang in the child", poll(&copy, 1, 5000));
+    }},
+    {"background", [] { daemon(1, 1), sleep(1), say("adopted"); }},
+    {"orphan", [] {
+        pid_t orphan;
+        if (!fork()) (orphan = fork()) && write(ends[1], &orphan, sizeof orphan) && usleep(100'000), _exit(0);
+        read(ends[0], &orphan, sizeof orphan), sleep(3), say("signalled", kill(orphan, 0));
+    }},
+    {"message queue", [] { say("opened", syscall(SYS_mq_open, "absent", O_RDONLY)); }},
     {"chance", [] {
         long drawn[2];
         syscall(SYS_getrandom, drawn, 8, 0), read(open("/dev/urandom", O_RDONLY), drawn + 1, 8);
@@ -184,6 +211,8 @@ static std::map<std::string, void (*)()> cases = {
         int listener = socket(AF_INET, SOCK_STREAM, 0);
         bind(listener, (sockaddr*)&address, size), getsockname(listener, (sockaddr*)&address, &size);
         printf("%p %p %llu %ld %d %s\n", &size, new int, __rdtsc(), clock(), address.sin_port, getcwd(block, 999));
+        struct statfs disk;
+        statfs(".", &disk), printf("%lu bytes free\n", disk.f_bavail * disk.f_bsize);
         for (std::string name : {"uptime", "loadavg", "meminfo", "stat", "cpuinfo", "self/stat", "self/status"})
             show(("/proc/" + name).c_str());
     }},

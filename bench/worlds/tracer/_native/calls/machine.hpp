@@ -11,6 +11,7 @@ namespace tracer {
 // With one processor, runtimes start one worker, and a program that blocks it would hang only here.
 constexpr int processors = 2;
 constexpr Word total_memory = Word{4} << 30, free_memory = Word{3} << 30;  // bytes
+constexpr Word disk_size = Word{64} << 30;
 constexpr Time clock_tick = 10 * millisecond;
 
 inline void on_sched_getaffinity(Thread& thread) {

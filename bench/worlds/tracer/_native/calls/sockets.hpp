@@ -1,4 +1,5 @@
-// Sockets are the kernel's, on a loopback of their own. The tracer takes chance and real time out of them.
+// The kernel's sockets, for processes without an address. They share a loopback, and the tracer takes chance and real
+// time out of them.
 #pragma once
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -21,11 +22,16 @@ inline bool is_internet(const Channel& socket) {
     return family == AF_INET || family == AF_INET6;
 }
 
-// Binds to the next port that is free, where the kernel would draw one. Returns 0, or an error as calls do.
-inline int bind_in_turn(const Channel& socket, Address address) {
-    static int turn = 0;
+// The ports of a machine are used in turn, where the kernel would draw them. The byte order is that of the network.
+inline uint16_t next_port(uint32_t host) {
+    static std::map<uint32_t, Word> turns;
+    return htons(first_port + turns[host]++ % port_count);
+}
+
+// Binds to the next port that is free. Returns 0, or an error as calls do.
+inline int bind_in_turn(const Thread& thread, const Channel& socket, Address address) {
     for (int tries = 0; tries < port_count; tries++) {
-        address.four.sin_port = htons(first_port + turn++ % port_count);
+        address.four.sin_port = next_port(thread.process.host);
         if (bind(*socket.copy, &address.any, sizeof address) == 0) return 0;
         if (errno != EADDRINUSE) break;
     }
@@ -38,28 +44,25 @@ inline void send_without_delay(const Channel& socket) {
     setsockopt(*socket.copy, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes);
 }
 
-inline void on_bind(Thread& thread) {
-    Channel socket(thread);
+inline void bind_socket(Thread& thread, Channel& socket) {
     socklen_t size = thread.argument(2);
     if (!is_internet(socket) || size < sizeof(sockaddr_in)) return;
     send_without_delay(socket);  // accepted connections inherit this
     Address address{};
     copy_memory(process_vm_readv, thread, thread.argument(1), &address, std::min<size_t>(size, sizeof address));
-    if (address.four.sin_port == 0) answer(thread, bind_in_turn(socket, address));
+    if (address.four.sin_port == 0) answer(thread, bind_in_turn(thread, socket, address));
 }
 
-inline void on_connect(Thread& thread) {
-    Channel socket(thread);
+inline void connect_socket(Thread& thread, Channel& socket) {
     if (!is_internet(socket)) return;
     send_without_delay(socket);
     Address own{};
     socklen_t size = sizeof own;
-    if (getsockname(*socket.copy, &own.any, &size) == 0 && own.four.sin_port == 0) bind_in_turn(socket, own);
+    if (getsockname(*socket.copy, &own.any, &size) == 0 && own.four.sin_port == 0) bind_in_turn(thread, socket, own);
 }
 
-inline void on_accept(Thread& thread) {
-    Channel socket(thread);
-    if (socket.option<int>(SO_ACCEPTCONN)) await_channel(thread, std::move(socket), POLLIN);
+inline void accept_at_socket(Thread& thread, Channel& socket) {
+    if (socket.option<int>(SO_ACCEPTCONN)) await_channel(thread, socket, POLLIN);
 }
 
 }  // namespace tracer

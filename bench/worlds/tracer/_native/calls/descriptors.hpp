@@ -1,0 +1,49 @@
+// Follows the descriptors in whose place a program has an eventfd, timerfds and signalfds, as it copies and closes them.
+#pragma once
+#include "../tracee.hpp"
+
+namespace tracer {
+
+inline bool is_followed(const Process& process, int descriptor) {
+    return process.timer_files.count(descriptor) || process.signal_files.count(descriptor);
+}
+
+template <class Condition>
+void forget_descriptors(Process& process, Condition is_closed) {
+    auto forget = [&](auto& files) {
+        for (auto file = files.begin(); file != files.end();) file = is_closed(file->first) ? files.erase(file) : ++file;
+    };
+    forget(process.timer_files);
+    forget(process.signal_files);
+}
+
+// For calls that may have closed any descriptor.
+inline void forget_closed_descriptors(Thread& thread) {
+    forget_descriptors(thread.process, [&](int descriptor) {
+        return !Descriptor(syscall(SYS_pidfd_getfd, *thread.process.handle, descriptor, 0));
+    });
+}
+
+inline void on_close(Thread& thread) {
+    forget_descriptors(thread.process, [&](int descriptor) { return descriptor == int(thread.argument(0)); });
+}
+
+inline void on_close_range(Thread& thread) {
+    execute(thread, SYS_close_range);
+    forget_closed_descriptors(thread);
+}
+
+// dup, dup2, dup3, and fcntl with F_DUPFD.
+inline void on_dup(Thread& thread) {
+    Process& process = thread.process;
+    int original = thread.argument(0);
+    bool replaces = thread.call() == SYS_dup2 || thread.call() == SYS_dup3;
+    if (!is_followed(process, original) && !(replaces && is_followed(process, thread.argument(1)))) return;
+    int copy = execute(thread, thread.call());
+    if (copy < 0 || copy == original) return;
+    forget_descriptors(process, [&](int descriptor) { return descriptor == copy; });
+    if (process.timer_files.count(original)) process.timer_files[copy] = process.timer_files[original];
+    if (process.signal_files.count(original)) process.signal_files[copy] = process.signal_files[original];
+}
+
+}  // namespace tracer

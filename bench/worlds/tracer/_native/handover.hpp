@@ -1,0 +1,58 @@
+// Hands connections and datagrams over to the bench, which carries them between machines in virtual time.
+// They go to the socket from which the requests come, each with descriptors for the bench.
+#pragma once
+#include <sys/socket.h>
+
+#include "waits.hpp"
+
+namespace tracer {
+
+// An address and a port, in the byte order of the network.
+struct [[gnu::packed]] Place {
+    uint32_t address = 0;
+    uint16_t port = 0;
+};
+
+struct [[gnu::packed]] Handover {
+    uint32_t host;  // the machine from which it comes
+    Place to;
+    uint32_t size;  // of a connection's filler, or of the datagram that follows
+};
+
+// The kernel's default. It is set for each socket, because machines differ in it, and runs would differ with it.
+constexpr int send_buffer = 208 << 10;
+
+inline void fix_send_buffer(int socket) {
+    int half = send_buffer / 2;  // the kernel doubles it
+    setsockopt(socket, SOL_SOCKET, SO_SNDBUF, &half, sizeof half);
+}
+
+// Notes that the node has written to a socket. A write takes more room than its bytes.
+inline void note_sent(Node& node, size_t bytes) { node.sent += bytes + 1024; }
+
+// Whether the node may have filled a socket since this was last asked. A local socket counts as full at a quarter of
+// its buffer. The bench empties the sockets after each slice, and the node has to notice that.
+inline bool may_have_filled_socket(Node& node) { return std::exchange(node.sent, 0) > send_buffer / 8; }
+
+// Whether the bench has first to take what was handed over. If so, the thread waits, and then repeats its call.
+inline bool awaits_bench(Thread& thread) {
+    if (is_ready(STDIN_FILENO, POLLOUT)) return false;
+    Wait& wait = block(thread);
+    wait.watches.push_back({Descriptor(check(dup(STDIN_FILENO), "a descriptor cannot be copied")), POLLOUT});
+    wait.restart = Restart::not_interrupted;
+    wait.ready = [](Thread& thread, Wait&) { repeat(thread); };
+    return true;
+}
+
+inline void hand_over(Node& node, Handover handover, std::vector<int> descriptors, std::string datagram = "") {
+    size_t size = descriptors.size() * sizeof(int);
+    alignas(cmsghdr) char control[CMSG_SPACE(2 * sizeof(int))]{};
+    iovec parts[] = {{&handover, sizeof handover}, {datagram.data(), datagram.size()}};
+    msghdr message{nullptr, 0, parts, std::size(parts), control, CMSG_SPACE(size)};
+    *CMSG_FIRSTHDR(&message) = {CMSG_LEN(size), SOL_SOCKET, SCM_RIGHTS};
+    std::memcpy(CMSG_DATA(CMSG_FIRSTHDR(&message)), descriptors.data(), size);
+    check(sendmsg(STDIN_FILENO, &message, MSG_DONTWAIT), "the bench cannot be given a connection or a datagram");
+    note_sent(node, datagram.size());
+}
+
+}  // namespace tracer
