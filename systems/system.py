@@ -9,6 +9,7 @@ from typing import Any, Final, Protocol, TypeAlias
 
 from splitbrain.errors import UsageError
 from splitbrain.histories.argument_errors import mistaken
+from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Value
 from splitbrain.support.units import length_of
 
@@ -205,6 +206,10 @@ class Platform(Protocol):
 
     def fix_task_order(self) -> None:
         """Never hold a server up, so that it finishes with each message before it takes the next."""
+        ...
+
+    def know_reads(self, is_read: Callable[[Invocation], bool]) -> None:
+        """Learn which operations change nothing. These fail, also where nobody knows whether they have happened."""
         ...
 
     def killed(self, node: Node, context: Context, fault: str) -> None:

@@ -5,9 +5,13 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from splitbrain.checkers.checker import Checker
+from splitbrain.checkers.checker import Checker, model_in
+from splitbrain.checkers.models.model import Model
 from splitbrain.histories.argument_errors import mistaken
+from splitbrain.histories.event import Invocation
+from splitbrain.histories.operation import Operation
 from splitbrain.support.units import MILLISECOND, SECOND
+from splitbrain.systems.database import READS
 
 from .generators import Generator, Request
 
@@ -66,6 +70,18 @@ class Workload:
         """Its name and summary in a line."""
         return f"<Workload: {self.name}, {self.summary}>"
 
+    def changes_nothing(self, op: Invocation) -> bool:
+        """Whether the operation is a read for sure, so that it does not matter whether it has happened.
+
+        Its name is not enough, because a user's `get` may draw a ticket. The workload's models must call it a read.
+        Without models, one of Splitbrain's own checkers must judge it, because these mean a read by such a name.
+        """
+        if op.f not in READS:
+            return False
+        if models := [*filter(None, map(model_in, self.checkers))]:
+            return all(_is_read(model, op) for model in models)
+        return any(type(checker).__module__.startswith("splitbrain.") for checker in self.checkers)
+
     def pace(self, test: "Test") -> int:
         """The mean time between two invocations of the fault phase of a test (nanoseconds)."""
         return self.interval if test.rate is None else max(1, SECOND // test.rate)
@@ -73,6 +89,16 @@ class Workload:
     def lasts(self, test: "Test") -> int:
         """How long the fault phase of a test is expected to be (nanoseconds)."""
         return test.time if test.requests else min(test.time, test.operations * self.pace(test))
+
+
+def _is_read(model: Model, op: Invocation) -> bool:
+    """Asks the model's hint. A bundled model may know `get` as `read`, or the reverse."""
+    names = READS & model.functions if op.f in model.others else {op.f}
+    asked = (Operation(process=op.process, f=f, key=op.key, input=op.input, call=0) for f in names)
+    try:
+        return any(map(model.is_read, asked))
+    except Exception:  # The checker reports a model that raises.
+        return False
 
 
 def key_names(test: "Test") -> tuple[str, ...]:

@@ -116,8 +116,8 @@ class Runner:
 
     __slots__ = (
         "_absences", "_answered", "_begun", "_bound", "_clients", "_count", "_crashes", "_drawn", "_faults",
-        "_findings", "_free", "_healed_at", "_healing", "_journal", "_lost", "_next_deadline", "_now", "_open",
-        "_outbox", "_patience", "_phases", "_probed", "_probes", "_process", "_promised", "_threads",
+        "_findings", "_free", "_healed_at", "_healing", "_is_read", "_journal", "_lost", "_next_deadline",
+        "_now", "_open", "_outbox", "_patience", "_phases", "_probed", "_probes", "_process", "_promised", "_threads",
         "_timeouts", "_wait", "_warm_up", "_warmed_at", "_workload", "script",
     )  # fmt: skip
 
@@ -128,6 +128,7 @@ class Runner:
         self._clients = test.clients
         self._threads = tuple(range(test.clients))
         self._workload = test.workload
+        self._is_read = None if system.database is None else workload.changes_nothing
         self._journal = journal
         self.script = workload.script
         calls = workload.calls(test, stream(test.seed, "workload", "calls"))
@@ -244,7 +245,8 @@ class Runner:
             case Completed():
                 if (operation := report.operation) in self._open:
                     said = None if report.error is None else encodable(report.error)
-                    self._complete(operation, report.outcome, self._value(operation, report.output), said, now)
+                    outcome = self._outcome(self._open[operation].op, report.outcome)
+                    self._complete(operation, outcome, self._value(operation, report.output), said, now)
             case Injected(unit, since):
                 self._outbox += self._faults.began(unit, now)
                 if unit.fault.family == "clients.timeout":
@@ -454,6 +456,10 @@ class Runner:
             raise
         except Exception as error:
             raise ContractError(f"workload {self._workload}: {type(error).__name__}: {error}") from error
+
+    def _outcome(self, op: Invocation, reported: Outcome) -> Outcome:
+        """A read that a database's client gave up has failed: it does not matter whether it has happened."""
+        return "fail" if reported == "info" and self._is_read and self._is_read(op) else reported
 
     def _value(self, operation: int, output: Value) -> Value:
         """The output as it will be read back from the journal. A client that answers anything else is at fault."""

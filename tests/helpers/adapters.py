@@ -7,7 +7,21 @@ import sys
 import threading
 from pathlib import Path
 
-from splitbrain import Database, Group, Tolerance, Unknown, external
+from msgspec.structs import replace
+
+from splitbrain import (
+    Calls,
+    Database,
+    Group,
+    Model,
+    Repeat,
+    Request,
+    Tolerance,
+    Unknown,
+    Workload,
+    external,
+    linearizable,
+)
 
 SERVER = """
 import json, socketserver, sys, threading, time
@@ -119,6 +133,31 @@ class BreaksLater(Plain):
 
     def invoke(self, op):
         return {}["x"] if op.operation > 5 else self.client.invoke(op)
+
+
+class Tickets(Plain):
+    """A correct counter for one client, which loses every tenth answer."""
+
+    def connect(self, site):
+        self.client = Client(site)
+        return self
+
+    def invoke(self, op):
+        ticket = 1 + (self.client.invoke(replace(op, f="read")) or 0)
+        self.client.invoke(replace(op, f="write", input=ticket))
+        if ticket % 10 == 0:
+            raise Unknown("no answer")
+        return ticket
+
+
+TICKETS = Model("tickets", frozenset({"get"}), 0, lambda last, operation: ((last + 1, last + 1),))
+
+
+def draws(test, random):
+    return Calls(faults=Repeat(lambda: Request("get", "t")), probes=(lambda: Request("get", "t"),))
+
+
+tickets = Workload("tickets", "numbers, each one more than the last", draws, (linearizable(TICKETS),))
 
 
 class Crashing(Broken):

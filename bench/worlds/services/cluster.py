@@ -1,10 +1,12 @@
 """The state that all nodes of one simulated run share."""
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from itertools import repeat
 
 from splitbrain.errors import UsageError
+from splitbrain.histories.event import Invocation
+from splitbrain.systems.database import READS
 
 from .import_path import Place
 from .machine.directories import Directories
@@ -46,6 +48,7 @@ class Cluster:
     servers: tuple[str, ...]
     directories: Directories = field(default_factory=Directories)
     varies_task_order: bool = True
+    is_read: Callable[[Invocation], bool] = lambda op: op.f in READS
     starting: bool = False
     misaddressed: dict[str, str] = field(default_factory=dict)
     linked: bool = False

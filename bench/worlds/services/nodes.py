@@ -207,7 +207,7 @@ class SessionNode(Service, ClientNode):
                     raise
             output = await asked(self.session, op)
         except (Refused, Unknown) as error:
-            outcome, reason = outcome_of(op, error), str(error)
+            outcome, reason = outcome_of(op, error, self.cluster.is_read), str(error)
             if isinstance(error, Unknown) and self.session is not None:
                 session, self.session = self.session, None
                 await ended(session)

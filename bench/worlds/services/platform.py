@@ -3,10 +3,11 @@
 import gc
 import sys
 import warnings
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from types import FrameType
 from typing import Any, Final
 
+from splitbrain.histories.event import Invocation
 from splitbrain.reports.story.steps import FileWrite
 from splitbrain.support.tracebacks import file_of, is_own
 from splitbrain.systems.file_tree import GONE, Names
@@ -49,6 +50,10 @@ class ServicePlatform:
     def fix_task_order(self) -> None:
         """Never hold a server up."""
         self._cluster.varies_task_order = False
+
+    def know_reads(self, is_read: Callable[[Invocation], bool]) -> None:
+        """Learn which operations change nothing."""
+        self._cluster.is_read = is_read
 
     def __enter__(self) -> None:
         self._entered += 1
