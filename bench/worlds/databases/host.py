@@ -23,6 +23,7 @@ from ...definition import catalogue
 from ..processes.launch import dying_with_us
 from ..processes.networks.network import Loopback, Network, Proxies
 from ..processes.shims.interceptor import Interceptor
+from .local_server import LocalServer
 from .programs import find, versions
 from .server import Server
 from .stand_ins import without_drivers
@@ -88,7 +89,7 @@ def main() -> None:
             network.close()
 
 
-def _server(setup: Setup) -> tuple[Server, Answer]:
+def _server(setup: Setup) -> tuple[LocalServer, Answer]:
     """The server, with the versions of its programs and everything that keeps it from running here."""
     system = without_drivers(lambda: catalogue.system(setup.system))
     database = system.adapters.get(setup.workload, system.database)
@@ -107,11 +108,11 @@ def _server(setup: Setup) -> tuple[Server, Answer]:
     site = replace(site, groups=setup.groups, group_ports=ports_of(database))
     if taken := ", ".join(_taken(site.address, {*database.ports, site.group_ports.get(site.group, 0)} - {0})):
         problems.append(f"port {taken} is in use: stop that server, or test it as a cluster that already runs")
-    server = Server(database, site, f"{directory}/", Path(f"{directory}.log"), dying_with_us())
+    server = LocalServer(database, site, Path(f"{directory}.log"), dying_with_us(), lambda _: None)
     return server, Answer(problems=problems, words=said)
 
 
-def _network(setup: Setup, server: Server) -> Network:
+def _network(setup: Setup, server: LocalServer) -> Network:
     if setup.proxies is None:
         return Loopback()
     proxies = Proxies(tuple(setup.addresses), lambda _: None, setup.proxies)

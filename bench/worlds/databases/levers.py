@@ -5,36 +5,27 @@ from collections.abc import Callable, Mapping
 from splitbrain.nemesis.family import DISKS, Family
 from splitbrain.nemesis.fault import Effect, Fault
 
-from ..nodes.clock import Clock
 from ..processes.clients.launcher import Caller
-from ..processes.networks.network import Network
+from ..processes.networks.network import FaultyNetwork
 from ..processes.networks.round_trips import RoundTrips
 from ..processes.recorder import Recorder
-from ..processes.shims.power import Outage, written_through
 from ..processes.supervisor import Supervisor
-from ..processes.workspace import Workspace
+from ..nodes.clock import Clock, RunClock
 from .members import Members
 from .server import Server
 
 
 class DatabaseSupervisor(Supervisor[Server]):
-    """Also records when a server has no role, and uses the shims for the levers `Clocks` and `Power` and for disks."""
+    """Also records when a server has no role, and offers the levers `Clocks` and `Power` and faults of disks."""
 
     def __init__(
-        self, servers: Mapping[str, Server], workspace: Workspace, recorder: Recorder, caller: Callable[[str], Caller]
+        self, servers: Mapping[str, Server], recorder: Recorder, caller: Callable[[str], Caller], clock: RunClock
     ) -> None:
         super().__init__(servers)
-        self.members = Members(servers, caller, self.start)
-        self._workspace = workspace
+        self.members = Members(servers, caller, self.start, clock)
         self._recorder = recorder
         self._failing: dict[tuple[str, int], tuple[Effect, int]] = {}
         """The effect of each fault of a disk, and the disk's count of failed calls when the fault began."""
-        self._outages: dict[str, Outage] = {}
-
-    def start(self, name: str) -> None:
-        super().start(name)
-        for pid in self.seen[name].pids:
-            self._workspace.own(pid)
 
     def kill(self, name: str, family: Family) -> None:
         if family == "members":
@@ -76,29 +67,22 @@ class DatabaseSupervisor(Supervisor[Server]):
         disk.set()
 
     def drift(self, name: str, gain: int) -> None:
-        if (clock := self.seen[name].clock) is not None:
-            clock.drift(gain)
+        self.seen[name].drift(gain)
 
     def jump(self, name: str, step: int) -> None:
-        if (clock := self.seen[name].clock) is not None:
-            clock.jump(step)
+        self.seen[name].jump(step)
 
     def track_writes(self, name: str) -> str:
-        server = self.seen[name]
-        assert server.interceptor is not None
-        if durable := written_through(server.site.directory, (process.pid for process in server.processes())):
-            return f"it writes {durable.name} with O_DSYNC"
-        self._outages[name] = Outage(server.site.directory, server.interceptor)
-        return ""
+        return self.seen[name].track_writes()
 
     def drop_writes(self, name: str) -> int:
-        return self._outages.pop(name).end() if name in self._outages else 0
+        return self.seen[name].drop_writes()
 
 
 class PacketLinks:
     """The lever `Links`. The network acts on packets, and `trips` records how long a round trip must take."""
 
-    def __init__(self, network: Network, trips: RoundTrips, clock: Clock) -> None:
+    def __init__(self, network: FaultyNetwork, trips: RoundTrips, clock: Clock) -> None:
         self._network = network
         self._trips = trips
         self._clock = clock

@@ -1,8 +1,6 @@
 """The fault `members`: a server is removed from its cluster, and later added again without its data."""
 
-import shutil
 import threading
-import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing
 from dataclasses import replace
@@ -10,10 +8,12 @@ from itertools import cycle
 from typing import Final
 
 from splitbrain.errors import ContractError, SplitbrainError
+from splitbrain.support.units import SECOND
 from splitbrain.systems.database import Database, Refused, Site, Unknown
 
 from ..crash import ending
 from ..processes.clients.launcher import Caller
+from ..nodes.clock import RunClock
 from . import adapter_calls
 from .server import Server
 
@@ -30,12 +30,17 @@ class Members:
     """
 
     def __init__(
-        self, servers: Mapping[str, Server], caller: Callable[[str], Caller], start: Callable[[str], None]
+        self,
+        servers: Mapping[str, Server],
+        caller: Callable[[str], Caller],
+        start: Callable[[str], None],
+        clock: RunClock,
     ) -> None:
         self.notes: list[str] = []
         self._servers = servers
         self._caller = caller
         self._start = start
+        self._clock = clock
         self._changes: dict[str, Iterator[None]] = {}
         self._closed = threading.Event()
 
@@ -67,8 +72,7 @@ class Members:
         while not server.up:
             yield
         yield from self._request(adapter_calls.add_member, server, "added")
-        shutil.rmtree(server.site.directory)
-        server.site.directory.mkdir()
+        server.wipe()
         server.site = replace(server.site, joins=True)
         server.prepare()
         while not server.up or server.blocked:
@@ -79,8 +83,8 @@ class Members:
             if server.up and (code := server.exit_code) is not None:
                 note = f"{server.name} ended {ending(code)} while joining the cluster, and was restarted; see its log"
                 self.notes += [note] * (note not in self.notes)
-                again = time.monotonic() + 4 * AGAIN
-                while time.monotonic() < again or server.blocked:
+                again = self._clock.now + SECOND
+                while self._clock.now < again or server.blocked:
                     yield
                 if server.up and server.exit_code is not None:
                     self._start(server.name)
@@ -105,13 +109,13 @@ class Members:
                 except Exception as error:
                     errors.append(error)
                     return
-                if self._closed.wait(AGAIN):
+                self._clock.sleep(AGAIN)
+                if self._closed.is_set():
                     return
 
         server.waits = f"no other server is ready, so it cannot be {done}"
-        thread = threading.Thread(target=ask, daemon=True)
-        thread.start()
-        while thread.is_alive():
+        is_asking = self._clock.spawn(ask)
+        while is_asking():
             yield
         for error in errors:
             if isinstance(error, SplitbrainError):

@@ -1,41 +1,49 @@
-"""The world of a database whose servers the bench starts on remote hosts, one on each."""
+"""The back end that starts the servers of a database on remote hosts, one on each."""
 
 import errno
 import os
-import socket
+import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
-from dataclasses import replace
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from splitbrain.errors import UsageError
-from splitbrain.support.interrupts import PRESSES
+from splitbrain.nemesis.fault import Fault
 from splitbrain.systems.database import Site, ports_of, programs_of
 from splitbrain.systems.system import Deployment, System
 
 from ...definition.hosts import parse_host
 from ...definition.test import Test
+from ..kind import Setting
+from ..processes.clients.launcher import Launcher, launcher_of
+from ..processes.clients.mailbox import Mailbox
+from ..processes.clients.worker import Adapter, Place
 from ..processes.networks.network import Network
-from ..processes.networks.wires import Place
+from ..processes.workspace import Workspace
+from ..nodes.clock import MonotonicClock
 from ..ssh.firewalls import Between, Firewalls, firewall_problems
 from ..ssh.reach import reach, require_none
 from ..ssh.ssh import CONNECT
 from ..ssh.tunnel import entrance
 from ..ssh.upload import archive
+from ..world import WorldRecord
+from .backend import Backend
 from .host import Answer, LinkRequest, Setup
 from .host_proxies import HostProxies
 from .remote_server import HostLine, RemoteServer
+from .routes import Routes
 from .server import Server
-from .world import ExternalWorld
 
 
-class RemoteDatabaseWorld(ExternalWorld):
+class OnHosts(Backend):
     """Clients run on this machine. Raises UsageError with the problems of all hosts before any server starts."""
 
-    def __init__(
-        self, test: Test, deployment: Deployment, system: System, logs: Path | None, say: Callable[[str], None]
-    ) -> None:
+    def __init__(self, setting: Setting, workspace: Workspace) -> None:
+        super().__init__(setting, workspace)
+        test, deployment, system = setting.test, setting.deployment, setting.system
         assert test.remote is not None
         assert system.database is not None
         names, hosts = list(deployment.servers), [parse_host(text) for text in dict.fromkeys(test.remote.hosts)]
@@ -59,15 +67,39 @@ class RemoteDatabaseWorld(ExternalWorld):
             if test.network == "nftables":
                 problems += firewall_problems(agents, "use --network loopback to test without partitions")
             require_none(problems)
-            super().__init__(test, deployment, system, logs, say=say)
+            self.network = network = self._connect(test)
             self._stack = stack.pop_all()
-        where = ((name, f"{agent.host}  {self._versions[name]}".strip()) for name, agent in self._agents.items())
-        self._facts = (*where, *self._facts)
+        self.clock = MonotonicClock(time.monotonic_ns())
+        self.mailbox = Mailbox()
+        self.addresses = {name: network.address(name) for name in names}
+        self._routes = Routes(workspace.path)
+        self._hidden = {agent.listens: agent for agent in self._agents.values() if agent.address != agent.listens}
+        """The hosts behind a jump host or a translated address. Workers reach them through SSH, with any driver."""
+        self._servers: dict[str, RemoteServer] = {}
+        self._units: set[int] = set()
+        """The faults of which hosts were told. A host's counts of others are ignored."""
 
-    @PRESSES.held()
+    def server(self, site: Site, log: Path) -> Server:
+        self._servers[site.name] = RemoteServer(self.database, site, log, self._lines[site.name])
+        return self._servers[site.name]
+
+    def place(self, node: str) -> Place:
+        return self._routes.place(node, self._route) if self._hidden else Place()
+
+    def new_launcher(self, adapter: Adapter, by_name: Callable[[], Adapter]) -> Launcher:
+        return launcher_of(adapter, by_name)
+
+    def programs(self) -> tuple[dict[str, str], dict[str, str]]:
+        return {}, {}  # each host finds its own
+
+    def completed(self, record: WorldRecord) -> WorldRecord:
+        where = ((name, f"{agent.host}  {self._versions[name]}".strip()) for name, agent in self._agents.items())
+        return replace(record, facts=(*where, *record.facts))
+
     def close(self) -> None:
         with self._stack:
             super().close()
+            self._routes.close()
 
     def _inspect(self, name: str, test: Test, deployment: Deployment, system: System) -> Iterator[str]:
         """Tell a host which server it runs. Yields the reasons why it cannot."""
@@ -99,39 +131,19 @@ class RemoteDatabaseWorld(ExternalWorld):
             except OSError as error:
                 yield f"{agent.host}: clients cannot reach port {port}: {error.strerror or error}"
 
-    def _programs(self, test: Test) -> tuple[dict[str, str], dict[str, str]]:
-        return {}, {}  # each host finds its own
-
-    def _connect(self, test: Test, nodes: tuple[str, ...], capture: Path | None) -> Network:
+    def _connect(self, test: Test) -> Network:
         if test.network == "proxies":
             return HostProxies(self._agents, self._ask)
         return (Firewalls if test.network == "nftables" else Between)(self._agents, "", inner=True)
 
     def _ask(self, name: str, request: LinkRequest) -> Answer:
-        server = self._servers[name]
-        assert isinstance(server, RemoteServer)
-        answer = server.ask(request)
-        counts = {unit: count for unit, count in answer.counts.items() if unit in self._injector.effects}
-        return Answer(counts=counts)
+        self._units.add(request.fault.unit if isinstance(request.fault, Fault) else request.fault)
+        answer = self._servers[name].ask(request)
+        return Answer(counts={unit: count for unit, count in answer.counts.items() if unit in self._units})
 
-    def _router(self, node: str) -> Callable[[Place], Place] | None:
-        """Workers reach hosts behind a jump host or a translated address through SSH, with any driver."""
-        hidden = {agent.listens: agent for agent in self._agents.values() if agent.address != agent.listens}
-
-        def route(place: Place) -> Place:
-            try:
-                return entrance(hidden[place[0]].dial(place[1], CONNECT)) if place[0] in hidden else place
-            except OSError as error:
-                raise OSError(error.errno or errno.ECONNREFUSED, str(error)) from None
-
-        return route if hidden else None
-
-    def _dial(self, node: str, address: str, port: int, timeout: float) -> socket.socket:
-        agent = next((each for each in self._agents.values() if each.listens == address), None)
-        if agent is None:
-            raise ConnectionRefusedError(f"{address} is not the address of a host of this run")
-        return agent.dial(port, timeout)
-
-    def _server(self, site: Site, name: str, logs: Path) -> Server:
-        site = replace(site, name=name, directory=self._workspace.path / name)
-        return RemoteServer(self._database, site, logs / f"{name}.log", self._lines[name])
+    def _route(self, place: tuple[str, int]) -> tuple[str, int]:
+        address, port = place
+        try:
+            return entrance(self._hidden[address].dial(port, CONNECT)) if address in self._hidden else place
+        except OSError as error:
+            raise OSError(error.errno or errno.ECONNREFUSED, str(error)) from None

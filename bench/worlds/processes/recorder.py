@@ -2,7 +2,6 @@
 
 import re
 import threading
-import time
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from datetime import UTC, datetime
@@ -13,7 +12,7 @@ from typing import Final
 from splitbrain.reports.server_record import LogLine, RoleSpan, ServerRecord
 from splitbrain.support.units import SECOND
 
-from ..nodes.clock import MonotonicClock
+from ..nodes.clock import RunClock
 
 MOST_LINES: Final = 5000
 """Of each server, the record has at most this many lines. The log files have all."""
@@ -27,7 +26,7 @@ _STAMP: Final = re.compile(
 class Recorder:
     """Clients call `sent` and `timed`. Observers call `role`, each from its own thread."""
 
-    def __init__(self, clock: MonotonicClock) -> None:
+    def __init__(self, clock: RunClock) -> None:
         self.spans: dict[int, tuple[int, int]] = {}
         """When the adapter was called for each operation that was answered, and when it returned."""
         self._asked: dict[int, str] = {}
@@ -52,11 +51,11 @@ class Recorder:
         with self._lock:
             changes = self._changes.setdefault(server, [])
             if not changes or changes[-1][1] != role:
-                changes.append((time.monotonic_ns(), role))  # the clock's origin is set when all servers are ready
+                changes.append((self._clock.origin + self._clock.now, role))  # the origin moves when all are ready
 
     def record(self, logs: Mapping[str, Path | None], end: int) -> ServerRecord:
         """The record of a run that ended at `end`, for these servers and their log files."""
-        began = time.time() - self._clock.now / SECOND
+        began = self._clock.wall - self._clock.now / SECOND
         lines: list[LogLine] = []
         for server, path in logs.items():
             if path is not None:

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from itertools import count
-from multiprocessing.connection import Connection as Line
+from multiprocessing.connection import Connection
 from typing import Any, Final, NamedTuple, Protocol, TypeVar
 
 import cloudpickle  # type: ignore[import-untyped]
@@ -19,6 +19,7 @@ from splitbrain.systems.database import Site
 
 from ..launch import search_path
 from . import worker
+from .line import Line
 from .session import ADVICE, Session
 from .worker import Adapter, Call, Place, Raised
 
@@ -43,19 +44,30 @@ class Launcher(Protocol):
         """End all workers."""
 
 
+class LauncherProcess(Protocol):
+    """The process that forks workers (worker.py:launch), with its sockets for requests and for descriptors."""
+
+    control: Line
+    descriptors: socket.socket
+
+    def line(self, end: socket.socket) -> Line:
+        """The line to a worker that gets the other end of this socket."""
+
+    def wait(self) -> None:
+        """Wait for the end of the process, whose sockets are closed."""
+
+
 def launcher_of(adapter: Adapter, *by_name: Callable[[], Adapter]) -> Launcher:
     """The launcher that suits the adapter. `by_name` loads it in another process, if it cannot be sent there."""
-    return Threads(adapter) if adapter.database.shares_memory else Processes(adapter, *by_name)
+    return Threads(adapter) if adapter.database.shares_memory else Processes(_Child(), adapter, *by_name)
 
 
-class Processes:
-    """Workers are processes, and end with the bench. Raises ContractError if they cannot load the adapter."""
+class _Child:
+    """The launcher as an ordinary child of the bench."""
 
-    def __init__(self, adapter: Adapter, *by_name: Callable[[], Adapter]) -> None:
-        self._numbers = count()
-        self._lock = threading.Lock()
-        (control, its_control), (self._descriptors, its_descriptors) = socket.socketpair(), socket.socketpair()
-        self._control = Line(control.detach())
+    def __init__(self) -> None:
+        (control, its_control), (self.descriptors, its_descriptors) = socket.socketpair(), socket.socketpair()
+        self.control = self.line(control)
         with its_control, its_descriptors:
             inherited = [its_control.fileno(), its_descriptors.fileno()]
             self._process = subprocess.Popen(
@@ -65,6 +77,26 @@ class Processes:
                 start_new_session=True,
                 env={**os.environ, "PYTHONPATH": search_path()},
             )
+
+    def line(self, end: socket.socket) -> Line:
+        return Connection(end.detach())
+
+    def wait(self) -> None:
+        try:
+            self._process.wait(GRACE)
+        except subprocess.TimeoutExpired:  # it still loads the adapter
+            self._process.kill()
+            self._process.wait()
+
+
+class Processes:
+    """Workers are processes, and end with the bench. Raises ContractError if they cannot load the adapter."""
+
+    def __init__(self, process: LauncherProcess, adapter: Adapter, *by_name: Callable[[], Adapter]) -> None:
+        self._numbers = count()
+        self._lock = threading.Lock()
+        self._process = process
+        self._control, self._descriptors = process.control, process.descriptors
         try:
             problem = self._load(partial(Adapter, *adapter))
             if problem and all(map(self._load, by_name)):
@@ -82,18 +114,14 @@ class Processes:
                 socket.send_fds(self._descriptors, [b"."], [its.fileno()])
             except OSError:
                 raise WorldError("the process that starts clients has ended") from None
-            line = Line(ours.detach())
+            line = self._process.line(ours)
         return Worker(line, partial(self._end, number, line))
 
     def close(self) -> None:
         with self._lock:
             self._control.close()
             self._descriptors.close()
-        try:
-            self._process.wait(GRACE)
-        except subprocess.TimeoutExpired:  # it still loads the adapter
-            self._process.kill()
-            self._process.wait()
+        self._process.wait()
 
     def _load(self, adapter: Callable[[], Adapter]) -> str:
         """Have the launcher load the adapter. Returns why it cannot."""
@@ -117,14 +145,14 @@ class Threads:
         self._sessions: dict[Line, Session] = {}
 
     def start(self, place: Place) -> Worker:
-        ours, its = (Line(end.detach()) for end in socket.socketpair())
+        ours, its = (Connection(end.detach()) for end in socket.socketpair())
         threading.Thread(target=self._serve, args=(place, ours, its), daemon=True).start()
         return Worker(ours, partial(self._end, ours))
 
     def close(self) -> None:
         """Threads end with their lines."""
 
-    def _serve(self, place: Place, ours: Line, its: Line) -> None:
+    def _serve(self, place: Place, ours: Line, its: Connection) -> None:
         with its:
             try:
                 worker.move(place)

@@ -6,8 +6,9 @@ import socket
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
-from multiprocessing.connection import Connection as Line
 from typing import Generic, TypeVar
+
+from .line import Line
 
 T = TypeVar("T")
 
@@ -50,6 +51,10 @@ class Mailbox(Generic[T]):
                     timeout = 0
             for key, _ in self._selector.select(timeout):
                 key.data()
+        return self.take()
+
+    def take(self) -> T | None:
+        """The next event that has come already."""
         return self._events.popleft() if self._events else None
 
     def close(self) -> None:

@@ -4,6 +4,7 @@ A worker enters the network of its node before any code of the adapter runs. So 
 thread or language opens them. The launcher starts no thread and never connects, so it is safe to fork.
 """
 
+import gc
 import os
 import pickle
 import select
@@ -44,10 +45,14 @@ class Adapter(NamedTuple):
 
 
 class Place(NamedTuple):
-    """Where a worker is: the files of its namespaces, and the socket of the interceptor that routes its connections."""
+    """Where a worker is."""
 
     namespaces: Sequence[str] = ()
+    """The files of its namespaces."""
     interceptor: str = ""
+    """The socket of the interceptor that routes its connections."""
+    address: str = ""
+    """Its address under the tracer."""
 
 
 Order: TypeAlias = tuple[tuple[Any, ...], Site | None, bool]
@@ -80,19 +85,34 @@ class Raised(NamedTuple):
 
 
 def main() -> None:
-    """Serve the bench on the inherited socket, until it hangs up.
+    """Serve the bench on the two inherited sockets."""
+    launch(int(sys.argv[1]), int(sys.argv[2]))
+
+
+def call_bench() -> None:
+    """Serve the bench, which listens at the local socket that the argument names. A traced program inherits nothing."""
+    ends = [socket.socket(socket.AF_UNIX), socket.socket(socket.AF_UNIX)]
+    for end in ends:
+        end.connect(sys.argv[1])
+    launch(*(end.detach() for end in ends))
+
+
+def launch(requests: int, lines: int) -> None:
+    """Obey the requests on the first socket, until the bench hangs up. The second one brings the lines of workers.
 
     A request is a function that gives the adapter, the number of a worker to kill, or a new number and a place.
     """
-    control = Line(int(sys.argv[1]))
+    control = Line(requests)
     workers: dict[int, int] = {}
-    with suppress(EOFError, ConnectionError), socket.socket(fileno=int(sys.argv[2])) as descriptors:
+    with suppress(EOFError, ConnectionError), socket.socket(fileno=lines) as descriptors:
         while True:
             data = control.recv_bytes()
             try:
                 request = pickle.loads(data)
                 if callable(request):
                     adapter = request()
+                    gc.collect()  # so that workers collect at the same moments, however the modules were found
+                    gc.freeze()
                     control.send("")
             except Exception as error:
                 control.send(f"{type(error).__name__}: {error}")
@@ -137,6 +157,8 @@ def move(place: Place) -> None:
     """Move to the place. With namespaces this must be the only thread. Raises WorldError if the kernel refuses."""
     try:
         enter(place.namespaces)
+        if place.address:
+            socket.sethostname(place.address)  # the tracer takes this for a move
         if place.interceptor:
             seccomp.install(place.interceptor, "connects")
     except OSError as error:

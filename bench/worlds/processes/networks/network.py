@@ -54,8 +54,32 @@ WAYS: Sequence[Sequence[str]] = (("unshare", "--net"), ("unshare", "--user", "--
 """How to come to a namespace: as root, or as anybody where the kernel allows that."""
 
 
-class Network(Protocol):
-    """Where nodes are, and what can be done between them.
+class FaultyNetwork(Protocol):
+    """What can be done between nodes."""
+
+    def cut(self, src: str, dst: str, unit: int) -> None:
+        """Drop all from one node to the other, from now on."""
+        ...
+
+    def disturb(self, src: str, dst: str, fault: Fault) -> None:
+        """Do to packets from one node to the other what the fault says, from now on."""
+        ...
+
+    def mend(self, src: str, dst: str, unit: int) -> None:
+        """End what a unit does."""
+        ...
+
+    def take_counts(self) -> Mapping[int, int]:
+        """How many packets each unit has affected since this was last asked."""
+        ...
+
+    def close(self) -> None:
+        """Remove it. The nodes must have ended."""
+        ...
+
+
+class Network(FaultyNetwork, Protocol):
+    """Where nodes are, in a network of this machine or of hosts.
 
     `wire` are the families of faults that it carries out itself, packet by packet. Those of other families that act
     between nodes are carried out by the nodes, message by message.
@@ -81,26 +105,6 @@ class Network(Protocol):
 
     def carries(self, src: str, dst: str) -> bool:
         """Whether this network carries out the faults in `wire` between these two nodes."""
-        ...
-
-    def cut(self, src: str, dst: str, unit: int) -> None:
-        """Drop all from one node to the other, from now on."""
-        ...
-
-    def disturb(self, src: str, dst: str, fault: Fault) -> None:
-        """Do to packets from one node to the other what the fault says, one of `wire`, from now on."""
-        ...
-
-    def mend(self, src: str, dst: str, unit: int) -> None:
-        """End what a unit does."""
-        ...
-
-    def take_counts(self) -> Mapping[int, int]:
-        """How many packets each unit has affected since this was last asked."""
-        ...
-
-    def close(self) -> None:
-        """Remove it. The nodes must have ended."""
         ...
 
 

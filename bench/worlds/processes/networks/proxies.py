@@ -2,8 +2,7 @@
 
     python -m splitbrain.bench.worlds.processes.networks.proxies FILE_DESCRIPTOR
 
-Each direction has its own port, which leads to the other node. Faults act on the bytes of one read, here called a
-packet. A packet that a wire would lose is delivered later, because TCP would send it again.
+Each direction has its own port, which leads to the other node. link.py decides what faults do to its packets.
 """
 
 import asyncio
@@ -14,6 +13,7 @@ import time
 from collections import Counter
 from collections.abc import Sequence
 from contextlib import suppress
+from random import Random
 from typing import Final
 
 from splitbrain.nemesis.fault import Fault
@@ -21,108 +21,57 @@ from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.random_streams import stream
 
 from .helper_process import obey, opened
-from .packets import Rule
-from .valve import Valve
+from .link import CHUNK, Link
 from .wires import LOOPBACK, Place, new_socket
 
-CHUNK: Final = 1 << 16
 DEPTH: Final = 64
 """How many packets may be under way on a connection, before the sender has to wait."""
-AGAIN: Final = SECOND // 5
-"""After how long TCP sends again what was lost (nanoseconds); twice as long each further time."""
 _RESET: Final = struct.pack("ii", 1, 0)
 
 Ends = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 
-class Link:
-    """One direction between two nodes."""
+class ProxiedLink(Link):
+    """One direction between two nodes, at which the tasks of connections wait."""
 
     def __init__(self) -> None:
+        super().__init__()
         self.target: Place | None = None
-        self.cuts: dict[int, int] = {}
-        self._rules: dict[int, Rule] = {}
-        self._gone: Counter[int] = Counter()
         self._open = asyncio.Event()
         self._open.set()
-        self._valve = Valve()
         self._waiting: list[asyncio.StreamWriter] = []
         """The connection of each packet that waits at the valve, in the order of arrival."""
         self._changed = asyncio.Event()
 
     def cut(self, unit: int) -> None:
-        """Hold back what passes from now on, until the cut is mended: TCP would send again what a cut has lost."""
-        self.cuts[unit] = 0
+        super().cut(unit)
         self._open.clear()
 
-    def disturb(self, fault: Fault, rule: Rule) -> None:
-        """Have what passes be late, as the fault says."""
-        if fault.family == "links.hold":
-            self._valve.hold(fault, rule.random)
-            for connection in self._waiting:
-                self._valve.count(connection, fault.unit)
-            self._wake()
-        else:
-            self._rules[fault.unit] = rule
+    def disturb(self, fault: Fault, random: Random) -> None:
+        super().disturb(fault, random)
+        for connection in self._waiting:
+            self.valve.count(connection, fault.unit)
+        self._wake()
 
-    def mend(self, unit: int) -> None:
-        """End what a unit does."""
-        rule = self._rules.pop(unit, None)
-        self._gone[unit] += self.cuts.pop(unit, 0) + (rule.count if rule else 0)
-        self._valve.mend(unit, time.monotonic_ns())
+    def mend(self, unit: int, now: int) -> None:
+        super().mend(unit, now)
         self._wake()
         if not self.cuts:
             self._open.set()
 
-    def take_counts(self) -> Counter[int]:
-        """How many packets each unit has affected since this was last asked."""
-        counts, self._gone = self._gone, Counter()
-        for unit, rule in self._rules.items():
-            counts[unit] += rule.count
-            rule.count = 0
-        counts.update(self.cuts)
-        counts.update(self._valve.take_counts())
-        self.cuts = dict.fromkeys(self.cuts, 0)
-        return counts
-
-    def due(self, size: int, now: int) -> int | None:
-        """When a packet that comes now may pass; None if it resets its connection."""
-        due = now
-        for rule in self._rules.values():
-            fault, random = rule.fault, rule.random
-            if fault.family == "packets.bandwidth":
-                due = rule.free = max(rule.free, due) + size * SECOND // fault.bandwidth
-            elif fault.family == "packets.delay":
-                due += fault.delay + int(random.uniform(-1, 1) * fault.jitter)
-            elif random.random() >= fault.rate:
-                continue
-            elif fault.family == "packets.reset":
-                rule.count += 1
-                return None
-            else:
-                due += AGAIN
-                wait = AGAIN
-                while wait < SECOND and random.random() < fault.rate:
-                    wait *= 2
-                    due += wait
-            rule.count += 1
-        return due
-
     async def opened(self) -> None:
         """Wait until nothing cuts it."""
-        for unit in self.cuts:
-            self.cuts[unit] += 1
-            break
-        await self._open.wait()
+        if self.stops():
+            await self._open.wait()
 
     def arrive(self, connection: asyncio.StreamWriter) -> None:
         """Give a packet its place in the order of the link. `write` must follow."""
         self._waiting.append(connection)
-        self._valve.count(connection)
+        self.valve.count(connection)
 
     async def write(self, connection: asyncio.StreamWriter, chunk: bytes) -> None:
         """Write a packet when no hold keeps it. At a pace, the oldest packet of all connections passes first."""
-        valve = self._valve
+        valve = self.valve
         while True:
             now = time.monotonic_ns()
             if valve.holds(connection):
@@ -147,7 +96,7 @@ class Mesh:
 
     def __init__(self, names: Sequence[str], seed: int) -> None:
         self._seed = seed
-        self._links = {(src, dst): Link() for src in names for dst in names if src != dst}
+        self._links = {(src, dst): ProxiedLink() for src in names for dst in names if src != dst}
         self._sockets = {ends: listening() for ends in self._links}
         self._relays: list[asyncio.Task[None]] = []
 
@@ -180,11 +129,11 @@ class Mesh:
     def disturb(self, src: str, dst: str, fault: Fault) -> None:
         """Do to what one node sends to the other what the fault says, from now on."""
         draws = stream(self._seed, "packets", str(fault.unit), src, dst)
-        self._links[src, dst].disturb(fault, Rule(fault, draws))
+        self._links[src, dst].disturb(fault, draws)
 
     def mend(self, src: str, dst: str, unit: int) -> None:
         """End what a unit does to the link."""
-        self._links[src, dst].mend(unit)
+        self._links[src, dst].mend(unit, time.monotonic_ns())
 
     def take_counts(self) -> dict[int, int]:
         """How many packets each unit has affected since this was last asked."""
@@ -212,7 +161,7 @@ def listening(address: str = LOOPBACK) -> socket.socket:
     return end
 
 
-async def connect(near: Ends, there: Link, back: Link, place: Place | None = None) -> None:
+async def connect(near: Ends, there: ProxiedLink, back: ProxiedLink, place: Place | None = None) -> None:
     """Connect somebody with the node at the end of a link, and carry what both say until one of them ends it."""
     await there.opened()
     try:
@@ -228,7 +177,7 @@ async def connect(near: Ends, there: Link, back: Link, place: Place | None = Non
     await asyncio.gather(carry(near, far, there), carry(far, near, back))
 
 
-async def carry(source: Ends, sink: Ends, link: Link) -> None:
+async def carry(source: Ends, sink: Ends, link: ProxiedLink) -> None:
     """Take what one end says to the other end, when it is due."""
     queue: asyncio.Queue[tuple[int, bytes]] = asyncio.Queue(DEPTH)
     delivery = asyncio.create_task(deliver(queue, sink[1], link))
@@ -246,7 +195,7 @@ async def carry(source: Ends, sink: Ends, link: Link) -> None:
     await delivery
 
 
-async def deliver(queue: asyncio.Queue[tuple[int, bytes]], writer: asyncio.StreamWriter, link: Link) -> None:
+async def deliver(queue: asyncio.Queue[tuple[int, bytes]], writer: asyncio.StreamWriter, link: ProxiedLink) -> None:
     """Pass on packets in their order, until an empty one ends the connection."""
     while True:
         due, chunk = await queue.get()

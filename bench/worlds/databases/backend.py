@@ -1,0 +1,86 @@
+"""The back end of a database's world: where servers and workers run, by which clock, and in which network."""
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Mapping
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from splitbrain.systems.database import Site, programs_of
+
+from ..kind import Setting
+from ..processes.clients.launcher import Caller, Launcher
+from ..processes.clients.mailbox import Mailbox
+from ..processes.clients.worker import Adapter, Place
+from ..processes.networks.network import FaultyNetwork
+from ..processes.workspace import Workspace
+from ..nodes.clock import RunClock
+from ..world import WorldRecord
+from . import adapter_calls
+from .programs import chosen_programs, find
+from .server import Server
+
+
+class Backend(ABC):
+    """There are three: `RealTime` on this machine, `OnHosts`, and `VirtualTime` under the tracer.
+
+    A derived class sets the attributes below. If its constructor raises, it leaves nothing running.
+    """
+
+    clock: RunClock
+    network: FaultyNetwork
+    mailbox: Mailbox[Any]
+    addresses: Mapping[str, str]
+    """The address of each server."""
+
+    def __init__(self, setting: Setting, workspace: Workspace) -> None:
+        assert setting.system.database is not None
+        self.setting = setting
+        self.database = setting.system.database
+        self.workspace = workspace
+        self.directory = workspace.path
+        """The workspace, as servers and workers know it."""
+        self.clients = tuple(f"c{thread}" for thread in range(setting.test.clients))
+        self._launcher: Launcher | None = None
+
+    @abstractmethod
+    def server(self, site: Site, log: Path) -> Server:
+        """A server that is not started yet, with its empty directory."""
+
+    @abstractmethod
+    def place(self, node: str) -> Place:
+        """Where the workers of a server or a client are."""
+
+    @abstractmethod
+    def new_launcher(self, adapter: Adapter, by_name: Callable[[], Adapter]) -> Launcher:
+        """Start the launcher of workers. `by_name` loads the adapter there, if it cannot be sent."""
+
+    @property
+    def launcher(self) -> Launcher:
+        """It starts when it is first needed, so that it can load the driver while the first servers start."""
+        if self._launcher is None:
+            test = self.setting.test
+            by_name = partial(adapter_calls.named, test.system, test.workload)
+            self._launcher = self.new_launcher(Adapter(self.database, self.database), by_name)
+        return self._launcher
+
+    def caller(self, node: str) -> Caller:
+        """Calls the adapter from the network of a node."""
+        return Caller(self.launcher, self.place(node))
+
+    def programs(self) -> tuple[Mapping[str, str], Mapping[str, str]]:
+        """The paths of the database's programs, and of those that an upgrade installs."""
+        programs, test = programs_of(self.database), self.setting.test
+        chosen, newer = chosen_programs(programs, dict(test.binaries), test.upgrade)
+        return find(programs, chosen), newer
+
+    def completed(self, record: WorldRecord) -> WorldRecord:
+        """The world's record with the observations of the back end."""
+        return record
+
+    def close(self) -> None:
+        """End the workers and the network. The servers must have been closed."""
+        if self._launcher is not None:
+            self._launcher.close()
+        self.mailbox.close()
+        self.network.close()

@@ -1,0 +1,114 @@
+"""A server of a database whose processes run on this machine, in real time."""
+
+import os
+import shutil
+import signal
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from splitbrain.systems.database import Database, Site
+
+from ..processes.server_processes import Processes
+from ..processes.shims.clock import ClockShim
+from ..processes.shims.interceptor import Interceptor
+from ..processes.shims.power import Outage, written_through
+from ..processes.shims.preload import together
+from ..processes.workspace import Process
+from .commands import commands_of
+from .listening import listening
+from .programs import misplaced
+from .server import Server
+
+
+class LocalServer(Server):
+    """`prefix` is put before each of its commands, and `own` is told each process that they start.
+
+    The shims `clock`, `disk` and `interceptor` are set before the start, if the test has faults that need them.
+    """
+
+    def __init__(
+        self, database: Database, site: Site, log: Path, prefix: Sequence[str], own: Callable[[int], None]
+    ) -> None:
+        super().__init__(database, site, log)
+        self.clock: ClockShim | None = None
+        self.interceptor: Interceptor | None = None
+        self._prefix = prefix
+        self._own = own
+        self._processes = Processes(f"{site.directory}/", log)
+        self._pids: list[int] = []
+        """The processes that its commands have started."""
+        self._outage: Outage | None = None
+
+    def prepare(self) -> None:
+        self.database.prepare(self.site)
+
+    def wipe(self) -> None:
+        shutil.rmtree(self.site.directory)
+        self.site.directory.mkdir()
+
+    def start_processes(self) -> None:
+        if self._pids:  # the version before an upgrade has had its time to shut down
+            self.end_processes()
+        prefix = (*(self.interceptor.prefix if self.interceptor else ()), *self._prefix)
+        commands = [[*prefix, *command] for command in commands_of(self.database, self.site)]
+        shims = [shim.environment() for shim in (self.clock, self.disk) if shim is not None]
+        environment = together(self.database.environment(self.site), *shims)
+        self._pids = self._processes.start(commands, environment, self.site.directory)
+        for pid in self._pids:
+            self._own(pid)
+
+    def shut_down_processes(self) -> None:
+        running = {process.pid for process in self.processes()}
+        for pid in running.intersection(self._pids) or running:
+            with suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGTERM)
+
+    def end_processes(self) -> None:
+        self._processes.kill()
+        self._pids = []
+
+    def pause_processes(self) -> None:
+        self._processes.pause()
+
+    def resume_processes(self) -> None:
+        self._processes.resume()
+
+    def processes(self) -> Sequence[Process]:
+        return self._processes.all()
+
+    @property
+    def exit_code(self) -> int | None:
+        return self._processes.ended
+
+    def listens_at(self) -> list[str]:
+        return listening(process.pid for process in self.processes())
+
+    def hints(self) -> list[str]:
+        return [*filter(None, [misplaced(commands_of(self.database, self.site), self.site.directory)])]
+
+    def drift(self, gain: int) -> None:
+        if self.clock is not None:
+            self.clock.drift(gain)
+
+    def jump(self, step: int) -> None:
+        if self.clock is not None:
+            self.clock.jump(step)
+
+    def track_writes(self) -> str:
+        assert self.interceptor is not None
+        if durable := written_through(self.site.directory, (process.pid for process in self.processes())):
+            return f"it writes {durable.name} with O_DSYNC"
+        self._outage = Outage(self.site.directory, self.interceptor)
+        return ""
+
+    def drop_writes(self) -> int:
+        outage, self._outage = self._outage, None
+        return 0 if outage is None else outage.end()
+
+    def close(self) -> None:
+        super().close()
+        self.kill()
+        for shim in (self.clock, self.disk, self.interceptor):
+            if shim is not None:
+                shim.close()

@@ -1,0 +1,13 @@
+"""Finds the families of faults that a test names, because servers must be prepared for some of them."""
+
+from collections.abc import Collection
+
+from splitbrain.nemesis.family import Family
+
+from ...definition.test import Test
+
+
+def named(test: Test, families: Collection[Family]) -> set[Family]:
+    """Those of the families that the test names."""
+    names: set[str] = {fault.family for fault in test.schedule} or {name.strip() for name in test.faults.split(",")}
+    return {family for family in families for name in names if family == name or family.startswith(f"{name}.")}

@@ -1,0 +1,118 @@
+"""A server of a database whose processes run under the tracer, in virtual time."""
+
+import shutil
+from collections.abc import Callable, Sequence
+from contextlib import closing
+from dataclasses import replace
+from pathlib import Path
+from typing import Final, TypeVar
+
+from splitbrain.errors import ContractError
+from splitbrain.systems.database import Database, Site
+
+from ..processes.clients.launcher import Caller
+from ..processes.shims.snapshot import Snapshot
+from ..tracer.machine import Machine
+from ..tracer.relay import Relay
+from ..tracer.simulation import Simulation
+from ..tracer.tracer import Slice
+from . import adapter_calls
+from .programs import misplaced
+from .server import Server
+
+T = TypeVar("T")
+
+PATIENCE: Final = 120.0
+"""Virtual seconds that the adapter has to make the server's files, or its commands."""
+
+
+class TracedServer(Server):
+    """`directory` is the server's directory as the bench sees it. Programs know it by the name in the site.
+
+    So the adapter's methods that use the directory run in a worker too, which `caller` gives. Programs that they
+    start, such as initdb, then get their random numbers from the seed.
+    """
+
+    def __init__(
+        self,
+        database: Database,
+        site: Site,
+        log: Path,
+        directory: Path,
+        simulation: Simulation,
+        relay: Relay,
+        caller: Callable[[], Caller],
+    ) -> None:
+        super().__init__(database, site, log)
+        self.machine = Machine(simulation, site.name, self._ran, site.address)
+        self._directory = directory
+        self._simulation = simulation
+        self._relay = relay
+        self._caller = caller
+        self._commands: Sequence[Sequence[str]] = ()
+        self._durable: Snapshot | None = None
+
+    def prepare(self) -> None:
+        self._call(adapter_calls.prepare)
+
+    def wipe(self) -> None:
+        shutil.rmtree(self._directory)
+        self._directory.mkdir()
+
+    def start_processes(self) -> None:
+        self.end_processes()  # the version before an upgrade has had its time to shut down
+        self._commands, environment = self._call(adapter_calls.commands)
+        self.machine.start(self._commands, str(self.site.directory), self.log, environment)
+        self.machine.wake()
+
+    def shut_down_processes(self) -> None:
+        self.end_processes()
+
+    def end_processes(self) -> None:
+        self.machine.kill()
+        self._relay.collect(self._simulation.now, self.machine.wake)
+
+    def pause_processes(self) -> None:
+        self.machine.pause()
+
+    def resume_processes(self) -> None:
+        self.machine.resume()
+
+    @property
+    def exit_code(self) -> int | None:
+        return self.machine.code
+
+    def listens_at(self) -> list[str]:
+        return [f"{self.site.address}:0"]
+
+    def hints(self) -> list[str]:
+        return [*filter(None, [misplaced(self._commands, self._directory), *self._simulation.remarks])]
+
+    def drift(self, gain: int) -> None:
+        self.machine.drift(gain)
+
+    def jump(self, step: int) -> None:
+        self.machine.jump(step)
+
+    def track_writes(self) -> str:
+        self.machine.stall()
+        self._durable = Snapshot(self._directory, self._directory.with_name(f"{self.name}.durable"))
+        return ""
+
+    def drop_writes(self) -> int:
+        durable, self._durable = self._durable, None
+        if durable is None:
+            return 0
+        changed = durable.restore()
+        durable.drop()
+        return changed
+
+    def _call(self, function: Callable[[Database, Site], T]) -> T:
+        with closing(self._caller()) as call:
+            try:
+                return call(function, replace(self.site, timeout=PATIENCE))
+            except OSError as error:
+                raise ContractError(f"{function.__name__} for {self.name}: {error}") from error
+
+    def _ran(self, done: Slice, lasts: int) -> None:
+        self._relay.collect(self._simulation.now + lasts, self.machine.wake)

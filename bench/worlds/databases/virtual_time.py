@@ -1,0 +1,83 @@
+"""The back end that runs the servers of a database, its clients and its adapter under the tracer, in virtual time."""
+
+from collections.abc import Callable
+from functools import partial
+from ipaddress import IPv4Address
+from pathlib import Path
+from typing import Final
+
+from msgspec.structs import replace
+
+from splitbrain.support.units import SECOND
+from splitbrain.systems.database import Site
+
+from ..kind import Setting
+from ..processes.clients.launcher import Launcher, Processes
+from ..processes.clients.worker import Adapter, Place
+from ..processes.workspace import Workspace
+from ..tracer.machine import Machine
+from ..tracer.relay import Relay
+from ..tracer.simulation import WORKSPACE, Simulation, require_tracer
+from ..tracer.turns import SimulatedClock
+from ..tracer.workers import SimulatedMailbox, TracedLauncher
+from ..world import Trace, WorldRecord
+from .backend import Backend
+from .server import Server
+from .traced_server import TracedServer
+
+FIRST: Final = IPv4Address("198.18.0.1")
+"""The address of the first server. The other servers follow, and then the clients."""
+
+
+class VirtualTime(Backend):
+    """Time jumps from one event to the next, and the seed decides everything. Raises UsageError without a tracer."""
+
+    clock: SimulatedClock
+    network: Relay
+
+    def __init__(self, setting: Setting, workspace: Workspace) -> None:
+        require_tracer()
+        super().__init__(setting, workspace)
+        servers = setting.deployment.servers
+        self._addresses = {name: str(FIRST + number) for number, name in enumerate((*servers, *self.clients))}
+        self.addresses = {name: self._addresses[name] for name in servers}
+        self.directory = WORKSPACE
+        self._simulation = Simulation(workspace.path, setting.test.seed)
+        self.clock = SimulatedClock(self._simulation)
+        self.network = Relay(self._simulation, self._addresses, lambda node: self._machines[node].wake())
+        self.mailbox = SimulatedMailbox(self.clock)
+        self._machines: dict[str, Machine] = {}
+        """The machine that runs the programs of each node. All clients are workers."""
+        self._log = (setting.logs or workspace.path) / "adapter.log"
+
+    def server(self, site: Site, log: Path) -> Server:
+        directory, caller = self.workspace.path / site.name, partial(self.caller, site.name)
+        directory.mkdir()
+        server = TracedServer(self.database, site, log, directory, self._simulation, self.network, caller)
+        self._machines[site.name] = server.machine
+        return server
+
+    def place(self, node: str) -> Place:
+        return Place(address=self._addresses[node])
+
+    def new_launcher(self, adapter: Adapter, by_name: Callable[[], Adapter]) -> Launcher:
+        simulation = self._simulation
+        process = TracedLauncher(simulation, self.clock, self.network, str(FIRST), self.workspace.path, self._log)
+        self._machines |= dict.fromkeys(self.clients, process.machine)
+        launcher = Processes(process, adapter, by_name)
+        # The time that Python takes to load modules depends on where it finds them, and must not shift the run.
+        self.clock.sleep(-simulation.now % SECOND / SECOND)
+        return launcher
+
+    def completed(self, record: WorldRecord) -> WorldRecord:
+        """The warnings name what was not simulated. The hash is of all packets, with their times."""
+        relay, simulation = self.network, self._simulation
+        trace = Trace(count=relay.packets, hash=relay.digest.hexdigest(), forced=simulation.forced)
+        return replace(record, trace=trace, warnings=(*record.warnings, *simulation.remarks))
+
+    def close(self) -> None:
+        self.clock.close()
+        self._simulation.close()
+        super().close()
+        if self._log.exists() and not self._log.stat().st_size:
+            self._log.unlink()

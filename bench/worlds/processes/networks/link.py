@@ -1,0 +1,93 @@
+"""The faults on one direction between two nodes, for networks that pass on the bytes of connections.
+
+The bytes of one read are called a packet. A packet that a wire would lose is delivered later, because TCP would send
+it again.
+"""
+
+from collections import Counter
+from random import Random
+from typing import Final
+
+from splitbrain.nemesis.fault import Fault
+from splitbrain.support.units import SECOND
+
+from .packets import Rule
+from .valve import Valve
+
+CHUNK: Final = 1 << 16
+"""The largest packet, in bytes."""
+AGAIN: Final = SECOND // 5
+"""After how long TCP sends again what was lost (nanoseconds); twice as long each further time."""
+
+
+class Link:
+    """`cuts` are the units that let nothing pass, with how many packets each has stopped. Times are nanoseconds."""
+
+    def __init__(self) -> None:
+        self.cuts: dict[int, int] = {}
+        self.valve = Valve()
+        self._rules: dict[int, Rule] = {}
+        self._gone: Counter[int] = Counter()
+
+    def cut(self, unit: int) -> None:
+        """Hold back what passes from now on, until the cut is mended: TCP would send again what a cut has lost."""
+        self.cuts[unit] = 0
+
+    def disturb(self, fault: Fault, random: Random) -> None:
+        """Have what passes be late, as the fault says. `random` is for this fault alone."""
+        if fault.family == "links.hold":
+            self.valve.hold(fault, random)
+        else:
+            self._rules[fault.unit] = Rule(fault, random)
+
+    def mend(self, unit: int, now: int) -> None:
+        """End what a unit does."""
+        rule = self._rules.pop(unit, None)
+        self._gone[unit] += self.cuts.pop(unit, 0) + (rule.count if rule else 0)
+        self.valve.mend(unit, now)
+
+    def stops(self) -> bool:
+        """Whether a cut stops a packet that is here now. The first unit that cuts counts it."""
+        for unit in self.cuts:
+            self.cuts[unit] += 1
+            return True
+        return False
+
+    def take_counts(self) -> Counter[int]:
+        """How many packets each unit has affected since this was last asked."""
+        counts, self._gone = self._gone, Counter()
+        for unit, rule in self._rules.items():
+            counts[unit] += rule.count
+            rule.count = 0
+        counts.update(self.cuts)
+        counts.update(self.valve.take_counts())
+        self.cuts = dict.fromkeys(self.cuts, 0)
+        return counts
+
+    def due(self, size: int, now: int, *, is_datagram: bool = False) -> int | None:
+        """When a packet that comes now may pass; None if it resets its connection, or is a datagram and is lost."""
+        due = now
+        for rule in self._rules.values():
+            fault, random = rule.fault, rule.random
+            if fault.family == "packets.bandwidth":
+                due = rule.free = max(rule.free, due) + size * SECOND // fault.bandwidth
+            elif fault.family == "packets.delay":
+                due += fault.delay + int(random.uniform(-1, 1) * fault.jitter)
+            elif random.random() >= fault.rate or (is_datagram and fault.family == "packets.reset"):
+                continue
+            elif is_datagram or fault.family == "packets.reset":
+                rule.count += 1
+                return None
+            else:
+                due += _retransmissions(fault.rate, random)
+            rule.count += 1
+        return due
+
+
+def _retransmissions(rate: float, random: Random) -> int:
+    """How long it takes until a packet that was lost gets through, if each further attempt is lost at this rate."""
+    total = wait = AGAIN
+    while wait < SECOND and random.random() < rate:
+        wait *= 2
+        total += wait
+    return total

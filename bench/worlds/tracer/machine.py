@@ -1,0 +1,129 @@
+"""A traced node: the programs that share a clock and a disk, and that are killed and paused together."""
+
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+from typing import Final
+
+from splitbrain.support.units import MILLISECOND
+from splitbrain.systems.random_streams import derive
+
+from ..nodes.clock import WrongClock
+from .simulation import Simulation
+from .tracer import Slice
+
+APART: Final = 3 * MILLISECOND
+"""Machines start about so long after each other, as real ones do: many programs take their clock for a random seed."""
+
+
+class Machine:
+    """Runs in slices, each until all its threads wait. Its own times are by its monotonic clock (nanoseconds).
+
+    After each slice, `ran` is called with the slice and with the time from now to its end. What the programs have done
+    must not reach other machines sooner. A machine with an `address` connects through the relay.
+    """
+
+    def __init__(self, simulation: Simulation, name: str, ran: Callable[[Slice, int], None], address: str = "") -> None:
+        self.name = name
+        self.number = next(simulation.numbers)
+        self.up = self.paused = False
+        self.code: int | None = None
+        """The exit code of a program that has ended by itself."""
+        self.starts = 0
+        """How many programs it has started."""
+        self._simulation = simulation
+        self._tracer = simulation.tracer
+        self._ran = ran
+        self._address = address
+        self._clock = WrongClock(simulation.timers)
+        self._input = bytearray()
+        self._free = 0
+        """When its last slice ends, or its programs begin."""
+        self._wakes: int | None = None
+        """When its next slice is planned."""
+
+    def start(
+        self, commands: Sequence[Sequence[str]], directory: str, log: Path, environment: Mapping[str, str] = {}
+    ) -> None:
+        """Prepare these programs. They run from the first `write` or `wake` on.
+
+        Each start has a seed of its own, so that a fault elsewhere does not change the program's random numbers.
+        """
+        simulation = self._simulation
+        variables = ["env", *(f"{name}={value}" for name, value in environment.items())] if environment else []
+        for command in commands:
+            self.starts += 1
+            seed = derive(simulation.seed, "node", self.name, str(self.starts))
+            words = [*variables, *command]
+            self._tracer.start(self.number, words, directory, log, seed, simulation.epoch, self._address)
+            self._free = self._time + self.number * APART + seed % APART
+        self.up, self.code = True, None
+
+    def write(self, data: bytes) -> None:
+        """Add to its standard input, and run it at once."""
+        self._input += data
+        self._run()
+
+    def wake(self) -> None:
+        """Plan a slice as soon as possible, because one of its sockets has become ready."""
+        self._plan(max(self._time, self._free))
+
+    def kill(self) -> None:
+        """End all its processes. The files keep all that was written."""
+        if self.up:
+            self._tracer.kill(self.number)
+        self.up = self.paused = False
+        self.code = self._wakes = None
+        self._input.clear()
+
+    def pause(self) -> None:
+        self.paused = True
+
+    def resume(self) -> None:
+        self.paused = False
+        self._run()
+
+    def drift(self, gain: int) -> None:
+        """Make its clocks run faster than time, by parts per billion."""
+        self._clock.run(gain)
+        self._run()
+
+    def jump(self, step: int) -> None:
+        """Set its wall clock forwards or back."""
+        self._clock.step += step
+        self._run()
+
+    def stall(self) -> None:
+        """Let no sync return any more, until it is killed."""
+        self._tracer.stall(self.number)
+
+    @property
+    def _time(self) -> int:
+        """The time of its monotonic clock, which drifts but does not jump."""
+        return self._clock.now - self._clock.step
+
+    def _delay(self, time: int) -> int:
+        """How long it takes until its monotonic clock shows this time."""
+        return max(0, self._clock.takes(time - self._time))
+
+    def _plan(self, time: int) -> None:
+        if self._wakes is None or time < self._wakes:
+            self._wakes = time
+            self._simulation.timers.call(self._delay(time), self._run_if_planned, time)
+
+    def _run_if_planned(self, time: int) -> None:
+        if self._wakes == time:
+            self._run()
+
+    def _run(self) -> None:
+        """Run one slice, and plan the next."""
+        self._wakes = None
+        if not self.up or self.paused:
+            return
+        wall = self._simulation.epoch + self._clock.step
+        done = self._tracer.advance(self.number, max(self._time, self._free), wall, bytes(self._input))
+        self._input.clear()
+        self._free, self.code = done.time, done.code
+        self._simulation.note(self.name, done)
+        self._ran(done, self._delay(done.time))
+        if done.next is not None:
+            self._plan(done.next)

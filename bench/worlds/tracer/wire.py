@@ -1,0 +1,139 @@
+"""One direction between two traced machines. It decides when each packet arrives, in virtual time."""
+
+from collections.abc import Callable
+from enum import Enum
+from random import Random
+from typing import Final, NamedTuple, Protocol
+
+from splitbrain.nemesis.fault import Fault
+from splitbrain.support.units import MILLISECOND
+
+from ..processes.networks.link import Link
+from ..processes.timers import Timers
+
+FASTEST: Final = MILLISECOND // 20
+SLOWEST: Final = MILLISECOND // 2
+"""The bounds of the time that a packet takes between two machines, without faults."""
+
+
+class Flag(Enum):
+    """The kinds of packets of a connection, named as in TCP."""
+
+    SYN = b"S"
+    SYN_ACK = b"A"
+    DATA = b"D"
+    FIN = b"F"
+    RST = b"R"
+
+
+class Receiver(Protocol):
+    """An end of a connection."""
+
+    latest: int
+    """When the latest packet for it arrives. No packet overtakes another."""
+
+    def receive(self, flag: Flag, data: bytes) -> None: ...
+
+
+class Packet(NamedTuple):
+    receiver: Receiver
+    flag: Flag
+    data: bytes = b""
+
+    @property
+    def is_handshake(self) -> bool:
+        return self.flag in (Flag.SYN, Flag.SYN_ACK)
+
+
+class Wire(Link):
+    """`latencies` draws how long packets take; a wire within one machine has none. `note` is told each arrival."""
+
+    def __init__(self, timers: Timers, latencies: Random | None, note: Callable[[bytes], None]) -> None:
+        super().__init__()
+        self._timers = timers
+        self._latencies = latencies
+        self._note = note
+        self._kept: list[Packet] = []
+        """The packets that are due, and that a cut or a hold keeps back. The oldest is the first."""
+        self._paces = False
+        """Whether a release is planned, for the next bytes at the pace that follows a hold."""
+
+    def disturb(self, fault: Fault, random: Random) -> None:
+        super().disturb(fault, random)
+        for packet in self._kept:
+            self.valve.count(packet.receiver, fault.unit)
+
+    def mend(self, unit: int, now: int) -> None:
+        super().mend(unit, now)
+        self._timers.call(0, self._release)
+
+    def send(self, packet: Packet, sent: int) -> None:
+        """Carry a packet of a connection, which leaves at the time `sent`."""
+        receiver, due = packet.receiver, self.due(len(packet.data), sent)
+        if due is None:
+            packet, due = Packet(receiver, Flag.RST), sent
+        receiver.latest = max(receiver.latest, due + self._latency(), sent)
+        self._timers.call(receiver.latest - self._timers.now, self._arrive, packet)
+
+    def post(self, datagram: bytes, sent: int, end: Callable[[bool], None]) -> None:
+        """Carry a datagram, which leaves at the time `sent`. `end` is told whether it has arrived or was lost."""
+
+        def arrive() -> None:
+            has_arrived = not self.stops()
+            if has_arrived:
+                self._note(datagram)
+            end(has_arrived)
+
+        due = self.due(len(datagram), sent, is_datagram=True)
+        if due is None:
+            end(False)
+        else:
+            self._timers.call(max(due + self._latency(), sent) - self._timers.now, arrive)
+
+    def _latency(self) -> int:
+        return 0 if self._latencies is None else int(self._latencies.uniform(FASTEST, SLOWEST))
+
+    def _arrive(self, packet: Packet) -> None:
+        if not (self.cuts or self._kept) and self.valve.idle(self._timers.now):
+            self._deliver(packet)
+            return
+        self._kept.append(packet)
+        if not packet.is_handshake:
+            self.valve.count(packet.receiver)
+        if not self.stops() and not self._is_held(packet):
+            self._release()
+
+    def _is_held(self, packet: Packet) -> bool:
+        """A hold lets handshakes pass, as in real time."""
+        return not packet.is_handshake and (self._paces or self.valve.holds(packet.receiver))
+
+    def _release(self) -> None:
+        """Deliver the packets that no fault keeps back any more, the oldest first."""
+        if self.cuts:
+            return
+        packets, self._kept = self._kept, []
+        for packet in packets:
+            rest = packet if self._is_held(packet) else self._deliver_at_pace(packet)
+            if rest is not None:
+                self._kept.append(rest)
+
+    def _deliver_at_pace(self, packet: Packet) -> Packet | None:
+        """Deliver as much of the packet as the valve admits now. Returns the rest, for which a release is planned."""
+        now, data = self._timers.now, packet.data
+        size = self.valve.admit(len(data), now) if data else 0
+        if size == len(data):
+            self._deliver(packet)
+            return None
+        if size:
+            self._deliver(packet._replace(data=data[:size]))
+        self._paces = True
+        self._timers.call(max(self.valve.free - now, MILLISECOND), self._go_on)
+        return packet._replace(data=data[size:])
+
+    def _go_on(self) -> None:
+        self._paces = False
+        self._release()
+
+    def _deliver(self, packet: Packet) -> None:
+        self._note(packet.flag.value + packet.data)
+        packet.receiver.receive(packet.flag, packet.data)

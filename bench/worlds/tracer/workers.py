@@ -1,0 +1,205 @@
+"""The workers of an adapter under the tracer. Their launcher is one traced machine, and each takes an address."""
+
+import os
+import pickle
+import select
+import socket
+import sys
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+from struct import Struct
+from typing import Any, Final, TypeVar
+
+from splitbrain.errors import WorldError
+
+from ..crash import tail_of
+from ..processes.clients import worker
+from ..processes.clients.line import Line
+from ..processes.clients.mailbox import Mailbox
+from ..processes.launch import search_path
+from ..processes.networks.link import CHUNK
+from .machine import Machine
+from .relay import Relay
+from .simulation import WORKSPACE, Simulation
+from .tracer import Slice
+from .turns import SimulatedClock
+
+T = TypeVar("T")
+
+DOOR: Final = ".launcher"
+"""The socket in the workspace at which the launcher calls the bench."""
+PATIENCE: Final = 120.0
+"""Virtual seconds that the launcher has to start, and to load the adapter."""
+_HEADER: Final = Struct("!i")
+"""The size of a message, as `multiprocessing.connection` sends it."""
+
+
+class TracedLauncher:
+    """A `LauncherProcess` at `address`. Its output goes to `log`. Raises WorldError if it does not start."""
+
+    def __init__(
+        self, simulation: Simulation, clock: SimulatedClock, relay: Relay, address: str, workspace: Path, log: Path
+    ) -> None:
+        self.machine = Machine(simulation, "the adapter", self._ran, address)
+        self._simulation = simulation
+        self._clock = clock
+        self._relay = relay
+        self._lines: dict[int, TracedLine] = {}
+        self._poll = select.epoll()
+        with _listener(workspace, DOOR) as door:
+            program = f"from {worker.__name__} import call_bench; call_bench()"
+            command = [sys.executable, "-P", "-u", "-c", program, str(WORKSPACE / DOOR)]
+            directory = os.getcwd() if os.access(os.getcwd(), os.X_OK) else "."
+            self.machine.start([command], directory, log, {"PYTHONPATH": search_path()})
+            self.machine.wake()
+            self.control: Line = self.line(self._accept(door, log))
+            self.descriptors = self._accept(door, log)
+
+    def line(self, end: socket.socket) -> Line:
+        line = TracedLine(socket.socket(fileno=end.detach()), self._clock, self.machine.wake)
+        self._lines[line.fileno()] = line
+        self._poll.register(line, select.EPOLLIN | select.EPOLLOUT | select.EPOLLET)
+        return line
+
+    def wait(self) -> None:
+        """The launcher ends with the tracer."""
+        for line in self._lines.values():
+            line.close()
+        self._poll.close()
+
+    def _accept(self, door: socket.socket, log: Path) -> socket.socket:
+        calls = select.poll()
+        calls.register(door, select.POLLIN)
+        self._clock.wait(PATIENCE, lambda: calls.poll(0) or self.machine.code is not None)
+        if not calls.poll(0):
+            raise WorldError(f"the process that starts clients does not start: {tail_of(log)}")
+        return door.accept()[0]
+
+    def _ran(self, done: Slice, lasts: int) -> None:
+        self._simulation.timers.call(lasts, self._hear)
+        self._relay.collect(self._simulation.now + lasts, self.machine.wake)
+
+    def _hear(self) -> None:
+        """A slice has ended, so the bench may know what workers have said in it."""
+        for line in [self._lines[number] for number, _ in self._poll.poll(0)]:
+            line.exchange()
+
+
+class TracedLine:
+    """A `Line` that never blocks in real time. `wake` has the workers run, and `heard` is called for each message."""
+
+    def __init__(self, end: socket.socket, clock: SimulatedClock, wake: Callable[[], None]) -> None:
+        end.setblocking(False)
+        self.heard: Callable[[], None] | None = None
+        self.closed = False
+        self._socket = end
+        self._clock = clock
+        self._wake = wake
+        self._alarm: Callable[[], None] | None = None
+        self._unsent = bytearray()
+        self._unread = bytearray()
+        self._has_ended = False
+
+    def fileno(self) -> int:
+        return self._socket.fileno()
+
+    def send(self, message: Any) -> None:
+        self.send_bytes(pickle.dumps(message))
+
+    def send_bytes(self, data: bytes) -> None:
+        self._unsent += _HEADER.pack(len(data)) + data
+        self._write()
+
+    def poll(self, timeout: float) -> bool:
+        self._alarm = self._clock.alarm()
+        self._clock.wait(timeout, self._is_ready)
+        self._alarm = None
+        return self._is_ready()
+
+    def recv(self) -> Any:
+        if not self._is_ready() and not self.poll(PATIENCE):
+            raise TimeoutError(f"the adapter has not answered within {PATIENCE:g} s")
+        end = self._end_of_message()
+        if not end:
+            raise EOFError
+        data = self._unread[_HEADER.size : end]
+        del self._unread[:end]
+        return pickle.loads(data)
+
+    def close(self) -> None:
+        self.closed = True
+        self._socket.close()
+        self._wake()
+
+    def exchange(self) -> None:
+        """Move the bytes that can be moved now, and tell whoever waits for a message."""
+        if self.closed:
+            return
+        if self._unsent:
+            with suppress(OSError):  # the worker has ended, which `_read` finds out
+                self._write()
+        self._read()
+        while self.heard is not None and self._is_ready():
+            self.heard()
+        if self._alarm is not None and self._is_ready():
+            self._alarm()
+
+    def _write(self) -> None:
+        with suppress(BlockingIOError):
+            del self._unsent[: self._socket.send(self._unsent)]
+            self._wake()
+
+    def _read(self) -> None:
+        try:
+            while data := self._socket.recv(CHUNK):
+                self._unread += data
+        except BlockingIOError:
+            if self._unread and not self._end_of_message():  # the worker waits for room
+                self._wake()
+            return
+        except ConnectionError:
+            pass
+        self._has_ended = True
+
+    def _is_ready(self) -> bool:
+        return self._has_ended or bool(self._end_of_message())
+
+    def _end_of_message(self) -> int:
+        """Where the first message ends; 0 if it is not complete."""
+        if len(self._unread) < _HEADER.size:
+            return 0
+        end: int = _HEADER.size + _HEADER.unpack_from(self._unread)[0]
+        return end if end <= len(self._unread) else 0
+
+
+class SimulatedMailbox(Mailbox[T]):
+    """Virtual time passes while the main loop waits."""
+
+    def __init__(self, clock: SimulatedClock) -> None:
+        super().__init__()
+        self._clock = clock
+
+    def put(self, event: T) -> None:
+        self.add(event)
+
+    def watch(self, line: Line, read: Callable[[], None]) -> None:
+        assert isinstance(line, TracedLine)
+        line.heard = read
+
+    def forget(self, line: Line) -> None:
+        assert isinstance(line, TracedLine)
+        line.heard = None
+
+    def get(self, timeout: float | None) -> T | None:
+        self._clock.wait(timeout, self.__len__)
+        return self.take()
+
+
+def _listener(folder: Path, name: str) -> socket.socket:
+    """Listen at a local socket in a folder whose path may be too long for the address of a socket."""
+    opened = os.open(folder, os.O_PATH)
+    try:
+        return socket.create_server(f"/proc/self/fd/{opened}/{name}", family=socket.AF_UNIX)
+    finally:
+        os.close(opened)
