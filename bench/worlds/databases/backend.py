@@ -9,12 +9,12 @@ from typing import Any
 from splitbrain.systems.database import Site, programs_of
 
 from ..kind import Setting
+from ..nodes.clock import RunClock
 from ..processes.clients.launcher import Caller, Launcher
 from ..processes.clients.mailbox import Mailbox
 from ..processes.clients.worker import Adapter, Place
 from ..processes.networks.network import FaultyNetwork
 from ..processes.workspace import Workspace
-from ..nodes.clock import RunClock
 from ..world import WorldRecord
 from . import adapter_calls
 from .programs import chosen_programs, find

@@ -5,12 +5,12 @@ from collections.abc import Callable, Mapping
 from splitbrain.nemesis.family import DISKS, Family
 from splitbrain.nemesis.fault import Effect, Fault
 
+from ..nodes.clock import Clock, RunClock
 from ..processes.clients.launcher import Caller
 from ..processes.networks.network import FaultyNetwork
 from ..processes.networks.round_trips import RoundTrips
 from ..processes.recorder import Recorder
 from ..processes.supervisor import Supervisor
-from ..nodes.clock import Clock, RunClock
 from .members import Members
 from .server import Server
 

@@ -12,8 +12,8 @@ from splitbrain.support.units import SECOND
 from splitbrain.systems.database import Database, Refused, Site, Unknown
 
 from ..crash import ending
-from ..processes.clients.launcher import Caller
 from ..nodes.clock import RunClock
+from ..processes.clients.launcher import Caller
 from . import adapter_calls
 from .server import Server
 

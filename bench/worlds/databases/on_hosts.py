@@ -18,12 +18,12 @@ from splitbrain.systems.system import Deployment, System
 from ...definition.hosts import parse_host
 from ...definition.test import Test
 from ..kind import Setting
+from ..nodes.clock import MonotonicClock
 from ..processes.clients.launcher import Launcher, launcher_of
 from ..processes.clients.mailbox import Mailbox
 from ..processes.clients.worker import Adapter, Place
 from ..processes.networks.network import Network
 from ..processes.workspace import Workspace
-from ..nodes.clock import MonotonicClock
 from ..ssh.firewalls import Between, Firewalls, firewall_problems
 from ..ssh.reach import reach, require_none
 from ..ssh.ssh import CONNECT

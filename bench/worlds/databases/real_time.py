@@ -15,6 +15,7 @@ from splitbrain.systems.database import Site
 from splitbrain.systems.random_streams import derive
 
 from ..kind import Setting
+from ..nodes.clock import MonotonicClock
 from ..processes.clients.launcher import Launcher, launcher_of
 from ..processes.clients.mailbox import Mailbox
 from ..processes.clients.worker import Adapter, Place
@@ -25,7 +26,6 @@ from ..processes.shims.disk import DiskShim
 from ..processes.shims.interceptor import Interceptor
 from ..processes.shims.preload import objection
 from ..processes.workspace import Workspace
-from ..nodes.clock import MonotonicClock
 from .backend import Backend
 from .commands import commands_of
 from .local_server import LocalServer

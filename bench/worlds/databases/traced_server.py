@@ -66,7 +66,7 @@ class TracedServer(Server):
         self.machine.wake()
 
     def shut_down_processes(self) -> None:
-        self.end_processes()
+        self.machine.terminate()
 
     def end_processes(self) -> None:
         self.machine.kill()
@@ -83,7 +83,7 @@ class TracedServer(Server):
         return self.machine.code
 
     def listens_at(self) -> list[str]:
-        return [f"{self.site.address}:0"]
+        return self.machine.listens_at()
 
     def hints(self) -> list[str]:
         return [*filter(None, [misplaced(self._commands, self._directory), *self._simulation.remarks])]

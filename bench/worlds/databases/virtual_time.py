@@ -43,6 +43,7 @@ class VirtualTime(Backend):
         self.addresses = {name: self._addresses[name] for name in servers}
         self.directory = WORKSPACE
         self._simulation = Simulation(workspace.path, setting.test.seed)
+        self._simulation.tracer.name_hosts(self._addresses)
         self.clock = SimulatedClock(self._simulation)
         self.network = Relay(self._simulation, self._addresses, lambda node: self._machines[node].wake())
         self.mailbox = SimulatedMailbox(self.clock)

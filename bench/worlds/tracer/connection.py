@@ -8,26 +8,29 @@ import socket
 from collections import deque
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from errno import EAGAIN
+from errno import EAGAIN, ECONNRESET, ETIMEDOUT
 from typing import Final
 
 from splitbrain.support.units import SECOND
 
 from ..processes.networks.link import CHUNK
-from ..processes.timers import Timers
+from .simulation import Simulation
 from .wire import Flag, Packet, Wire
 
 WINDOW: Final = 4 << 20
 """How many bytes may be under way in one direction, before the sender has to wait."""
 SYN_AGAIN: Final = SECOND
 """After how long a connection is tried again whose listener had a full backlog."""
+CONNECT_TIMEOUT: Final = 127 * SECOND
+"""How long Linux tries to connect."""
 
 
 class Ends:
     """All open ends of a run, and the epoll object that tells which of them are ready."""
 
-    def __init__(self, timers: Timers) -> None:
-        self.timers = timers
+    def __init__(self, simulation: Simulation) -> None:
+        self.timers = simulation.timers
+        self.tracer = simulation.tracer
         self.poll = select.epoll()
         self.open: dict[int, End] = {}
 
@@ -139,6 +142,8 @@ class End:
                     self.socket.shutdown(socket.SHUT_WR)
                 self._wake()
             else:
+                if self.is_established and not self._has_got_fin:  # else the program sees a refusal, or a broken pipe
+                    self._ends.tracer.reset(self.socket, ECONNRESET)
                 self.reset(self._ends.timers.now)
                 self._wake()
         if self._has_got_fin and self._has_sent_fin:
@@ -170,6 +175,7 @@ class DiallingEnd(End):
     def __init__(self, ends: Ends, joined: socket.socket, wire: Wire, wake: Callable[[], None], filler: int) -> None:
         super().__init__(ends, joined, wire, wake)
         self._filler = filler
+        ends.timers.call(CONNECT_TIMEOUT, self._time_out)
 
     def receive(self, flag: Flag, data: bytes) -> None:
         if flag is not Flag.SYN_ACK:
@@ -183,13 +189,22 @@ class DiallingEnd(End):
     def serve(self, sent: int) -> None:
         if self.is_established:
             super().serve(sent)
-            return
-        if not self.peer.is_established:  # the program has given up before anybody knew of the connection
-            self.peer.close()
-        self.reset(sent)
+        else:  # the program has closed its socket
+            self._give_up(sent)
 
     def awaited(self) -> int:
         return super().awaited() if self.is_established else select.EPOLLHUP
+
+    def _time_out(self) -> None:
+        if not (self.is_established or self.is_closed):
+            self._ends.tracer.reset(self.socket, ETIMEDOUT)
+            self._give_up(self._ends.timers.now)
+            self._wake()
+
+    def _give_up(self, sent: int) -> None:
+        if not self.peer.is_established:  # the listener will never know of the connection
+            self.peer.close()
+        self.reset(sent)
 
 
 class AcceptingEnd(End):

@@ -49,12 +49,10 @@ class Machine:
         Each start has a seed of its own, so that a fault elsewhere does not change the program's random numbers.
         """
         simulation = self._simulation
-        variables = ["env", *(f"{name}={value}" for name, value in environment.items())] if environment else []
         for command in commands:
             self.starts += 1
             seed = derive(simulation.seed, "node", self.name, str(self.starts))
-            words = [*variables, *command]
-            self._tracer.start(self.number, words, directory, log, seed, simulation.epoch, self._address)
+            self._tracer.start(self.number, command, directory, log, seed, simulation.epoch, self._address, environment)
             self._free = self._time + self.number * APART + seed % APART
         self.up, self.code = True, None
 
@@ -66,6 +64,16 @@ class Machine:
     def wake(self) -> None:
         """Plan a slice as soon as possible, because one of its sockets has become ready."""
         self._plan(max(self._time, self._free))
+
+    def terminate(self) -> None:
+        """Ask its programs to end (SIGTERM)."""
+        if self.up:
+            self._tracer.terminate(self.number)
+            self.wake()
+
+    def listens_at(self) -> list[str]:
+        """The addresses and ports at which it accepts connections."""
+        return self._tracer.listening(self.number) if self.up else []
 
     def kill(self) -> None:
         """End all its processes. The files keep all that was written."""

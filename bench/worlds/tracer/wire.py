@@ -75,19 +75,15 @@ class Wire(Link):
         receiver.latest = max(receiver.latest, due + self._latency(), sent)
         self._timers.call(receiver.latest - self._timers.now, self._arrive, packet)
 
-    def post(self, datagram: bytes, sent: int, end: Callable[[bool], None]) -> None:
-        """Carry a datagram, which leaves at the time `sent`. `end` is told whether it has arrived or was lost."""
+    def post(self, datagram: bytes, sent: int, deliver: Callable[[], None]) -> None:
+        """Carry a datagram, which leaves at the time `sent`. `deliver` is called when it arrives, unless it is lost."""
 
         def arrive() -> None:
-            has_arrived = not self.stops()
-            if has_arrived:
+            if not self.stops():
                 self._note(datagram)
-            end(has_arrived)
+                deliver()
 
-        due = self.due(len(datagram), sent, is_datagram=True)
-        if due is None:
-            end(False)
-        else:
+        if (due := self.due(len(datagram), sent, is_datagram=True)) is not None:
             self._timers.call(max(due + self._latency(), sent) - self._timers.now, arrive)
 
     def _latency(self) -> int:

@@ -19,6 +19,7 @@ from ..processes.clients.line import Line
 from ..processes.clients.mailbox import Mailbox
 from ..processes.launch import search_path
 from ..processes.networks.link import CHUNK
+from .environment import FIXED
 from .machine import Machine
 from .relay import Relay
 from .simulation import WORKSPACE, Simulation
@@ -51,7 +52,7 @@ class TracedLauncher:
             program = f"from {worker.__name__} import call_bench; call_bench()"
             command = [sys.executable, "-P", "-u", "-c", program, str(WORKSPACE / DOOR)]
             directory = os.getcwd() if os.access(os.getcwd(), os.X_OK) else "."
-            self.machine.start([command], directory, log, {"PYTHONPATH": search_path()})
+            self.machine.start([command], directory, log, {**os.environ, **FIXED, "PYTHONPATH": search_path()})
             self.machine.wake()
             self.control: Line = self.line(self._accept(door, log))
             self.descriptors = self._accept(door, log)

@@ -6,9 +6,8 @@ from typing import Any
 import pytest
 
 from splitbrain.bench.worlds.processes.networks.bridge import dropped
+from splitbrain.bench.worlds.processes.networks.link import AGAIN, Link
 from splitbrain.bench.worlds.processes.networks.nft import counters
-from splitbrain.bench.worlds.processes.networks.packets import Rule
-from splitbrain.bench.worlds.processes.networks.proxies import AGAIN, Link
 from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.fault import Fault
 from splitbrain.support.units import SECOND
@@ -23,7 +22,7 @@ def fault(family: Family, **amounts: Any) -> Fault:
 def link(family: Family, **amounts: Any) -> Link:
     made = Link()
     given = fault(family, **amounts)
-    made.disturb(given, Rule(given, random.Random(1)))
+    made.disturb(given, random.Random(1))
     return made
 
 
