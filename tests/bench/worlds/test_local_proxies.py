@@ -52,7 +52,7 @@ def test_bandwidth_is_a_queue() -> None:
 def test_a_reset_ends_the_connection() -> None:
     made = link("packets.reset", rate=1.0)
     assert made.due(100, 0) is None
-    made.mend(3)
+    made.mend(3, 0)
     assert made.due(100, 0) == 0
     assert made.take_counts() == {3: 1}
 

@@ -20,7 +20,7 @@ from splitbrain import Fault, Request
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.directories.directory import read_record, read_results
 from splitbrain.bench.run import RunResult
-from splitbrain.bench.worlds.maelstrom import virtual_time
+from splitbrain.bench.worlds.tracer import simulation
 from splitbrain.errors import ContractError
 from splitbrain.support.units import MILLISECOND, SECOND
 
@@ -176,7 +176,7 @@ def test_the_story_follows_a_client_that_asks_again_in_the_nanosecond_of_its_ans
 def test_a_machine_without_the_tracer_is_told_why(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(virtual_time, "obstacle", lambda: "this machine or container forbids ptrace")
+    monkeypatch.setattr(simulation, "obstacle", lambda: "this machine or container forbids ptrace")
     assert command(["run", "maelstrom", "--bin", "cat", "--world", "simulated"]) == 254
     assert capsys.readouterr().err.endswith(
         "programs cannot be simulated here, because this machine or container forbids ptrace: use --world local\n"
