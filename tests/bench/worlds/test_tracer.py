@@ -43,11 +43,32 @@ AS_ON_LINUX = {
     "exec in a thread": "replaced\n",
     "lock": "locked 0 at 1.0\n",
     "file times": "age 2 at 3.2\n",
+    "set file times": "changed 1234 at 0.0\nage 1 at 1.2\n",
+    "record lock": "locked 0 at 1.0\n",
+    "interrupted lock": "signal 14 at 1.0\nlocked Interrupted system call at 1.0\n",
+    "splice": "moved Resource temporarily unavailable at 0.0\nmoved 1 at 3.0\nread 1048576 at 4.0\n",
+    "interrupted select": "timed out after signals 3 at 1.0\n",
+    "signals for the process": "0 in other threads\n",
+    "ignored signal in a wait for another": "took Resource temporarily unavailable at 2.0\n",
+    "ignored signal in a large write": "wrote 1048576 at 2.0\n",
+    "overrun": "signals 1 at 2.2\noverruns 4 at 2.2\n",
+    "cycle counter with faults blocked": "blocked 1 at 0.0\nhandled 0 at 0.0\n",
+    "robust mutex": "locked Owner died at 2.0\n",
+    "semaphore at two addresses": "taken 0 at 1.0\n",
+    "processor time": "tenths used 0 at 1.0\ncomputed\n",
+    "some polls": "done 0 at 0.0\n",
+    "some naps": "done 0 at 0.1\n",
+    "some looks at the clock": "done 0 at 0.0\n",
     "watches the clock": "done 0 at 1.0\n",
     "yields": "done 0 at 0.1\n",
-    "polls": "done 0 at 3.0\n",
 }
 """The output of the cases of probe.cpp. An idle machine prints the same without the tracer."""
+
+LOOPS = {
+    "polls": ("done 0 at 3.0\n", "polled again and again"),
+    "waits for a file": ("done 0 at 2.0\n", "looked at the file ready again and again"),
+}
+"""The same for cases that wait in a loop, with the start of the remark about it."""
 
 
 class Ended(NamedTuple):
@@ -82,6 +103,27 @@ def test_programs_see_what_they_see_on_linux(case: str, probe: str, tmp_path: Pa
     assert traced(tmp_path, probe, case) == (AS_ON_LINUX[case], 0, [], False)
 
 
+@pytest.mark.parametrize("case", LOOPS)
+def test_a_loop_that_never_waits_is_paused_and_named(case: str, probe: str, tmp_path: Path) -> None:
+    ended, (output, remark) = traced(tmp_path, probe, case), LOOPS[case]
+    assert (ended.output, ended.code, ended.forced) == (output, 0, False)
+    assert [each[: len(remark)] for each in ended.remarks] == [remark]
+
+
+def test_addresses_in_memory_come_from_the_seed(probe: str, tmp_path: Path) -> None:
+    first, other = (traced(tmp_path, probe, "addresses", seed=seed).output.split() for seed in (1, 2))
+    assert len({*first, *other}) == 6
+    assert traced(tmp_path, probe, "addresses", "a longer command line").output.split() == first
+
+
+def test_a_program_with_the_thread_sanitizer_runs(tmp_path: Path) -> None:
+    (tmp_path / "main.c").write_text('int puts(const char*); int main(void) { puts("ran"); }')
+    build = ["sh", "-c", "cc -fsanitize=thread main.c"]
+    if subprocess.run(build, cwd=tmp_path, capture_output=True, check=False).returncode:
+        pytest.skip("there is no compiler with the thread sanitizer")
+    assert traced(tmp_path, "./a.out")[:2] == ("ran\n", 0)
+
+
 def test_a_signal_without_a_handler_ends_the_program(probe: str, tmp_path: Path) -> None:
     assert traced(tmp_path, probe, "alarm without handler").code == -14
 
@@ -114,9 +156,9 @@ def test_a_thread_that_spins_on_memory_is_interrupted_and_named(probe: str, tmp_
 
 @pytest.mark.slow
 def test_a_thread_that_blocks_in_the_kernel_is_interrupted_and_named(probe: str, tmp_path: Path) -> None:
-    ended = traced(tmp_path, probe, "record lock")
-    assert (ended.output, ended.forced) == ("locked\n", True)
-    assert ended.remarks[0].startswith("blocked in system call 72, which is not simulated")
+    ended = traced(tmp_path, probe, "named pipe")
+    assert (ended.output, ended.forced) == ("opened\n", True)
+    assert ended.remarks[0].startswith("blocked in system call openat, which is not simulated")
 
 
 def test_input_and_output_may_be_larger_than_a_pipe(tmp_path: Path) -> None:

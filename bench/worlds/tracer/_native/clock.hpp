@@ -15,13 +15,19 @@ constexpr Time microsecond = 1000, millisecond = 1000 * microsecond, second = 10
 constexpr Time uptime = 1000 * second;  // the monotonic clock at time 0
 constexpr unsigned clock_count = 16;
 
+// The kernel's `struct sigaction`.
+struct SignalAction {
+    Word handler, flags, restorer, mask;
+};
+
 // The code in vdso.hpp knows the offsets of the first three fields.
 struct Page {
     Time now;                   // the time of the node that runs
     int64_t looks_left;         // a thread yields after so many more looks at the clock
     Time origins[clock_count];  // the value of each clock at time 0
     timespec no_time;           // zeros, for calls that must not wait
-    Word signals;               // the set of a call that the tracer has a thread make
+    Word signals;               // an argument of a call that the tracer has a thread make
+    SignalAction action;        // the same
     char path[64];              // the file that a call opens in place of the one that it names
 };
 
@@ -35,7 +41,7 @@ inline bool is_wall_clock(clockid_t clock) {
 }
 
 // Other numbers than those of the table are clocks of processor time.
-inline Time origin(clockid_t clock) { return Word(clock) < clock_count ? page->origins[clock] : 0; }
+inline Time origin(clockid_t clock) { return page->origins[Word(clock) < clock_count ? clock : CLOCK_THREAD_CPUTIME_ID]; }
 
 inline Time shown_by(clockid_t clock) { return now() + origin(clock); }
 
@@ -43,7 +49,12 @@ inline void set_clocks(Time time, Time wall_origin) {
     page->now = time;
     for (clockid_t clock = 0; clock < clockid_t(clock_count); clock++)
         page->origins[clock] = is_wall_clock(clock) ? wall_origin : uptime;
-    page->origins[CLOCK_PROCESS_CPUTIME_ID] = page->origins[CLOCK_THREAD_CPUTIME_ID] = 0;
+}
+
+// Lets the clocks of processor time go on from these values.
+inline void set_processor_clocks(Time of_process, Time of_thread) {
+    page->origins[CLOCK_PROCESS_CPUTIME_ID] = of_process - now();
+    page->origins[CLOCK_THREAD_CPUTIME_ID] = of_thread - now();
 }
 
 // A moment in a node's time. One that was given by the wall clock moves when that clock jumps.

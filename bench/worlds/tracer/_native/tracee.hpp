@@ -5,6 +5,7 @@
 #include <sys/uio.h>
 #include <sys/wait.h>
 
+#include <climits>
 #include <csignal>
 #include <initializer_list>
 
@@ -20,6 +21,9 @@
 #ifndef SYS_pidfd_getfd
 #define SYS_openat2 437
 #define SYS_pidfd_getfd 438
+#endif
+#ifndef SYS_faccessat2
+#define SYS_faccessat2 439
 #endif
 #ifndef SYS_close_range
 #define SYS_close_range 436
@@ -83,10 +87,10 @@ std::vector<Value> load_array(const Thread& thread, Word address, size_t count) 
     return values;
 }
 
-// A text that ends with a zero, or its first bytes if it is long.
-inline std::string load_text(const Thread& thread, Word address) {
-    char text[128];
-    iovec local{text, sizeof text}, remote{reinterpret_cast<void*>(address), sizeof text};
+// A text that ends with a zero, or its first `most` bytes if it is longer.
+inline std::string load_text(const Thread& thread, Word address, size_t most = 256) {
+    char text[PATH_MAX];
+    iovec local{text, std::min(most, sizeof text)}, remote{reinterpret_cast<void*>(address), local.iov_len};
     ssize_t count = process_vm_readv(thread.id, &local, 1, &remote, 1, 0);
     return {text, strnlen(text, std::max<ssize_t>(0, count))};
 }

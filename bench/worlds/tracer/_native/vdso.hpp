@@ -18,14 +18,16 @@ vdso_look:                          # takes a clock in edi, and gives its time i
     decq 8(%r8)
     jns 1f
     mov $24, %eax                   # sched_yield, because the thread waits by watching the clock
+vdso_call:
     syscall
 1:  addq $100, (%r8)                # a look takes 100 ns
     mov (%r8), %rax
     cmp $16, %edi
-    jae 2f
-    mov %edi, %edi
+    jb 2f
+    mov $3, %edi                    # other numbers are clocks of processor time
+2:  mov %edi, %edi
     add 16(%r8, %rdi, 8), %rax
-2:  ret
+    ret
 vdso_seconds:                       # the same, as seconds in rax and nanoseconds in rdx
     call vdso_look
     mov $1000000000, %ecx
@@ -78,11 +80,12 @@ vdso_end:
 
 #pragma GCC visibility push(hidden)
 extern "C" const char vdso_code[], vdso_clock_gettime[], vdso_gettimeofday[], vdso_time[], vdso_getcpu[], vdso_end[];
+extern "C" const char vdso_call[];
 #pragma GCC visibility pop
 
 namespace tracer {
 
-constexpr Word vdso_address = 0x7e00'0000'0000;  // in each program
+constexpr Word vdso_address = 0x7f00'0000'0000;  // in each program; the sanitizers allow mappings here
 constexpr unsigned symbol_count = 5;             // ELF leaves the first one empty
 
 struct Vdso {
@@ -112,6 +115,9 @@ inline int vdso_segment;
 inline Word shared_address(const void* field) {
     return vdso_address + offsetof(Vdso, page) + (static_cast<const char*>(field) - reinterpret_cast<char*>(page));
 }
+
+// The address at which programs have the instruction `syscall`.
+inline Word vdso_call_address() { return vdso_address + offsetof(Vdso, code) + (vdso_call - vdso_code); }
 
 inline void write_headers(Vdso& vdso) {
     Elf64_Ehdr& header = vdso.header;

@@ -6,7 +6,9 @@ namespace tracer {
 
 constexpr Time timer_slack = 50 * microsecond;  // Linux adds as much to each timeout
 constexpr int free_spins = 8;                   // runtimes poll or yield a few times before they sleep
-constexpr Time shortest_pause = 40 * microsecond, longest_pause = 10 * millisecond;
+constexpr Time shortest_pause = 4 * microsecond, longest_pause = 10 * millisecond;
+constexpr int spins_per_doubling = 2000;
+constexpr Time notable_pauses = 250 * millisecond;
 
 inline Wait::Step answering(int64_t result) {
     return [result](Thread& thread, Wait&) { answer(thread, result); };
@@ -14,7 +16,7 @@ inline Wait::Step answering(int64_t result) {
 
 // Begins the wait of a call that blocks. The caller fills in what ends it.
 inline Wait& block(Thread& thread, Deadline deadline = {}) {
-    thread.spins = thread.naps = 0;
+    thread.polling = {};
     Wait& wait = thread.wait.emplace();
     if (deadline.time != never) {
         wait.deadline = {deadline.time + timer_slack, deadline.by_wall_clock};
@@ -24,17 +26,33 @@ inline Wait& block(Thread& thread, Deadline deadline = {}) {
 }
 
 // Counts a call that gives up at once if there is nothing to do. Says whether the thread makes too many of them.
-inline bool is_spinning(Thread& thread) { return ++thread.spins > free_spins; }
+inline bool is_spinning(Thread& thread) { return ++thread.polling.spins > free_spins; }
 
 // The thread has moved data, so its next pause is short again.
-inline void note_progress(Thread& thread) { thread.spins = std::min(thread.spins, free_spins); }
+inline void note_progress(Thread& thread) { thread.polling = {std::min(thread.polling.spins, free_spins)}; }
 
-// Lets other threads run. Virtual time passes only while threads wait, so one that spins is paused, twice as long
-// each time. The program cannot tell this from a busy machine.
-inline Wait& give_way(Thread& thread) {
-    int doublings = std::min(thread.spins - free_spins - 1, 16);
+// Virtual time passes only while threads wait, so one that polls is paused. At first a pause is about as long as a
+// turn of an event loop, so that work of a few thousand turns takes its usual time. Then pauses grow, so that
+// endless polling costs little: 1,000 polls take 4 ms, 10,000 take 0.25 s, and from 24,000 on each takes 10 ms.
+inline Time pause_after(int polls) {
+    return std::min(shortest_pause << std::min(polls / spins_per_doubling, 16), longest_pause);
+}
+
+// Tells the user if pauses have become long enough to be the cause of a timeout. `loop` is what the thread does.
+inline void note_pause(Thread& thread, Time pause, const std::string& loop) {
+    Time before = std::exchange(thread.polling.paused, thread.polling.paused + pause);
+    if (before < notable_pauses && thread.polling.paused >= notable_pauses)
+        thread.node().remarks.insert(loop + " again and again without waiting, and was paused for more than 0.25 s " +
+                                     "in all, which may have delayed its answers");
+}
+
+// Lets other threads run. The program cannot tell this from a busy machine.
+inline Wait& give_way(Thread& thread, const std::string& loop = "polled", Time least = 0) {
+    int spins = thread.polling.spins;
+    Time pause = std::max(least, spins > free_spins ? pause_after(spins) : 0);
+    note_pause(thread, pause, loop);
     Wait& wait = thread.wait.emplace();
-    wait.deadline = after(doublings < 0 ? 0 : std::min(shortest_pause << doublings, longest_pause));
+    wait.deadline = after(pause);
     wait.interrupted = [](Thread& thread, Wait& wait) {
         if (wait.expired) wait.expired(thread, wait);
     };

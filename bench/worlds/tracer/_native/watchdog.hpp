@@ -2,6 +2,7 @@
 // Real time decides where it is interrupted, so such a run cannot be repeated exactly.
 #pragma once
 #include <sys/ptrace.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 
 #include <csignal>
@@ -42,10 +43,16 @@ inline char kernel_state(const Thread& thread) {
     return stat.empty() ? 'Z' : stat[stat.rfind(')') + 2];
 }
 
-// The number of the call in which the thread sleeps.
+// The call in which the thread sleeps: the name of one that is known to block, or else its number.
 inline std::string kernel_call(const Thread& thread) {
-    std::string call = read_file("/proc/" + std::to_string(thread.id) + "/syscall");
-    return call.substr(0, call.find(' '));
+    static const std::map<long, std::string> names = {
+        {SYS_open, "open"},         {SYS_openat, "openat"},     {SYS_connect, "connect"}, {SYS_recvfrom, "recvfrom"},
+        {SYS_recvmsg, "recvmsg"},   {SYS_sendmsg, "sendmsg"},   {SYS_sendmmsg, "sendmmsg"}, {SYS_semop, "semop"},
+        {SYS_msgrcv, "msgrcv"},     {SYS_msgsnd, "msgsnd"},     {SYS_vmsplice, "vmsplice"}, {SYS_ioctl, "ioctl"},
+        {SYS_preadv2, "preadv2"},   {SYS_pwritev2, "pwritev2"},
+    };
+    long number = std::atol(read_file("/proc/" + std::to_string(thread.id) + "/syscall").c_str());
+    return names.count(number) ? names.at(number) : std::to_string(number);
 }
 
 inline void force(Thread& thread, const std::string& reason) {

@@ -3,9 +3,13 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
+#include <semaphore.h>
+#include <sys/epoll.h>
 #include <sys/auxv.h>
 #include <sys/file.h>
+#include <sys/mman.h>
 #include <sys/select.h>
+#include <sys/sendfile.h>
 #include <sys/signalfd.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
@@ -17,6 +21,7 @@
 #include <x86intrin.h>
 
 #include <atomic>
+#include <csetjmp>
 #include <csignal>
 #include <cstdio>
 #include <cstring>
@@ -57,6 +62,17 @@ static sigset_t block_signal(int signal, int how = SIG_BLOCK) {
     sigset_t one;
     sigemptyset(&one), sigaddset(&one, signal), sigprocmask(how, &one, nullptr);
     return one;
+}
+
+static int signals, signals_in_first_thread;
+
+static void count(int number) {
+    signal(number, [](int) { signals++, signals_in_first_thread += gettid() == getpid(); });
+}
+
+static void alarm_every(long microseconds) {
+    itimerval timer{{0, microseconds}, {0, microseconds}};
+    count(SIGALRM), setitimer(ITIMER_REAL, &timer, nullptr);
 }
 
 static void write_later() { sleep(3), write(ends[1], "x", 1); }
@@ -150,7 +166,120 @@ static std::map<std::string, void (*)()> cases = {
         int file = open("lock", O_CREAT | O_RDWR, 0600);
         lockf(file, F_LOCK, 0);
         if (fork()) sleep(1), _exit(0);
-        lockf(file, F_LOCK, 0), puts("locked");
+        say("locked", lockf(file, F_LOCK, 0));
+    }},
+    {"interrupted lock", [] {
+        flock(open("lock", O_CREAT | O_RDWR, 0600), LOCK_EX);
+        handle(SIGALRM), alarm(1), say("locked", flock(open("lock", O_RDWR), LOCK_EX));
+    }},
+    {"named pipe", [] {
+        mkfifo("pipe", 0600);
+        in_thread([] { sleep(1), open("pipe", O_RDWR); });
+        open("pipe", O_RDONLY), puts("opened");
+    }},
+    {"splice", [] {
+        int pair[2], file = open("file", O_CREAT | O_RDWR, 0600);
+        socketpair(AF_UNIX, SOCK_STREAM, 0, pair), in_thread(write_later);
+        say("moved", splice(ends[0], nullptr, pair[0], nullptr, 1, SPLICE_F_NONBLOCK));
+        say("moved", splice(ends[0], nullptr, pair[0], nullptr, 1, 0)), read(pair[1], block, 1);
+        write(file, block, sizeof block);
+        if (!fork()) {
+            for (off_t sent = 0; sendfile(pair[0], file, &sent, sizeof block) > 0;) continue;
+            _exit(0);
+        }
+        long total = 0;
+        for (close(pair[0]), sleep(1); long count = read(pair[1], block, 5000);) total += count;
+        say("read", total);
+    }},
+    {"interrupted select", [] {
+        timeval left{1, 0};
+        for (alarm_every(300'000); select(0, nullptr, nullptr, nullptr, &left) < 0;) continue;
+        say("timed out after signals", signals);
+    }},
+    {"signals for the process", [] {
+        for (int threads = 0; threads < 3; threads++) in_thread([] { while (true) usleep(20'000); });
+        in_thread([] { while (true) usleep(70'000), kill(getpid(), SIGUSR1); });
+        for (count(SIGUSR1), alarm_every(20'000); signals < 40;) pause();
+        printf("%d in other threads\n", signals - signals_in_first_thread);
+    }},
+    {"ignored signal in a wait for another", [] {
+        sigset_t wanted = block_signal(SIGUSR1);
+        timespec timeout{2, 0};
+        if (!fork()) sleep(1), _exit(0);
+        say("took", sigtimedwait(&wanted, nullptr, &timeout));
+    }},
+    {"ignored signal in a large write", [] {
+        if (!fork()) sleep(1), _exit(0);
+        in_thread([] { for (sleep(2); true;) read(ends[0], block, sizeof block); });
+        say("wrote", write(ends[1], block, sizeof block));
+    }},
+    {"overrun", [] {
+        timer_t timer;
+        sigevent event{{}, SIGRTMIN, SIGEV_SIGNAL};
+        itimerspec times{{0, 400'000'000}, {0, 400'000'000}};
+        count(SIGRTMIN), block_signal(SIGRTMIN), timer_create(CLOCK_MONOTONIC, &event, &timer);
+        timer_settime(timer, 0, &times, nullptr), usleep(2'200'000), block_signal(SIGRTMIN, SIG_UNBLOCK);
+        say("signals", signals), say("overruns", timer_getoverrun(timer));
+    }},
+    {"cycle counter with faults blocked", [] {
+        static sigjmp_buf back;
+        signal(SIGSEGV, [](int) { siglongjmp(back, 1); }), block_signal(SIGSEGV);
+        volatile long cycles = __rdtsc();
+        sigset_t blocked;
+        sigprocmask(SIG_BLOCK, nullptr, &blocked), say("blocked", sigismember(&blocked, SIGSEGV));
+        block_signal(SIGSEGV, SIG_UNBLOCK);
+        if (!sigsetjmp(back, 1)) *(volatile long*)8 = cycles;
+        say("handled");
+    }},
+    {"robust mutex", [] {
+        static pthread_mutex_t mutex;
+        pthread_mutexattr_t kind;
+        pthread_mutexattr_init(&kind), pthread_mutexattr_setrobust(&kind, PTHREAD_MUTEX_ROBUST);
+        pthread_mutex_init(&mutex, &kind), in_thread([] { pthread_mutex_lock(&mutex), sleep(2); });
+        sleep(1), errno = pthread_mutex_lock(&mutex), say("locked", -1);
+    }},
+    {"semaphore at two addresses", [] {
+        int file = open("file", O_CREAT | O_RDWR, 0600);
+        auto map = [&] { return (sem_t*)mmap(nullptr, 4096, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0); };
+        ftruncate(file, 4096), sem_init(map(), true, 0);
+        if (!fork()) sleep(1), map(), sem_post(map()), _exit(0);
+        say("taken", sem_wait(map()));
+    }},
+    {"set file times", [] {
+        struct stat file;
+        timespec times[] = {{1, 0}, {1234, 0}};
+        int descriptor = open("file", O_CREAT | O_WRONLY, 0600);
+        utimensat(AT_FDCWD, "file", times, 0), stat("file", &file), say("changed", file.st_mtime);
+        futimens(descriptor, nullptr), usleep(1'200'000), stat("file", &file);
+        say("age", seconds(CLOCK_REALTIME) - file.st_mtim.tv_sec - file.st_mtim.tv_nsec / 1e9);
+    }},
+    {"processor time", [] {
+        double before = seconds(CLOCK_PROCESS_CPUTIME_ID);
+        sleep(1), say("tenths used", 10 * (seconds(CLOCK_PROCESS_CPUTIME_ID) - before));
+        while (seconds(CLOCK_THREAD_CPUTIME_ID) < 0.1) continue;
+        puts("computed");
+    }},
+    {"some polls", [] {
+        epoll_event event;
+        for (int polls = 0, set = epoll_create1(0); polls < 3000; polls++) epoll_wait(set, &event, 1, 0);
+        say("done");
+    }},
+    {"some naps", [] {
+        for (int naps = 0; naps < 1000; naps++) usleep(50);
+        say("done");
+    }},
+    {"some looks at the clock", [] {
+        for (int looks = 0; looks < 200'000; looks++) seconds();
+        say("done");
+    }},
+    {"waits for a file", [] {
+        in_thread([] { sleep(2), open("ready", O_CREAT, 0600); });
+        while (access("ready", F_OK) < 0) continue;
+        say("done");
+    }},
+    {"addresses", [] {
+        int on_stack;
+        printf("%p %p %p\n", &on_stack, new int, stdout);
     }},
     {"file times", [] {
         struct stat file;

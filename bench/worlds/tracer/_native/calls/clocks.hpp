@@ -5,14 +5,26 @@
 namespace tracer {
 
 constexpr Time longest_nap = 2 * timer_slack;
-constexpr int free_naps = 3;
+
+// The monitor of Go's runtime sleeps for 20 microseconds, 50 times after each message. It has done its work after 3.
+inline bool is_idle_monitor(const Thread& thread, Deadline deadline, int naps) {
+    return naps > 3 && thread.call() == SYS_nanosleep && deadline.left() == 20 * microsecond && !thread.argument(1);
+}
+
+// A thread that takes one nap after another polls, and its naps grow as pauses do.
+inline Wait& nap(Thread& thread, Deadline deadline) {
+    Polling polling = std::move(thread.polling);
+    Time span = std::max(deadline.left(), pause_after(++polling.naps));
+    Wait& wait = block(thread, after(is_idle_monitor(thread, deadline, polling.naps) ? longest_pause : span));
+    thread.polling = {0, polling.naps, polling.paused};
+    note_pause(thread, span - deadline.left(), "slept for a few microseconds");
+    return wait;
+}
 
 // `remainder` is the address at which the program wants the time that is left after a signal.
 inline void sleep_until(Thread& thread, Deadline deadline, Word remainder) {
-    int naps = deadline.time > now() && deadline.left() < longest_nap ? thread.naps + 1 : 0;
-    // A thread that takes one nap after another polls, as the monitor of Go's runtime does 50 times after each message.
-    Wait& wait = block(thread, naps > free_naps ? after(longest_pause) : deadline);
-    thread.naps = naps;
+    bool is_nap = deadline.time > now() && deadline.left() < longest_nap;
+    Wait& wait = is_nap ? nap(thread, deadline) : block(thread, deadline);
     wait.restart = Restart::with_time_left;
     wait.expired = answering(0);
     wait.interrupted = [=](Thread& thread, Wait& wait) {
@@ -36,8 +48,8 @@ inline void on_clock_nanosleep(Thread& thread) {
 }
 
 inline void on_sched_yield(Thread& thread) {
-    thread.spins++;
-    give_way(thread).expired = answering(0);
+    thread.polling.spins++;
+    give_way(thread, "yielded or read the clock").expired = answering(0);
 }
 
 inline void on_clock_gettime(Thread& thread) {
@@ -55,25 +67,6 @@ inline void on_time(Thread& thread) {
     time_t seconds = shown_by(CLOCK_REALTIME) / second;
     store(thread, thread.argument(0), seconds);
     answer(thread, seconds);
-}
-
-// The instructions rdtsc and rdtscp raise SIGSEGV (launch.hpp). If one of them has, it gets a counter of 1 GHz.
-inline bool answer_cycle_counter(Thread& thread) {
-    siginfo_t signal;
-    trace(PTRACE_GETSIGINFO, thread.id, 0, &signal);
-    if (signal.si_code != SI_KERNEL) return false;
-    read_registers(thread);
-    user_regs_struct& registers = thread.registers;
-    std::string code = load_text(thread, registers.rip);
-    bool is_rdtscp = code.substr(0, 3) == "\x0f\x01\xf9";
-    if (!is_rdtscp && code.substr(0, 2) != "\x0f\x31") return false;
-    Word cycles = shown_by(CLOCK_MONOTONIC);
-    registers.rax = uint32_t(cycles);
-    registers.rdx = cycles >> 32;
-    registers.rip += is_rdtscp ? 3 : 2;
-    if (is_rdtscp) registers.rcx = 0;
-    set_registers(thread, registers);
-    return true;
 }
 
 }  // namespace tracer

@@ -6,16 +6,20 @@
 
 namespace tracer {
 
+constexpr Word page_size = 4096;
 constexpr Word wakes_per_switch = 4;  // after one of so many wakes, the woken thread may overtake the waker
 
-// The threads that wait for this futex, the earliest first. Processes share a futex only at the same address.
+// The threads that wait for this futex, the earliest first. Another process may have shared memory at another
+// address, so there the same place in any page counts.
 inline std::vector<Thread*> waiters(const Process& process, Futex futex) {
     std::vector<Thread*> found;
     for (Thread& thread : process.node.threads) {
         if (!thread.wait || thread.wait->is_over) continue;
         const Futex& awaited = thread.wait->futex;
-        bool is_reached = &thread.process == &process || (futex.is_shared && awaited.is_shared);
-        if (is_reached && awaited.address == futex.address && awaited.bits & futex.bits) found.push_back(&thread);
+        bool is_same = &thread.process == &process
+                           ? awaited.address == futex.address
+                           : futex.is_shared && awaited.is_shared && (awaited.address - futex.address) % page_size == 0;
+        if (is_same && awaited.bits & futex.bits) found.push_back(&thread);
     }
     std::sort(found.begin(), found.end(), [](auto a, auto b) { return a->wait->futex.ticket < b->wait->futex.ticket; });
     return found;
@@ -31,6 +35,17 @@ inline int wake(const Process& process, Futex futex, int most) {
         count += is_own;
     }
     return count;
+}
+
+// When a thread ends, the kernel marks the robust mutexes that it holds, but knows nothing of their waiters.
+inline void wake_heirs(Node& node) {
+    for (Thread& thread : node.threads) {
+        if (!thread.wait || !thread.wait->futex.is_shared) continue;
+        uint32_t value = 0;
+        iovec ours{&value, sizeof value}, theirs{reinterpret_cast<void*>(thread.wait->futex.address), sizeof value};
+        process_vm_readv(thread.id, &ours, 1, &theirs, 1, 0);
+        if (value & FUTEX_OWNER_DIED) thread.wait->is_over = true;
+    }
 }
 
 inline void require_value(const Thread& thread, Word address, uint32_t expected) {
@@ -56,6 +71,7 @@ inline void futex_requeue(Thread& thread, Futex futex) {
     int woken = wake(thread.process, futex, thread.argument(2)), moved = 0;
     for (Thread* waiter : waiters(thread.process, futex)) {
         if (moved == int(thread.argument(3))) break;
+        if (&waiter->process != &thread.process) continue;
         waiter->wait->futex.address = thread.argument(4);
         moved++;
     }

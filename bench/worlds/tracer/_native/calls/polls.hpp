@@ -23,13 +23,25 @@ inline Wait& await_events(Thread& thread, std::vector<Watch> watches, Time timeo
     return wait;
 }
 
-// Finishes a call whose argument `place` points to its timeout. The kernel would store the real time that is left.
+// The same for a call whose argument `place` points to its timeout, where the program gets the time that is left.
 template <class Value>
-Wait::Step finishing(int place, Value (*convert)(Time)) {
-    return [=](Thread& thread, Wait& wait) {
-        if (!thread.argument(place)) return;
+void await_with_time_left(Thread& thread, std::vector<Watch> watches, Word signal_mask, int place,
+                          Value (*convert)(Time)) {
+    Word address = thread.argument(place);
+    Time timeout = load_time<Value>(thread, address);
+    auto store_time_left = [=](Thread& thread, Wait& wait) {
+        store(thread, address, convert(std::max<Time>(0, wait.deadline.left() - timer_slack)));
+    };
+    Wait& wait = await_events(thread, std::move(watches), timeout, signal_mask, [=](Thread& thread, Wait& wait) {
+        if (!address) return;
         execute(thread, thread.call(), {{place, shared_address(&page->no_time)}});
-        store(thread, thread.argument(place), convert(std::max<Time>(0, wait.deadline.left() - timer_slack)));
+        store_time_left(thread, wait);
+    });
+    if (!timeout) return;
+    wait.interrupted = [=](Thread& thread, Wait& wait) {
+        store_time_left(thread, wait);
+        if (wait.restart == Restart::with_time_left) wait.restart = Restart::if_no_handler;
+        interrupt(thread, wait);
     };
 }
 
@@ -61,7 +73,7 @@ inline void on_poll(Thread& thread) {
             execute(thread, SYS_poll, {{2, 0}});
         };
     else
-        await_events(thread, std::move(watches), timeout, thread.argument(3), finishing(2, to_timespec));
+        await_with_time_left(thread, std::move(watches), thread.argument(3), 2, to_timespec);
 }
 
 inline std::vector<Watch> selected(const Thread& thread) {
@@ -79,14 +91,14 @@ inline std::vector<Watch> selected(const Thread& thread) {
 
 inline void on_select(Thread& thread) {
     Time timeout = load_time<timeval>(thread, thread.argument(4));
-    if (!returns_at_once(thread, timeout)) await_events(thread, selected(thread), timeout, 0, finishing(4, to_timeval));
+    if (!returns_at_once(thread, timeout)) await_with_time_left(thread, selected(thread), 0, 4, to_timeval);
 }
 
 inline void on_pselect6(Thread& thread) {
     Time timeout = load_time(thread, thread.argument(4));
     if (returns_at_once(thread, timeout)) return;
     Word signal_mask = thread.argument(5) ? load<Word>(thread, thread.argument(5)) : 0;
-    await_events(thread, selected(thread), timeout, signal_mask, finishing(4, to_timespec));
+    await_with_time_left(thread, selected(thread), signal_mask, 4, to_timespec);
 }
 
 }  // namespace tracer

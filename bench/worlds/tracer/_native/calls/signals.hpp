@@ -6,35 +6,59 @@ namespace tracer {
 
 inline Word bit_of(int signal) { return Word{1} << (signal - 1); }
 
-// The signals that were sent to the thread or to its process, and not yet delivered.
-inline Word pending_signals(const Thread& thread) {
+// Visits the signals that were sent to the thread alone, or else those to its process, and not yet delivered.
+template <class Visit>
+void visit_pending(const Thread& thread, bool of_process, Visit visit) {
+    siginfo_t signals[32];
+    __ptrace_peeksiginfo_args range{0, of_process ? uint32_t(PTRACE_PEEKSIGINFO_SHARED) : 0, int32_t(std::size(signals))};
+    long count = trace(PTRACE_PEEKSIGINFO, thread.id, &range, signals);
+    std::for_each(signals, signals + count, visit);
+}
+
+inline Word pending_signals(const Thread& thread, bool of_process) {
     Word pending = 0;
-    for (uint32_t queue : {0u, uint32_t(PTRACE_PEEKSIGINFO_SHARED)}) {
-        siginfo_t signals[32];
-        __ptrace_peeksiginfo_args range{0, queue, int32_t(std::size(signals))};
-        long count = trace(PTRACE_PEEKSIGINFO, thread.id, &range, signals);
-        for (long place = 0; place < count; place++) pending |= bit_of(signals[place].si_signo);
-    }
+    visit_pending(thread, of_process, [&](const siginfo_t& signal) { pending |= bit_of(signal.si_signo); });
     return pending;
+}
+
+inline Word pending_signals(const Thread& thread) { return pending_signals(thread, false) | pending_signals(thread, true); }
+
+struct Dispositions {
+    Word caught, ignored;
+};
+
+// The kernel discards an ignored signal when it is sent, but not for a process that is traced.
+inline Dispositions dispositions(const Thread& thread) {
+    std::string status = read_file("/proc/" + std::to_string(thread.id) + "/status");
+    auto field = [&](std::string name) {
+        size_t at = status.find("\n" + name);
+        if (at == std::string::npos) throw Killed{};
+        return Word(std::strtoull(&status[at + 1 + name.size()], nullptr, 16));
+    };
+    Word caught = field("SigCgt:"), by_default = bit_of(SIGCHLD) | bit_of(SIGCONT) | bit_of(SIGURG) | bit_of(SIGWINCH);
+    return {caught, field("SigIgn:") | (by_default & ~caught)};
 }
 
 // The signals that do not end the thread's wait.
 inline Word blocked_signals(const Thread& thread) {
     Word blocked = 0;
     try {
-        if (thread.wait->signal_mask) return load<Word>(thread, thread.wait->signal_mask);
+        if (thread.wait && thread.wait->signal_mask) return load<Word>(thread, thread.wait->signal_mask);
     } catch (Refusal) {
         return 0;  // the kernel refuses the call when it gets it
     }
     trace(PTRACE_GETSIGMASK, thread.id, sizeof blocked, &blocked);
-    return blocked & ~thread.wait->signals_taken;
+    return thread.wait ? (blocked | thread.wait->signals_spared) & ~thread.wait->signals_taken : blocked;
 }
 
-// kill and its relatives. A process that gets SIGKILL must be gone before anybody runs on.
+// kill and its relatives. A process that gets SIGKILL must be gone before anybody runs on, and a signal for a whole
+// process must be offered to its first thread before the sender takes it.
 inline void on_kill(Thread& thread) {
     thread.node().has_signals = true;
     bool names_group = thread.call() == SYS_tgkill || thread.call() == SYS_rt_tgsigqueueinfo;
-    if (int(thread.argument(names_group ? 2 : 1)) != SIGKILL) return;
+    bool is_for_thread = names_group || thread.call() == SYS_tkill;
+    int signal = thread.argument(names_group ? 2 : 1);
+    if (signal != SIGKILL && (!signal || is_for_thread || thread.id == thread.process.id)) return;
     execute(thread, thread.call());
     thread.wait.emplace().is_over = true;
 }
@@ -53,7 +77,10 @@ inline void on_sigtimedwait(Thread& thread) {
     Wait& wait = block(thread, after(timeout));
     wait.signals_taken = taken;
     wait.expired = answering(-EAGAIN);
-    wait.interrupted = [](Thread&, Wait&) {};  // the kernel takes the signal, or says EINTR
+    if (timeout == never) wait.restart = Restart::if_no_handler;
+    wait.interrupted = [](Thread& thread, Wait& wait) {
+        if (!(pending_signals(thread) & wait.signals_taken)) interrupt(thread, wait);  // or else the kernel takes it
+    };
 }
 
 // The signal to deliver when the kernel offers this one. Stopping a process would need job control.

@@ -1,0 +1,67 @@
+// Prepares the memory of a program that has just been loaded. It gets the vDSO, and addresses that the seed decides.
+// The kernel's own random addresses are off, but nodes must differ in them: Lua, for one, seeds its generator from one.
+#pragma once
+#include <sys/mman.h>
+
+#include "injection.hpp"
+#include "vdso.hpp"
+
+namespace tracer {
+
+// The call is made by an instruction that is put at the program's entry for a moment.
+inline void attach_vdso(Thread& thread) {
+    constexpr Word syscall_instruction = 0x050f;
+    Word entry = thread.registers.rip, code = load<Word>(thread, entry);
+    trace(PTRACE_POKETEXT, thread.id, entry, syscall_instruction);
+    int64_t address = inject(thread, entry, SYS_shmat, {Word(vdso_segment), vdso_address, SHM_EXEC});
+    errno = -address;
+    check(address, "a program cannot attach shared memory");
+    trace(PTRACE_POKETEXT, thread.id, entry, code);
+}
+
+// A multiple of 16 below `limit`.
+inline Word draw_offset(Thread& thread, Word limit) { return thread.node().entropy.next() % limit & ~Word{15}; }
+
+// The heap begins after a gap, and libraries and other mappings lie below one.
+inline void shift_heap_and_mappings(Thread& thread) {
+    constexpr Word widest_heap_gap = Word{32} << 20, widest_mapping_gap = Word{1} << 30;
+    constexpr Word flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE;
+    Word heap = inject(thread, vdso_call_address(), SYS_brk, {0});
+    inject(thread, vdso_call_address(), SYS_brk, {heap + draw_offset(thread, widest_heap_gap)});
+    Word gap = draw_offset(thread, widest_mapping_gap);
+    inject(thread, vdso_call_address(), SYS_mmap, {0, gap, PROT_NONE, flags, Word(-1), 0});
+}
+
+// The stack begins with the number of arguments, the arguments, the environment and the auxiliary vector. The last
+// names the vDSO, and has 16 random bytes. Returns all these words, as the program is to see them.
+inline std::vector<Word> start_of_stack(Thread& thread) {
+    std::vector<Word> words;
+    auto take = [&] { return words.emplace_back(load<Word>(thread, thread.registers.rsp + sizeof(Word) * words.size())); };
+    take();
+    while (take()) continue;
+    while (take()) continue;
+    for (Word type = take(), value = take(); type != AT_NULL; type = take(), value = take()) {
+        if (type == AT_RANDOM) store_bytes(thread, value, thread.node().entropy.bytes(16));
+        if (type == AT_SYSINFO_EHDR) words.back() = vdso_address;
+    }
+    return words;
+}
+
+// The kernel has mapped 128 kB below the texts of the arguments and the environment. Counting from the last multiple
+// of 64 kB makes the stack's address the same for environments of different sizes.
+inline void shift_stack(Thread& thread) {
+    constexpr Word step = 64 << 10;
+    std::vector<Word> words = start_of_stack(thread);
+    auto& stack = thread.registers.rsp;
+    if (words.size() * sizeof(Word) < step / 4) stack = stack / step * step - draw_offset(thread, step / 2);
+    store_bytes(thread, stack, {reinterpret_cast<char*>(words.data()), words.size() * sizeof(Word)});
+    set_registers(thread, thread.registers);
+}
+
+inline void prepare_address_space(Thread& thread) {
+    attach_vdso(thread);
+    shift_heap_and_mappings(thread);
+    shift_stack(thread);
+}
+
+}  // namespace tracer

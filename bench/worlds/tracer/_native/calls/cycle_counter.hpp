@@ -1,0 +1,47 @@
+// The instructions rdtsc and rdtscp. They raise SIGSEGV (launch.hpp), and get a counter of 1 GHz in virtual time.
+#pragma once
+#include "../injection.hpp"
+#include "../vdso.hpp"
+#include "signals.hpp"
+
+namespace tracer {
+
+// sigaction for SIGSEGV.
+inline void on_fault_action(Thread& thread) {
+    if (thread.argument(1)) thread.process.fault_action = load<SignalAction>(thread, thread.argument(1));
+}
+
+// If a thread has SIGSEGV blocked when it is raised, the kernel unblocks it and removes its handler. This undoes both.
+inline void restore_fault_action(Thread& thread) {
+    const SignalAction& action = thread.process.fault_action;
+    bool has_lasting_handler = action.handler > Word(SIG_IGN) && !(action.flags & SA_RESETHAND);
+    if (!has_lasting_handler || dispositions(thread).caught & bit_of(SIGSEGV)) return;
+    page->action = action;
+    inject(thread, vdso_call_address(), SYS_rt_sigaction, {SIGSEGV, shared_address(&page->action), 0, sizeof(Word)});
+    Word mask;
+    trace(PTRACE_GETSIGMASK, thread.id, sizeof mask, &mask);
+    mask |= bit_of(SIGSEGV);
+    trace(PTRACE_SETSIGMASK, thread.id, sizeof mask, &mask);
+}
+
+// The thread has stopped for SIGSEGV. Says whether one of the two instructions was the cause.
+inline bool answer_cycle_counter(Thread& thread) {
+    siginfo_t signal;
+    trace(PTRACE_GETSIGINFO, thread.id, 0, &signal);
+    if (signal.si_code != SI_KERNEL) return false;
+    read_registers(thread);
+    user_regs_struct& registers = thread.registers;
+    std::string code = load_text(thread, registers.rip, 3);
+    bool is_rdtscp = code == "\x0f\x01\xf9";
+    if (!is_rdtscp && code.substr(0, 2) != "\x0f\x31") return false;
+    Word cycles = shown_by(CLOCK_MONOTONIC);
+    registers.rax = uint32_t(cycles);
+    registers.rdx = cycles >> 32;
+    registers.rip += is_rdtscp ? 3 : 2;
+    if (is_rdtscp) registers.rcx = 0;
+    set_registers(thread, registers);
+    restore_fault_action(thread);
+    return true;
+}
+
+}  // namespace tracer

@@ -1,0 +1,29 @@
+// Locks on files. One that another process holds is tried again and again.
+#pragma once
+#include <sys/file.h>
+
+#include "../waits.hpp"
+
+namespace tracer {
+
+constexpr Time lock_retry = 2 * millisecond;
+
+inline void try_again_later(Thread& thread) {
+    Wait& wait = block(thread);
+    wait.deadline = after(lock_retry);
+    wait.expired = [](Thread& thread, Wait&) { repeat(thread); };
+}
+
+inline void on_flock(Thread& thread) {
+    Word operation = thread.argument(1);
+    if (operation & LOCK_NB) return;
+    if (execute(thread, SYS_flock, {{1, operation | LOCK_NB}}) == -EWOULDBLOCK) try_again_later(thread);
+}
+
+// fcntl with F_SETLKW or F_OFD_SETLKW.
+inline void on_record_lock(Thread& thread) {
+    Word at_once = int(thread.argument(1)) == F_SETLKW ? F_SETLK : F_OFD_SETLK;
+    if (execute(thread, SYS_fcntl, {{1, at_once}}) == -EAGAIN) try_again_later(thread);
+}
+
+}  // namespace tracer

@@ -1,0 +1,28 @@
+// Has a stopped thread make system calls that are not in its program.
+#pragma once
+#include "tracee.hpp"
+
+namespace tracer {
+
+// `instruction` is the address of a `syscall` in the thread's memory. The thread must not be entering a call of its
+// own. Signals stay pending, and the registers are afterwards those of `thread.registers`.
+inline int64_t inject(Thread& thread, Word instruction, Word call, std::initializer_list<Word> arguments) {
+    Word mask, all = -1;
+    trace(PTRACE_GETSIGMASK, thread.id, sizeof mask, &mask);
+    trace(PTRACE_SETSIGMASK, thread.id, sizeof all, &all);
+    user_regs_struct registers = thread.registers;
+    registers.rip = instruction;
+    registers.orig_rax = no_call;
+    registers.rax = call;
+    auto place = std::begin(argument_registers);
+    for (Word argument : arguments) registers.**place++ = argument;
+    set_registers(thread, registers);
+    run_to_call_stop(thread);  // the entry
+    run_to_call_stop(thread);  // the exit
+    trace(PTRACE_GETREGS, thread.id, 0, &registers);
+    set_registers(thread, thread.registers);
+    trace(PTRACE_SETSIGMASK, thread.id, sizeof mask, &mask);
+    return registers.rax;
+}
+
+}  // namespace tracer
