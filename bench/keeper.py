@@ -22,6 +22,7 @@ from splitbrain.support.interrupts import PRESSES
 from .directories.directory import HISTORY, REPORT, RESULTS, Recorded, Results, RunDirectory
 from .directories.names import COMPRESSED_EVENTS, EVENTS, FAULTS, SERVERS
 from .driving.driver import Played
+from .driving.replay_command import replay_command
 from .exits import of_grade
 from .judging.stages import Verdicts
 
@@ -76,7 +77,7 @@ class Keeper:
                 self._place.remove_if_empty()
                 if self._place.has_events():
                     history = self._place.path / HISTORY
-                    error.add_note(f"the recorded history is kept; check it with: splitbrain check {history}")
+                    error.add_note(f"the recorded history is kept; check it with: {replay_command(history, 'check')}")
 
     @property
     def path(self) -> Path | None:

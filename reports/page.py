@@ -89,7 +89,7 @@ def render(
         served=False,
         **_top(smallest or run),
         reduction="" if smallest is None else reduction(smallest.size, run.size),
-        record=record,
+        record=record if smallest is None else record.before_shrinking(),
         verdicts=verdicts,
         explanations=explained,
         more_evidence=len(evidence) - len(explained),

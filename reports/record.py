@@ -108,6 +108,10 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
         found = re.search(r"(\d+) servers?$", dict(self.facts).get("world", ""))
         return int(found[1]) if found else 0
 
+    def before_shrinking(self) -> "RunRecord":
+        """The record beside the story of a smaller run: its command repeats this run, and not the one that is told."""
+        return msgspec.structs.replace(self, again=f"{self.again}, as it was before shrinking")
+
     def size(self, operations: int) -> Size:
         """The size of the run, whose history has so many operations."""
         return Size(operations, self.faults_begun, self.servers)

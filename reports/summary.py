@@ -73,7 +73,7 @@ def details(
         *_faults(record, history),
         *(Line(f"warning: {plain(text)}", "unsure") for text in (*record.warnings, *history.warnings)),
         *(story_lines(record) if smallest is None else _smallest(smallest, record.size(len(history)))),
-        *_again(record),
+        *_again(record if smallest is None else record.before_shrinking()),
     )
 
 

@@ -2,6 +2,9 @@
 
 from collections.abc import Iterable, Iterator, Mapping
 
+from msgspec.structs import replace
+
+from ..definition.own_files import hashes
 from ..driving.preparation import provenance_of
 from ..worlds.provenance import Provenance, differences
 from .job import Job
@@ -9,12 +12,17 @@ from .job import Job
 
 def code_of(tests: Iterable[Job]) -> dict[str, Provenance]:
     """What the tests of each system depend on, here and now."""
-    of_system = {job.test.system: job for job in tests}
-    return {name: provenance_of(job.test) for name, job in sorted(of_system.items())}
+    found: dict[str, Provenance] = {}
+    for job in reversed([*tests]):
+        system = job.test.system
+        provenance = found.get(system) or provenance_of(job.test)
+        found[system] = replace(provenance, files=provenance.files | hashes(job.test))  # Workloads and programs vary.
+    return dict(sorted(found.items()))
 
 
 def changes(before: Mapping[str, Provenance], now: Mapping[str, Provenance]) -> Iterator[str]:
     """The systems that would be tested with other code, and what is different, in words."""
     for system, provenance in before.items():
-        if provenance != now[system] and (changed := differences(provenance, now[system])):
+        changed = differences(provenance, now[system])
+        if changed and changed != differences(now[system], now[system]):  # Uncommitted changes alone are no reason.
             yield f"{system} was tested with other code: {'; '.join(changed)}"

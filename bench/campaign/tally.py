@@ -40,8 +40,13 @@ class Group:
     examples: list[Row] = field(default_factory=list)
     new: bool = False
     known: bool = False
-    options: set[str] = field(default_factory=set)
-    """The options of the tests that failed in this way, as in `Kind`."""
+    kinds: Counter[Kind] = field(default_factory=Counter)
+    """How many runs of each kind of test failed in this way."""
+
+    @property
+    def options(self) -> set[str]:
+        """The options of the tests that failed in this way, as in `Kind`."""
+        return {kind.options for kind in self.kinds}
 
     @property
     def name(self) -> str:
@@ -91,7 +96,8 @@ class Tally:
         self.count += 1
         self.ended = max(self.ended, row.at)
         options = self._variants[row.number % len(self._variants)] if self._variants else variant(row.bug, row.options)
-        self.kinds.setdefault(Kind(row.system, row.workload, row.faults, options), Counter())[row.grade] += 1
+        kind = Kind(row.system, row.workload, row.faults, options)
+        self.kinds.setdefault(kind, Counter())[row.grade] += 1
         if row.tested is not None:
             self.by_system[row.system] = self.by_system.get(row.system, Tested()) + row.tested
         if row.arcs is not None:
@@ -109,7 +115,7 @@ class Tally:
             group.new = self._before is not None and not any(name in self._before for name in names)
             group.known = any(_is(name, each) for name in (*names, *causes) for each in self._known)
         group.count += 1
-        group.options.add(options)
+        group.kinds[kind] += 1
         insort(group.examples, row, key=lambda each: each.cost)
         del group.examples[self._keep :]
         self.codes[0 if group.known else row.exit_code] += 1

@@ -166,8 +166,9 @@ def command(
         show([Line(""), *words.summary(tally)] if verbosity() == "verbose" else [*words.digest(tally)])
         page = directory / PAGE
         reported = written(page, lambda: render_overview(overview(directory, plan, tally, _origin(about))))
+    kept_at = partial(place_of, directory, plan)
     asked_for = [
-        junit is None or written(junit, lambda: junit_of(name, tally)),
+        junit is None or written(junit, lambda: junit_of(name, tally, kept_at, interrupted=interrupted)),
         markdown is None or written(markdown, lambda: markdown_of(name, tally)),
         not campaign.problem,
     ]

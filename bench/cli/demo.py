@@ -1,6 +1,5 @@
 """`splitbrain demo`"""
 
-import shlex
 from pathlib import Path
 from typing import Final
 
@@ -14,11 +13,12 @@ from splitbrain.support.units import MILLISECOND
 
 from ..definition.test import Test
 from ..directories.directory import link_latest
+from ..driving.replay_command import replay_command
 from ..exits import OWN_ERROR, VALID
 from ..run import Recording, run
 from .common_options import runs_dir
 from .run_output import run_and_show
-from .terminal import show, shown_path
+from .terminal import show
 
 CUT_OFF: Final = Fault(
     unit=0, family="partition", on="leader", shape="isolate", at=400 * MILLISECOND, lasts=900 * MILLISECOND
@@ -57,7 +57,7 @@ def command(runs_dir: Path) -> int:
     """
     show([*map(Line, INTRODUCTION)])
     where = runs_dir / CAMPAIGN / "with-bug"
-    recording = Recording(DEMO.schedule, shlex.join(["splitbrain", "replay", shown_path(where)]))
+    recording = Recording(DEMO.schedule, replay_command(where))
     broken = run_and_show(DEMO, where, "the demo", budget=Budget(), recording=recording, shrink_seconds=SHRINK_SECONDS)
     link_latest(runs_dir, broken.directory)
     if broken.record.grade == "interrupted" or broken.interrupted:

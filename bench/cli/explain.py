@@ -22,9 +22,10 @@ from splitbrain.reports.words import printable
 
 from ..definition import catalogue
 from ..definition.test import Test
-from ..directories.directory import Results, find_run, read_plan, read_recorded, read_results
+from ..directories.directory import Results, find_run, read_plan, read_results
 from ..directories.names import HISTORY, REPORT, RESULTS, SMALLEST
 from ..driving.preparation import resolve
+from ..driving.replay_command import replay_command
 from ..exits import INVALID, of_grade
 from ..judging.stages import judging
 from ..keeper import results_of
@@ -33,6 +34,7 @@ from ..worlds.choice import kind_of_test
 from .common_options import runs_dir, shrinking
 from .help import Command
 from .json_output import Output, json_option, run_document
+from .recorded_runs import recorded_here, with_present_command
 from .run_output import brief, explain_hint, shrunk, simulator_hint
 from .terminal import reporter, show, shown_path
 from .verbosity import verbosity, verbosity_options
@@ -65,13 +67,14 @@ def explain_run(directory: Path, shrink_seconds: float, *, events: bool, spare: 
     `spare` is the number of rows that the caller prints besides.
     """
     path = Path(shown_path(directory))
-    test = read_recorded(path).test
-    results = _results(path, test)
+    test = recorded_here(path).test
+    results = with_present_command(_results(path, test), path)
     remarks: list[Line] = []
     can_shrink = results.violation is not None and kind_of_test(test).repeatable and not test.requests
     if can_shrink and shrink_seconds and read_results(path / SMALLEST) is None:
         remarks = _shrink(path, test, results, shrink_seconds)
     smallest = read_results(path / SMALLEST)
+    smallest = smallest and with_present_command(smallest, path / SMALLEST)
     files = [] if events else explain_hint((smallest or results).record, path)
     files += simulator_hint(test, results.record)
     files += [Line(f"Report: {path / REPORT}", "dim")] if (path / REPORT).exists() else []
@@ -87,7 +90,7 @@ def _results(path: Path, test: Test) -> Results:
     results = read_results(path)
     if results is None:
         raise RunDirectoryError(
-            f"{path / RESULTS}: missing or damaged: judge the history with `splitbrain check {path}`"
+            f"{path / RESULTS}: missing or damaged: judge the history with `{replay_command(path, 'check')}`"
         )
     if results.format > 1:
         return results

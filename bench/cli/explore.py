@@ -17,6 +17,7 @@ from ..definition import catalogue
 from ..definition.test import Test
 from ..directories.directory import link_latest, place
 from ..driving.driver import Progress
+from ..driving.replay_command import replay_command
 from ..exits import INVALID, NOT_A_PASS, VALID
 from ..exploring.exploration import Plan, explore
 from ..exploring.problem import Bounds, Problem
@@ -131,7 +132,7 @@ def explore_and_show(usual: Test, options: dict[str, Any]) -> int:
     show([Line("")])
     test = as_test(explored.failed)
     where = place(runs, CAMPAIGN, test)
-    recording = Recording(test.schedule, f"splitbrain replay {shown_path(where)}")
+    recording = Recording(test.schedule, replay_command(where))
     result = run_and_show(test, where, "running the trace", budget=Budget(), recording=recording)
     link_latest(runs, result.directory)
     if not result.found_by:

@@ -1,5 +1,6 @@
 """`splitbrain run`"""
 
+import shlex
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import suppress
@@ -116,10 +117,15 @@ def command(
             failure = explain_run(Path(series.failure.directory), shrink_seconds, events=False, spare=spare)[1]()
     with PRESSES.held():
         show([last_line(series.tally, series.seconds)])
-        stored = junit is None or written(junit, lambda: junit_of(test.system, series.tally))
+        interrupted = series.failure is None and series.count < series.seeds
+        xml = partial(junit_of, test.system, series.tally, _place_of, interrupted=interrupted)
+        stored = junit is None or written(junit, xml)
     code = series.exit_code if stored else worst([series.exit_code, BAD_INPUT])
-    document = partial(tally_document, series.tally, lambda row: Path(row.directory) if row.directory else None)
-    return code, lambda: {"kind": "series", **document(), "failure": failure}
+    return code, lambda: {"kind": "series", **tally_document(series.tally, _place_of), "failure": failure}
+
+
+def _place_of(row: Row) -> Path | None:
+    return Path(row.directory) if row.directory else None
 
 
 def run_one(
@@ -129,12 +135,9 @@ def run_one(
     label = f"{test.system}, seed {test.seed}{drawn}"
     announce(f"running {label}")
     where = place(runs, CAMPAIGN, test)
-    result = run_and_show(
-        test, where, label, budget=budget, pcap=pcap, keep_data=keep_data, shrink_seconds=shrink_seconds
+    return run_and_show(
+        test, where, label, budget=budget, pcap=pcap, keep_data=keep_data, shrink_seconds=shrink_seconds, latest_in=runs
     )
-    with PRESSES.held():
-        link_latest(runs, result.directory)
-    return result
 
 
 def run_many(job: Job, series: "Series", runs: Path, drawn: str) -> None:
@@ -222,12 +225,15 @@ class Series:
             show([*totals(self.tally), Line(counted(self.tally), "strong")])
             return
         unlisted = sum(max(0, count - LISTED[failed]) for failed, count in self._unpassed.items())
+        elsewhere = "" if self._runs == Path("runs") else f" --runs-dir {shlex.quote(str(self._runs))}"
         if unlisted:
-            self._print([Line(f"… and {unlisted:,} more: see `splitbrain list runs`, or run with -v", "dim")])
+            self._print(
+                [Line(f"… and {unlisted:,} more: see `splitbrain list runs{elsewhere}`, or run with -v", "dim")]
+            )
         if self.failure is None or self.tally.coverage:
             self._print(list(totals(self.tally)))
         if self._unpassed[True] and self.failure is None:
-            self._print([Line("The story of the last failure: splitbrain explain latest", "dim")])
+            self._print([Line(f"The story of the last failure: splitbrain explain latest{elsewhere}", "dim")])
 
     def _show(self, row: Row) -> None:
         if self.failure is not None:

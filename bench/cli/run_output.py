@@ -1,6 +1,5 @@
 """Runs one test, shrinks it if it fails, and shows it as briefly or as fully as the user wants."""
 
-import shlex
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -11,10 +10,12 @@ from splitbrain.reports import digest
 from splitbrain.reports.judged_run import JudgedRun, shrinkage
 from splitbrain.reports.record import RunRecord
 from splitbrain.reports.summary import Line, details, headline
+from splitbrain.support.interrupts import PRESSES
 
 from ..definition.test import Test
-from ..directories.directory import DATA, LOGS, Results
+from ..directories.directory import DATA, LOGS, Results, link_latest
 from ..directories.names import HISTORY, REPORT
+from ..driving.replay_command import replay_command
 from ..exits import INVALID, of_grade
 from ..keeper import results_of
 from ..run import Recording, RunResult, run
@@ -34,9 +35,11 @@ def run_and_show(
     recording: Recording | None = None,
     shrink_seconds: float = 0.0,
     spare: int = 0,
+    latest_in: Path | None = None,
 ) -> RunResult:
     """Run a test, and show it. `spare` is the number of rows that the caller prints besides.
 
+    The run becomes the latest one in the folder `latest_in` before it is shrunk, which may take long.
     With `-v` the verdict is printed as soon as it is known. After the verdict neither Ctrl-C nor a reader that has
     gone away changes the result.
     """
@@ -71,6 +74,9 @@ def run_and_show(
             if not told:
                 raise
             result, shrink_seconds = told[-1], 0.0
+        if latest_in is not None:
+            with PRESSES.held():
+                link_latest(latest_in, result.directory)
         smallest, remarks = None, list[Line]()
         whole = not (result.interrupted or result.unwritten)
         can_shrink = result.found_by and whole and kind_of_test(test).repeatable
@@ -103,7 +109,8 @@ def brief(
     verdict = digest.verdict_line(record, shown.violation)
     if verbosity() == "quiet":
         return [Line(f"{verdict.text} ({digest.subject(record)})", verdict.tone, verdict=True)]
-    end = [*remarks, verdict, *digest.again_lines(record), *files]
+    again = digest.again_lines(record if shown.size == results.size else record.before_shrinking())
+    end = [*remarks, verdict, *again, *files]
     room = (digest.PASS_ROWS if record.grade == "valid" else digest.FAILURE_ROWS) - spare - sum(map(rows, end))
     warnings = (*record.warnings, *warnings)
     if shown.violation is None:
@@ -126,7 +133,7 @@ def shrunk(
         small, finished = None, False
     except SplitbrainError as error:
         return None, [Line(f"note: the run was not shrunk: {error}", "unsure")]
-    advice = Line(f"Shrinking stopped early. To finish it: {_command('shrink', directory)}", "command")
+    advice = Line(f"Shrinking stopped early. To finish it: {replay_command(directory, 'shrink')}", "command")
     smallest = None if small is None else JudgedRun(small.record, small.history, small.verdicts)
     return smallest, [] if finished else [advice]
 
@@ -134,7 +141,7 @@ def shrunk(
 def explain_hint(record: RunRecord, directory: Path) -> list[Line]:
     """The line that names `splitbrain explain`, if that command has more to show."""
     has_events = record.story is not None and record.story.events
-    return [Line(f"Events and state changes: {_command('explain', directory)}", "dim")] if has_events else []
+    return [Line(f"Events and state changes: {replay_command(directory, 'explain')}", "dim")] if has_events else []
 
 
 def simulator_hint(test: Test, record: RunRecord) -> list[Line]:
@@ -142,10 +149,6 @@ def simulator_hint(test: Test, record: RunRecord) -> list[Line]:
     if of_grade(record.grade) != INVALID or not kind_of_test(test).can_be_simulated:
         return []
     return [Line("For a failure that replays and shrinks, add: --world simulated --until-failure", "dim")]
-
-
-def _command(name: str, directory: Path) -> str:
-    return shlex.join(["splitbrain", name, shown_path(directory)])
 
 
 def _losses(result: RunResult) -> list[Line]:
@@ -160,7 +163,8 @@ def _files(result: RunResult) -> list[Line]:
         return []
     history = shown_path(result.directory / HISTORY)
     if result.record.grade == "interrupted":
-        return [Line(f"The history so far is kept; check it with: splitbrain check {history}", "strong")]
+        command = replay_command(result.directory / HISTORY, "check")
+        return [Line(f"The history so far is kept; check it with: {command}", "strong")]
     if not (result.directory / REPORT).exists():
         return [Line(f"History: {history}", "dim")]
     beside = [("Data", DATA)] if (result.directory / DATA).is_dir() else []

@@ -14,9 +14,10 @@ from splitbrain.reports.summary import Line
 from splitbrain.support import output_file
 
 from ..definition.test import Test
-from ..directories.directory import HISTORY, find_run, link_latest, place, read_plan, read_recorded
+from ..directories.directory import HISTORY, find_run, link_latest, place, read_plan
 from ..driving.driver import Progress
 from ..driving.preparation import plan_of, resolve
+from ..driving.replay_command import replay_command
 from ..exits import INVALID
 from ..judging.stages import judging
 from ..run import Recording, RunResult, run
@@ -27,6 +28,7 @@ from ..worlds.choice import kind_of_test
 from .common_options import budget, runs_dir
 from .help import Command
 from .json_output import Output, json_option, path_of, result_document
+from .recorded_runs import recorded_here
 from .run_output import run_and_show
 from .terminal import reporter, show, shown_path
 from .verbosity import verbosity_options
@@ -60,7 +62,7 @@ def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budge
     its history is reduced to the operations that prove the violation.
     """
     path = find_run(recorded, runs_dir)
-    test = read_recorded(path).test
+    test = recorded_here(path).test
     if emit_test is not None and emit_test.exists():
         raise UsageError(f"{emit_test} exists already, and stays as it is: choose another name")
     if not kind_of_test(test).repeatable:
@@ -83,9 +85,7 @@ def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budge
         test = (shrunk.result if emit_test is None else renumbered(shrunk.result, cause)).test
         faults = test.schedule
     where = place(runs_dir, CAMPAIGN, test)
-    again = Recording(
-        plan_of(test) if faults is None else faults, f"splitbrain replay {shown_path(where)}", shrunk.minimal
-    )
+    again = Recording(plan_of(test) if faults is None else faults, replay_command(where), shrunk.minimal)
     result = run_and_show(test, where, "running it again", budget=budget, recording=again, spare=2)
     link_latest(runs_dir, result.directory)
     show([Line(""), Line(_compared(before, result, shrunk.runs), "strong")])

@@ -145,7 +145,10 @@ def plan_of(test: Test) -> tuple[Fault, ...]:
 def provenance_of(test: Test) -> Provenance:
     """The code that a run of the test would depend on here and now. Raises as `resolve` does."""
     system, _ = resolve(test)
-    return kind_of(system, test).provenance(system, test)
+    from ..definition.own_files import hashes, named_paths  # A run that is not kept does without it.
+
+    of_world = kind_of(system, test).provenance(system, test)
+    return msgspec.structs.replace(of_world, files=hashes(test), paths=named_paths(test))
 
 
 def _plan(test: Test, system: System, workload: Workload, deployment: Deployment) -> tuple[Fault, ...]:

@@ -1,7 +1,9 @@
 """Describes a test for people: its parameters, and the command that runs it again."""
 
+import os
 import shlex
 import sys
+from pathlib import Path
 from typing import Any, Final
 
 from splitbrain.nemesis.handwritten import is_plan
@@ -34,8 +36,40 @@ def command(test: Test) -> str:
     isolated = (ISOLATED,) if test.probe is None and changes_tests() else ()
     if implied := kind_of_test(test).implied:
         return shlex.join([*_on_cluster(test, implied), *isolated])
-    words = ["splitbrain", "run", test.system, *_options(test)]
-    return shlex.join([*words, *(() if test.remote is None else _reached(test.remote)), *isolated])
+    spelled = {name: _importable(name) for name in (test.system, test.workload)}
+    folders = os.pathsep.join(dict.fromkeys(folder for _, folder in spelled.values() if folder))
+    words = [spelled[word][0] if word in spelled else word for word in (test.system, *_options(test))]
+    line = shlex.join(["splitbrain", "run", *words, *(() if test.remote is None else _reached(test.remote)), *isolated])
+    return f"PYTHONPATH={shlex.quote(folders)} {line}" if folders else line
+
+
+def replay_command(directory: Path, name: str = "replay") -> str:
+    """The command that replays a kept run, or another command that takes a run."""
+    return shlex.join(["splitbrain", name, _from_here(directory)])
+
+
+def _importable(name: str) -> tuple[str, str]:
+    """A system or workload as the command line can find it, and the folder that PYTHONPATH then needs, or "".
+
+    pytest, for example, imports `tests/store.py` as `store`. The command line knows only the working directory.
+    """
+    if ":" not in name or ".py:" in name:
+        return name, ""
+    from ..definition.own_files import is_installed, module_file  # Bundled systems do without it.
+
+    file = module_file(name)
+    known = {os.path.realpath(each) for each in (".", *os.environ.get("PYTHONPATH", "").split(os.pathsep))}
+    if file is None or is_installed(file.path) or os.path.realpath(file.folder) in known:
+        return name, ""
+    if "/" in file.name:  # a module of a package
+        return name, _from_here(file.folder)
+    return f"{_from_here(file.path)}:{name.rpartition(':')[2]}", ""
+
+
+def _from_here(path: Path) -> str:
+    """The path from the working directory, if it lies below that."""
+    whole = path.resolve()
+    return os.fspath(whole.relative_to(Path.cwd()) if whole.is_relative_to(Path.cwd()) else path)
 
 
 def _on_cluster(test: Test, implied: tuple[str, ...]) -> list[str]:

@@ -1,6 +1,5 @@
 """Shrinks a failing run within a time limit, and keeps the smallest run inside the directory of the recorded one."""
 
-import shlex
 import shutil
 from collections.abc import Callable
 from dataclasses import replace
@@ -17,6 +16,7 @@ from ..directories.directory import explained, read_plan, read_servers
 from ..directories.names import REPORT, SMALLEST
 from ..driving.driver import Progress
 from ..driving.preparation import plan_of
+from ..driving.replay_command import replay_command
 from ..run import Recording, RunResult, run
 from .search import shrink
 
@@ -49,8 +49,7 @@ def keep_smallest(
     if shrunk.result is None or (not finished and _size(shrunk.result) == _size(result)):
         return None, finished
     test, where = shrunk.result.test, directory / SMALLEST
-    command = shlex.join(["splitbrain", "replay", str(where)])
-    small = run(test, where, recording=Recording(test.schedule, command, shrunk.minimal), trials=finished)
+    small = run(test, where, recording=Recording(test.schedule, replay_command(where), shrunk.minimal), trials=finished)
     assert small.directory is not None
     if not small.found_by or small.unwritten:
         shutil.rmtree(small.directory, ignore_errors=True)

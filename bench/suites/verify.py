@@ -22,6 +22,7 @@ from splitbrain.systems.system import System
 from ..definition.test import Arguments, Test
 from ..directories.directory import REPORT, place
 from ..driving.preparation import plan_of
+from ..driving.replay_command import replay_command
 from ..run import Recording, RunResult, keep, run
 from ..shrinking.emit import subject
 from ..shrinking.search import shrink
@@ -108,9 +109,11 @@ def _message(result: RunResult, runs: Path) -> Iterator[str]:
     if not repeats:
         yield from ("The run is kept, with a report:", f"  {kept.directory}{os.sep}{REPORT}", *_again(kept))
         return
-    yield from ("See it again, with a report:", f"  splitbrain replay {kept.directory}")
+    assert kept.directory is not None
+    yield from ("See it again, with a report:", f"  {replay_command(kept.directory)}")
     if not result.test.requests:
-        yield from ("Keep it as a test:", f"  splitbrain shrink {kept.directory} --emit-test test_{subject(kept)}.py")
+        shrinking = replay_command(kept.directory, "shrink")
+        yield from ("Keep it as a test:", f"  {shrinking} --emit-test test_{subject(kept)}.py")
     if kept.test != result.test:
         yield f"Shrunk from {len(result.history)} to {counted(len(kept.history), 'operation')}. The original run:"
         yield f"  {result.record.command}"
@@ -132,7 +135,7 @@ def _kept(result: RunResult, runs: Path) -> RunResult:
         return result
     test = result.test
     where = place(runs, CAMPAIGN, test)
-    return keep(result, where, Recording(test.schedule or plan_of(test), f"splitbrain replay {where}"))
+    return keep(result, where, Recording(test.schedule or plan_of(test), replay_command(where)))
 
 
 def _shown(result: RunResult) -> Iterator[str]:

@@ -24,6 +24,8 @@ class Provenance(msgspec.Struct, frozen=True, kw_only=True):
     `commits` has the git commit of Splitbrain's sources, and of those of a system from elsewhere, where they are under
     git, with `-dirty` after it if there were uncommitted changes. `programs` has what the programs of a
     database say of their versions. `kernel` is the version of the simulated kernel, 0 for a run without it.
+    `files` has a hash of each of the user's own files and programs. `paths` lead from the working directory to those
+    that the test names. Older runs have neither.
     """
 
     splitbrain: str
@@ -32,6 +34,8 @@ class Provenance(msgspec.Struct, frozen=True, kw_only=True):
     dependencies: dict[str, str]
     programs: dict[str, str] = {}
     kernel: int = 0
+    files: dict[str, str] = {}
+    paths: tuple[str, ...] = ()
 
 
 def provenance(system_module: str, programs: Mapping[str, str], kernel: int = 0) -> Provenance:
@@ -71,7 +75,13 @@ def differences(recorded: Provenance, current: Provenance) -> tuple[str, ...]:
     for name, version in recorded.programs.items():
         if current.programs.get(name) != version:
             found.append(f"{name} is {version}, now {current.programs.get(name)}")
-    return tuple(found)
+    return (*changed_files(recorded.files, current.files), *found)
+
+
+def changed_files(recorded: Mapping[str, str], current: Mapping[str, str]) -> list[str]:
+    """A phrase for each of the user's files whose hash is not the recorded one."""
+    changed = (name for name, digest in recorded.items() if current.get(name) != digest)
+    return [f"{name} {'has changed' if name in current else 'is missing'}" for name in changed]
 
 
 def _minor(version: str) -> str:

@@ -1,0 +1,85 @@
+"""A recorded run as it is here and now: it may have been copied, and its user's files may be elsewhere or changed."""
+
+import os
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from splitbrain.nemesis.handwritten import is_plan
+from splitbrain.nemesis.selection import PLANNER
+
+from ..definition.own_files import hashes, module_file
+from ..definition.paths import command_from, name_from, path_from
+from ..definition.project import ISOLATED, changes_tests
+from ..directories.directory import Recorded, Results, read_recorded
+from ..driving.replay_command import replay_command
+from ..worlds.provenance import changed_files
+
+
+def recorded_here(directory: Path) -> Recorded:
+    """The test of a run directory, with paths that lead from the working directory to the user's files.
+
+    Raises RunDirectoryError if it cannot be read.
+    """
+    recorded = read_recorded(directory)
+    test, paths = recorded.test, recorded.provenance.paths
+    origin = _origin(paths, directory)
+    if origin is None:
+        return recorded
+    moved = replace(
+        test,
+        system=_name_here(test.system, origin, paths),
+        workload=_name_here(test.workload, origin, paths),
+        binaries=tuple((name, command_from(origin, command)) for name, command in test.binaries),
+        upgrade=":".join(command_from(origin, program) for program in test.upgrade.split(":")),
+    )
+    return replace(recorded, test=moved)
+
+
+def with_present_command(results: Results, directory: Path) -> Results:
+    """The results with a command that works when it is pasted here, and with a promise that it keeps."""
+    record, recorded = results.record, recorded_here(directory)
+    command, promise = _command(record.command, recorded, directory), record.again
+    if changed := changed_files(recorded.provenance.files, hashes(recorded.test)):
+        promise = f"runs it again, but perhaps not exactly, because {', and '.join(changed)}"
+    return replace(results, record=replace(record, command=command, again=promise))
+
+
+def _command(stored: str, recorded: Recorded, directory: Path) -> str:
+    if stored.startswith("splitbrain replay "):
+        return replay_command(directory)
+    if "splitbrain run " not in stored:  # a probe, a case of a lab, or a line of Python
+        return stored
+    test = recorded.test
+    is_elsewhere = not all(map(os.path.isfile, recorded.provenance.paths))
+    draws_other_faults = test.planner != PLANNER and " --planner " not in stored
+    if is_elsewhere or draws_other_faults or is_plan(test.faults):  # The run has its plan, whose file may have changed.
+        return replay_command(directory)
+    return f"{stored} {ISOLATED}" if changes_tests() and not stored.endswith(ISOLATED) else stored
+
+
+def _origin(paths: Sequence[str], directory: Path) -> str | None:
+    """The folder from which the recorded paths lead to files: this one, or one above the run or above this one."""
+    for folder in (Path.cwd(), *directory.resolve().parents, *Path.cwd().parents) if paths else ():
+        if all(os.path.isfile(folder / path) for path in paths):
+            return str(folder)
+    return None
+
+
+def _name_here(name: str, origin: str, paths: Sequence[str]) -> str:
+    """The name of a system or workload. If it is that of a module which cannot be imported here, it can afterwards."""
+    module = name.rpartition(":")[0]
+    if not module:
+        return path_from(origin, name) if "." in name else name
+    if module.endswith(".py"):
+        return name_from(origin, name)
+    if module_file(name) is None:
+        stem = module.replace(".", os.sep)
+        for path in paths:
+            source = os.path.abspath(os.path.join(origin, path))
+            for ending in (f"{os.sep}{stem}.py", f"{os.sep}{stem}{os.sep}__init__.py"):
+                if source.endswith(ending):
+                    sys.path.insert(0, source.removesuffix(ending))
+    return name
