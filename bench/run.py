@@ -37,7 +37,7 @@ from .directories.directory import CAPTURE, DATA, REPORT, Recorded, place
 from .driving.driver import Played, Record, drive
 from .driving.driver import Progress as Progress
 from .driving.measurement import measure
-from .driving.preparation import Prepared, prepare
+from .driving.preparation import Prepared, prepare, provenance_of
 from .driving.replay_command import again
 from .driving.result import record_of, unpromised, warnings_of
 from .driving.runner import Runner, Summary
@@ -46,7 +46,8 @@ from .exits import of_grade
 from .inquiry.servers import servers_of
 from .judging.guarded_checker import Guarded
 from .judging.live_check import Watch
-from .judging.stages import CHECK_INTERRUPTED, Verdicts, judging
+from .judging.grades import CHECK_INTERRUPTED
+from .judging.stages import Verdicts, judging
 from .keeper import Keeper, write_finished
 from .worlds.kind import Setting
 from .worlds.loops import own_loop
@@ -241,7 +242,7 @@ def keep(result: RunResult, directory: Path, recording: Recording | None = None)
 
 def _recorded(prepared: Prepared) -> Recorded:
     """The run's `test.json`: the test, and the code that it depends on."""
-    return Recorded(test=prepared.test, provenance=prepared.kind.provenance(prepared.system, prepared.test))
+    return Recorded(test=prepared.test, provenance=provenance_of(prepared.test))
 
 
 def _test_of(test: object, system: str | System | None, options: Arguments) -> Test:

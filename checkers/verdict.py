@@ -123,7 +123,7 @@ class Verdict:
 
     @property
     def grade(self) -> str:
-        """The validity as a word, under the name that the result of a run has too."""
+        """The validity as a word. The verdict of `check` may also have another grade of a run, such as `vacuous`."""
         return self.validity.value
 
     def __bool__(self) -> bool:
@@ -132,7 +132,7 @@ class Verdict:
 
     def __repr__(self) -> str:
         """The judgement in a line."""
-        return f"<Verdict: {self.validity.value}, {self.reason}>"
+        return f"<Verdict: {self.grade}, {self.reason}>"
 
     def _repr_html_(self) -> str:
         """What a notebook shows."""

@@ -42,7 +42,7 @@ def history_html(history: History) -> str:
 def verdict_html(verdict: Verdict, history: History | None) -> str:
     """The verdict, its evidence in words, and a timeline of that; without the history only its sentence."""
     evidence = "" if history is None else "".join(_evidence((verdict,), history, None))
-    return f"<div>{_heading(verdict.validity.value, verdict.reason)}{evidence}</div>"
+    return f"<div>{_heading(verdict.grade, verdict.reason)}{evidence}</div>"
 
 
 def run_html(record: RunRecord, verdicts: Sequence[Verdict], history: History) -> str:

@@ -112,25 +112,25 @@ def render_check(
     label: str,
     history: History,
     verdicts: Sequence[Verdict],
+    graded: tuple[Grade, str],
     facts: Sequence[tuple[str, str]] = (),
     beyond: Sequence[str] = (),
     warnings: Sequence[str] = (),
     began: int | None = None,
+    run: RunRecord | None = None,
 ) -> str:
     """A report of a history from elsewhere; `label` names it in the report, `facts` are more to say of it, by name.
 
     `beyond` says what it still is if it is not linearizable; `warnings` are shown besides those of the history. Times
-    are shown since `began` (nanoseconds), or since the first event where that is None.
+    are shown since `began` (nanoseconds), or since the first event where that is None. `graded` is the grade with its
+    reason, to which the invariants, crashes and liveness of a `run` may have led.
     """
     names = names_in_file(history.labels)
     verdicts = [replace(verdict, reason=renamed(verdict.reason, names)) for verdict in verdicts]
-    bad = [verdict for verdict in verdicts if verdict.validity is Validity.INVALID]
-    unsure = [verdict for verdict in verdicts if verdict.validity is Validity.UNKNOWN]
-    grade: Grade = "invalid" if bad else "unknown" if unsure or not verdicts else "valid"
     first, last = history.span if history.operations else (0, 0)
     record = RunRecord(
-        grade=grade,
-        sentence=" ".join(verdict.reason for verdict in bad or unsure or verdicts) or "No checker judged it.",
+        grade=graded[0],
+        sentence=renamed(graded[1], names),
         facts=(("history", label), ("operations", f"{len(history.operations):,}"), *facts),
         command="",
         again="",
@@ -138,8 +138,9 @@ def render_check(
         started_at=first if began is None else began,
         ended_at=last,
         effects=(),
-        findings=(),
-        liveness=Liveness(promised=False, met=False, sentence=""),
+        findings=run.findings if run else (),
+        liveness=run.liveness if run else Liveness(promised=False, met=False, sentence=""),
+        crashes=run.crashes if run else (),
         event_log="",
         beyond=tuple(beyond),
         warnings=tuple(renamed(each, names) for each in warnings),

@@ -68,7 +68,8 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     is the rolling hash, "" where the world has none. `clients` is the number of client threads: process p belongs to
     thread p % clients; 0 where that is not known. `beyond` says what a history that is not linearizable still is.
     `waited` is for how long faults had to wait until clients were served again. `story` says what led to a violation,
-    where that is known. `tested` is None in runs that were stored without it.
+    where that is known. `tested` is None in runs that were stored without it. `objection` is the grade that the run
+    has even if every answer is right, with its reason.
     """
 
     grade: Grade
@@ -90,6 +91,7 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     waited: int = 0
     story: Story | None = None
     tested: Tested | None = None
+    objection: tuple[Grade, str] | None = None
 
     @property
     def faults_begun(self) -> int:

@@ -27,7 +27,7 @@ _VALUES: Final = ("key", "keys", "value")
 def headline(checked: CheckResult) -> Line:
     """The line of a history."""
     judged = [verdict for verdict in checked.verdicts if verdict.details.get("model", "") is not None]
-    by = "; ".join((*dict.fromkeys(map(judge_of, judged)), *assumed(checked.judges.checkers))) if judged else ""
+    by = "; ".join((*dict.fromkeys(map(judge_of, judged)), *assumed(checked.choice.checkers))) if judged else ""
     sentence = _as_in_file(checked, checked.sentence)
     text = f"{checked.grade.upper():7}  {checked.path}  {sentence}{f' ({by})' if by else ''}"
     return Line(text, TONES.get(checked.grade, "unsure"), verdict=True)
@@ -50,7 +50,7 @@ def details(checked: CheckResult, first: CheckResult) -> Sequence[Line]:
     if not found and checked.sentence != first.sentence:
         found = [_as_in_file(checked, checked.sentence.removeprefix(first.sentence).lstrip(";: "))]
     found += _named_rows(checked)
-    if checked.judged.interrupted:
+    if checked.stage.interrupted:
         found.append("interrupted; the verdict holds")
     if checked.instead is not None:
         found.append(hint(checked.instead))
@@ -100,12 +100,12 @@ def _named_rows(checked: CheckResult) -> list[str]:
         return []
     from splitbrain.reports.explain import named_rows
 
-    return [row for verdict in bare for row in named_rows(verdict, checked.judges.history, checked.began)]
+    return [row for verdict in bare for row in named_rows(verdict, checked.choice.history, checked.began)]
 
 
 def _beyond(checked: CheckResult) -> Sequence[str]:
     """The weaker guarantees that the history meets, with clients named as in the evidence."""
-    lines = beyond(checked.judged.graded)
+    lines = beyond(checked.stage.graded)
     if not any("process " in line for line in lines):
         return lines
     names = client_names(checked.history.operations, checked.history.labels)
@@ -143,7 +143,7 @@ def to_json(checked: CheckResult) -> str:
         {
             "history": printable(checked.path),
             "grade": checked.grade,
-            "verdict": first.validity,
+            "verdict": checked.grade,
             "reason": _as_in_file(checked, checked.sentence),
             "model": model_of(first),
             "engines": engines(first),
@@ -152,7 +152,7 @@ def to_json(checked: CheckResult) -> str:
             "evidence": [each for verdict in verdicts for each in verdict.evidence],
             "explanation": [*explained, *_named_rows(checked)],
             "valid_instead": checked.instead,
-            "beyond": None if checked.judged.graded is None else _as_in_file(checked, as_data(checked.judged.graded)),
+            "beyond": None if checked.stage.graded is None else _as_in_file(checked, as_data(checked.stage.graded)),
             "reading": checked.reading and _as_data(checked.reading),
             "depends_on": checked.alternatives,
             "warnings": _as_in_file(checked, checked.warnings),
@@ -185,10 +185,12 @@ def write_report(checked: CheckResult, report: str) -> None:
         os.path.basename(os.path.normpath(checked.path)),
         checked.history,
         checked.verdicts,
+        checked.graded,
         facts,
         _beyond(checked),
         (*([] if checked.instead is None else [hint(checked.instead)]), *checked.notes, *checked.lints),
         checked.began,
+        checked.record if checked.choice.from_run or checked.choice.guessed else None,
     )
     try:
         output_file.write(report, [page.encode("utf-8", "backslashreplace")])

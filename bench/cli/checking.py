@@ -88,7 +88,7 @@ def check_paths(
                 except RunDirectoryError as error:
                     echo(printable(f"splitbrain: {error}"), err=True)
                     codes.append(BAD_INPUT)
-            if checked.judged.interrupted:
+            if checked.stage.interrupted:
                 break
     except KeyboardInterrupt:
         if set(codes) == {NOT_A_PASS}:

@@ -227,9 +227,8 @@ class Series:
         unlisted = sum(max(0, count - LISTED[failed]) for failed, count in self._unpassed.items())
         elsewhere = "" if self._runs == Path("runs") else f" --runs-dir {shlex.quote(str(self._runs))}"
         if unlisted:
-            self._print(
-                [Line(f"… and {unlisted:,} more: see `splitbrain list runs{elsewhere}`, or run with -v", "dim")]
-            )
+            advice = f"see `splitbrain list runs{elsewhere}`, or run with -v"
+            self._print([Line(f"… and {unlisted:,} more: {advice}", "dim")])
         if self.failure is None or self.tally.coverage:
             self._print(list(totals(self.tally)))
         if self._unpassed[True] and self.failure is None:

@@ -2,7 +2,7 @@
 
 import os
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from splitbrain.checkers.checker import Budget, Checker, budget_of
 from splitbrain.checkers.models import Model
@@ -25,11 +25,11 @@ def check(
     *,
     level: str | None = None,
 ) -> Verdict:
-    """Judge a history, as `splitbrain check` does. Only a valid verdict is true.
+    """Judge a history, as `splitbrain check` does. The verdict has the command's `grade`, and only `valid` is true.
 
     `history` may also be a list of records, a file, or a run directory, whose workload and other findings then count.
-    `model` may be a name such as `"register:0"`. By default it is inferred, and the verdict is unknown if that fails
-    or no operation took effect. `budget` may be a time such as `"10s"`. `level` is one of `splitbrain list levels`.
+    `model` may be a name such as `"register:0"`. By default it is inferred, and the verdict is unknown if that
+    fails. `budget` may be a time such as `"10s"`. `level` is one of `splitbrain list levels`.
 
     Raises UsageError for bad arguments, HistoryError for an operation that the model does not know, and ContractError
     for a malformed step of the model. The model's own exceptions pass through.
@@ -43,9 +43,9 @@ def check(
     if model is not None:
         chosen = named(model) if isinstance(model, str) else model_of(model)
     for checked in judge(given, Asked(chosen, level=level), budget_of(budget)):
-        if checked.judged.interrupted:
+        if checked.stage.interrupted:
             raise KeyboardInterrupt
-        if checked.judged.next != EVIDENCE:  # what the history still is can be asked for
+        if checked.stage.next != EVIDENCE:  # what the history still is can be asked for
             break
     return _verdict(checked)
 
@@ -63,18 +63,23 @@ def _given(history: object) -> str | History:
     return history
 
 
-def _verdict(checked: CheckResult) -> Verdict:
-    """The verdicts of all checkers, and what else is known, as one verdict.
+@dataclass(frozen=True, repr=False)
+class _Graded(Verdict):
+    """A verdict whose grade says more than its validity: `vacuous` is unknown, and `crashed` is invalid."""
 
-    A vacuous history is valid if each checker had answers to judge, and found them right.
-    """
+    whole_grade: str = ""
+
+    @property
+    def grade(self) -> str:
+        return self.whole_grade
+
+
+def _verdict(checked: CheckResult) -> Verdict:
+    """The verdicts of all checkers as one verdict, with the grade of the check."""
     validity, reason = _VALIDITY.get(checked.grade, Validity.UNKNOWN), checked.sentence
     reason = renamed(reason, names_in_file(checked.history.labels))
-    if checked.grade == "vacuous":
-        if all(checked.verdicts):
-            validity = Validity.VALID
-        else:
-            reason = f"there was nothing to judge: {reason}"
+    if checked.grade == "vacuous" and not all(checked.verdicts):
+        reason = f"there was nothing to judge: {reason}"
     if checked.alternatives:
         reason += "".join(
             f"\n  {each.label} → {each.grade}: {each.advice or each.options}" for each in checked.alternatives
@@ -84,6 +89,8 @@ def _verdict(checked: CheckResult) -> Verdict:
     if len(verdicts) > 1 or (first.validity, first.reason) != (validity, reason):
         evidence = tuple(each for verdict in verdicts for each in verdict.evidence)
         first = replace(first, validity=validity, reason=reason, evidence=evidence, judged=checked.operations_judged)
+    if checked.grade != validity:
+        first = _Graded(first.checker, validity, reason, first.evidence, first.details, first.judged, checked.grade)
     return first.of(checked.history)
 
 

@@ -51,7 +51,7 @@ class CheckerChoice(Struct, frozen=True):
     requested: bool = False
 
 
-def judges(
+def checkers_for(
     history: History, chosen: Model | Checker | None, engine: str | None = None, reading: Reading | None = None
 ) -> CheckerChoice:
     """The checkers that the user chose, else one that fits the operations. Raises NoModelError if none does."""
@@ -83,7 +83,7 @@ def level_named(name: str) -> str:
         raise UsageError(f"{error}{others if str(error).startswith('unknown') else ''}") from None
 
 
-def judges_at_level(
+def checkers_at_level(
     history: History, level: str, chosen: Model | Checker | None, engine: str | None, reading: Reading | None
 ) -> CheckerChoice:
     """The checker of a level for transactions. Single operations get their model first, and then `at_level`.
@@ -97,10 +97,10 @@ def judges_at_level(
             or "txn" in functions(history)
             or transactions.are_transactions(history)
         ):
-            return judges(history, transactions.isolation(level))
+            return checkers_for(history, transactions.isolation(level))
     elif level not in consistency_levels.MEANINGS:
         raise UsageError(f"the level {level} is for transactions, which need no model: give only one of them")
-    by = judges(history, chosen, engine, reading)
+    by = checkers_for(history, chosen, engine, reading)
     if by.model is None:
         what = (
             "transactions have others (`splitbrain list levels`)" if chosen is None else "name a model, not a checker"
@@ -152,19 +152,21 @@ def with_first_values(by: CheckerChoice, history: History, engine: str | None) -
 
     if by.model is not None:
         model = by_name(by.model.name.partition(" ")[0].partition(":")[0]) if by.guessed else by.model
-        again = judges(history, model_with(model, history), engine)
+        again = checkers_for(history, model_with(model, history), engine)
         return replace(by, history=again.history, model=again.model, checkers=(*again.checkers, *by.checkers[1:]))
     checkers: list[Checker] = []
     for checker in by.checkers:
         if own := model_in(checker):
-            again = judges(by.history, model_with(own, history), engine)
+            again = checkers_for(by.history, model_with(own, history), engine)
             by, checkers = replace(by, history=again.history), [*checkers, *again.checkers]
         else:
             checkers.append(checker_with(checker, by.history))
     return replace(by, checkers=tuple(checkers))
 
 
-def judges_of_workload(history: History, workload: "Workload", engine: str | None, run: "Path | None") -> CheckerChoice:
+def checkers_of_workload(
+    history: History, workload: "Workload", engine: str | None, run: "Path | None"
+) -> CheckerChoice:
     """The checkers of a workload, for the history of a file or of a `run`."""
     checkers = tuple(_with_engine(each, engine) for each in workload.checkers)
     return CheckerChoice(history, checkers, from_run=True, requested=run is not None and _is_of(run, workload))
@@ -197,7 +199,7 @@ def run_of(file: str) -> "Path | None":
     return Path(folder)
 
 
-def judges_of_run(history: History, run: "Path", engine: str | None = None) -> CheckerChoice:
+def checkers_of_run(history: History, run: "Path", engine: str | None = None) -> CheckerChoice:
     """The checkers of the workload of a run. What is not bundled is not imported: then it is as if nobody knew."""
     from ..definition.catalogue import WORKLOADS, bundled, system, workload
     from ..directories.directory import read_checkers, read_recorded
@@ -212,14 +214,14 @@ def judges_of_run(history: History, run: "Path", engine: str | None = None) -> C
         levels = [each for each in read_checkers(run) if each in workload(name).weaker]
         if not levels and workload(name).weaker and bundled(test.system):
             levels = [system(test.system).level(dict(test.options))]
-        return judges_of_workload(history, workload(name).of(test, *levels[:1]), engine, run)
+        return checkers_of_workload(history, workload(name).of(test, *levels[:1]), engine, run)
     return _guessed(
         history, engine, f"the workload {name} of this run is not loaded by itself; --workload {name} judges by it"
     )
 
 
 def _guessed(history: History, engine: str | None, why: str) -> CheckerChoice:
-    found = judges(history, None, engine)
+    found = checkers_for(history, None, engine)
     return replace(found, notes=(why, *found.notes))
 
 

@@ -1,7 +1,9 @@
-"""Grades a history that anybody recorded, and says which weaker guarantees it meets if it is not linearizable."""
+"""Makes the grade of a history or a run, and finds the weaker guarantees of a history that is not linearizable."""
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
+
+from msgspec import Struct
 
 from splitbrain.checkers.checker import Budget, Checker, model_in
 from splitbrain.checkers.models.model import Model
@@ -11,7 +13,59 @@ from splitbrain.histories.history import History
 
 if TYPE_CHECKING:
     from splitbrain.checkers.consistency.grading import Graded
-    from splitbrain.reports.record import Crash, Finding, Grade, Liveness
+    from splitbrain.reports.record import Crash, Finding, Grade, Liveness, RunRecord
+
+CHECK_INTERRUPTED: Final = "the check was interrupted; the history is complete"
+
+
+class Observed(Struct, frozen=True):
+    """What a run saw beside its history.
+
+    `objection` is the grade, with its reason, that the run has even if every answer was right: `inert` if no fault had
+    an effect, for example.
+    """
+
+    findings: "Sequence[Finding]" = ()
+    liveness: "Liveness | None" = None
+    crashes: "Sequence[Crash]" = ()
+    objection: "tuple[Grade, str] | None" = None
+
+
+UNFINISHED: Final = Observed(objection=("interrupted", "no answer was wrong so far, but the run did not finish"))
+"""A run that has stored no results."""
+
+
+def grade_of(history: History, verdicts: Sequence[Verdict], run: Observed | None = None) -> "tuple[Grade, str]":
+    """The grade, and the sentence that says why. Every grade is made here; all other code only shows it.
+
+    A failure comes first, then a verdict that is not known, then the reason why the history or the run proves nothing.
+    """
+    if run is None:
+        return grade_history(history, verdicts)
+    if broken := _grade_broken(verdicts, run):
+        return broken
+    grade, sentence = grade_history(history, verdicts)
+    if run.objection is None:
+        return grade, sentence
+    is_overruled = grade == "valid" or run.objection[0] in ("invalid", "interrupted")
+    return run.objection if is_overruled else (grade, sentence)
+
+
+def observed_in(record: "RunRecord", *, has_other_checkers: bool) -> Observed:
+    """What a stored run saw, for judging its history again. If its own checkers are not at hand, their grade counts."""
+    objection = record.objection
+    if is_cut_short(record):
+        objection = "interrupted", f"no answer was wrong until the run was cut short ({record.sentence})"
+    elif record.grade in ("vacuous", "inert"):
+        objection = record.grade, record.sentence
+    elif has_other_checkers and record.grade in ("invalid", "unknown"):
+        objection = record.grade, f"its own checkers said so: {record.sentence}"
+    return Observed(record.findings, record.liveness, record.crashes, objection)
+
+
+def is_cut_short(record: "RunRecord") -> bool:
+    """Whether the run itself was interrupted, and not only the check of its history."""
+    return record.grade == "interrupted" and record.sentence != CHECK_INTERRUPTED
 
 
 def grade_history(history: History, verdicts: Sequence[Verdict]) -> "tuple[Grade, str]":
@@ -27,18 +81,16 @@ def grade_history(history: History, verdicts: Sequence[Verdict]) -> "tuple[Grade
     return "valid", "; ".join(verdict.reason for verdict in verdicts)
 
 
-def grade_broken(
-    verdicts: Sequence[Verdict], findings: "Sequence[Finding]", liveness: "Liveness", crashes: "Sequence[Crash]"
-) -> "tuple[Grade, str] | None":
+def _grade_broken(verdicts: Sequence[Verdict], run: Observed) -> "tuple[Grade, str] | None":
     """The grade of a run in which something was wrong, and the sentence that says what; None if nothing was.
 
     Its checkers judge the history, which tells of none of the others: they were seen while the run went on.
     """
-    crashed = [crash.sentence for crash in crashes if not crash.excuse]
+    crashed = [crash.sentence for crash in run.crashes if not crash.excuse]
     broken = crashed + [verdict.reason for verdict in verdicts if verdict.validity is Validity.INVALID]
-    broken += [f"invariant {each.monitor} broken at {each.node}: {each.sentence}" for each in findings]
-    if liveness.promised and not liveness.met:
-        broken.append(f"no recovery after the faults: {liveness.sentence}")
+    broken += [f"invariant {each.monitor} broken at {each.node}: {each.sentence}" for each in run.findings]
+    if run.liveness is not None and run.liveness.promised and not run.liveness.met:
+        broken.append(f"no recovery after the faults: {run.liveness.sentence}")
     if not broken:
         return None
     more = len(broken) - 1

@@ -1,17 +1,14 @@
 """Judges a file, a run directory or a `History`. The command line and `splitbrain.check` both call this module."""
 
 import os
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
-from functools import cached_property
+from collections.abc import Iterator
 from itertools import chain
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from splitbrain.checkers.advice.lints import lints
-from splitbrain.checkers.checker import Budget, Checker, model_in
+from splitbrain.checkers.checker import Budget, model_in
 from splitbrain.checkers.gate import LEFT_OUT
 from splitbrain.checkers.models import Model, NoModelError
 from splitbrain.checkers.models.catalogue import ADVICE
@@ -20,229 +17,195 @@ from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.errors import AnswerError, ContractError, HistoryError, OperationError
 from splitbrain.histories import initial
 from splitbrain.histories.history import History
-from splitbrain.histories.jepsen_store import Store, file_of, store_of
-from splitbrain.histories.reading import Options, Reading, parse, require_effect, word
+from splitbrain.histories.jepsen_store import file_of, store_of
+from splitbrain.histories.reading import Reading, require_effect, word
 from splitbrain.histories.store import load_with
 
 from ..directories.names import HISTORY
+from .asked import Asked as Asked
+from .check_result import CheckResult as CheckResult
 from .checker_choice import (
     CheckerChoice,
     at_level,
-    judges,
-    judges_at_level,
-    judges_of_run,
-    judges_of_workload,
+    checkers_at_level,
+    checkers_for,
+    checkers_of_run,
+    checkers_of_workload,
     maelstrom_workload,
     run_of,
     with_first_values,
 )
-from .grades import grade_broken, grade_history
-from .stages import CHECK_INTERRUPTED, Verdicts, judging
+from .stages import Verdicts, judging
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from splitbrain.reports.record import Grade, RunRecord
+    from splitbrain.reports.record import RunRecord
 
-    from ..definition.workload import Workload
-    from .readings import Alternative
-
-
-class Asked(Struct, frozen=True):
-    """What the user says of a history: a model or a checker, or the workload whose checkers judge; what it is in and
-    what its fields mean."""
-
-    chosen: Model | Checker | None = None
-    workload: "Workload | None" = None
-    format: str | None = None
-    engine: str | None = None
-    names: Mapping[str, str] = {}
-    fields: str = ""
-    answers: str = ""
-    is_shared: bool = False
-    """Whether the options are for several files, of which one may lack a word that they name."""
-    initial: str | None = None
-    """The first values, in JSON."""
-    store: Store = Store()
-    """The facts that Jepsen or Maelstrom stored beside the file."""
-    level: str | None = None
-    """The level of isolation or consistency that is asked for, by its usual name."""
-
-    @property
-    def options(self) -> Options:
-        """The options that say how a file is read."""
-        return {**parse(self.fields, self.answers), **{("f", f): ours for f, ours in self.names.items()}}
-
-
-class CheckResult(Struct, frozen=True, dict=True):
-    """One history, judged as far as `judged` says. `record` is what was kept of its run, if it is from one."""
-
-    path: str
-    history: History
-    judges: CheckerChoice
-    judged: Verdicts
-    budget: Budget
-    record: "RunRecord | None" = None
-    reading: Reading | None = None
-    alternatives: "tuple[Alternative, ...]" = ()
-    """The answers to the question on which the verdict depends, if there is one."""
-    agreement: str = ""
-    """The note that all readings of the file give this verdict, if there are several."""
-
-    @cached_property
-    def graded(self) -> "tuple[Grade, str]":
-        """The grade of the history, and the sentence that says why, and whether its run was cut short."""
-        grade, sentence = self._graded()
-        if self.record is not None and self.record.grade == "interrupted" and self.record.sentence != CHECK_INTERRUPTED:
-            sentence += "; the run was interrupted, so this history was cut short"
-        return grade, sentence
-
-    def _graded(self) -> "tuple[Grade, str]":
-        if self.alternatives:
-            return "unknown", self.verdicts[0].reason
-        grade, sentence = grade_history(self.history, self.verdicts)
-        if grade == "vacuous":
-            sentence = "; ".join((sentence, *(verdict.reason for verdict in self.verdicts)))
-        if self.record is None or self._by_model:
-            return grade, sentence
-        found = grade_broken(self.verdicts, self.record.findings, self.record.liveness, self.record.crashes)
-        if found is None and self.judges.guessed and self.record.grade == "invalid":
-            return "invalid", f"its own checkers said so: {self.record.sentence}"
-        return found or (grade, sentence)
-
-    @property
-    def _by_model(self) -> bool:
-        """Whether the user has named what the history is judged by, whatever it is from."""
-        return not self.judges.from_run and not self.judges.guessed
-
-    @property
-    def grade(self) -> "Grade":
-        return self.graded[0]
-
-    @property
-    def sentence(self) -> str:
-        return self.graded[1]
-
-    @property
-    def verdicts(self) -> Sequence[Verdict]:
-        return self.judged.verdicts
-
-    @property
-    def operations_judged(self) -> int:
-        """How many answered operations were judged, by the checker that judged the most."""
-        return max(verdict.judged or 0 for verdict in self.verdicts)
-
-    @property
-    def began(self) -> int | None:
-        """When its run began, if it is from one that got so far (nanoseconds)."""
-        return None if self.record is None else self.record.started_at
-
-    @cached_property
-    def instead(self) -> str | None:
-        """The name of a model that differs in what nobody recorded, and by which the history is valid."""
-        if self.judges.model is None or self.judged.interrupted or self.verdicts[0].validity is not Validity.INVALID:
-            return None
-        if self.verdicts[0].checker != "linearizable":
-            return None
-        from splitbrain.checkers.advice.alternative_model import valid_instead
-
-        return valid_instead(self.history, self.judges.model, self.verdicts[0], self.budget)
-
-    @cached_property
-    def warnings(self) -> tuple[str, ...]:
-        """The remarks on how the history was read, followed by the signs of a bad recording."""
-        judged = {*map(str, self.reading.questions)} if self.reading else ()
-        return (*(each for each in self.history.warnings if each not in judged), *self.notes, *self.lints)
-
-    @property
-    def notes(self) -> tuple[str, ...]:
-        """What was taken for granted, and what its run was found to be if only the history was judged."""
-        if self.record is None or not self._by_model or self.record.grade not in ("invalid", "crashed"):
-            return self.judges.notes
-        return (*self.judges.notes, f"the run was {self.record.grade}: {self.record.sentence}")
-
-    @cached_property
-    def lints(self) -> tuple[str, ...]:
-        """Signs that the history was recorded wrongly."""
-        return lints(self.history)
+    from .readings import Comparison
 
 
 def judge(given: str | History, asked: Asked, budget: Budget, name: str = "") -> Iterator[CheckResult]:
-    """Judge a history, or the one at a path. The first comes when it is decided, and more when more is known.
+    """Judge a history, or the one at a path. The first result comes with the verdict, and each later one knows more.
 
-    It is called by its name, else by its path. Raises HistoryError for what cannot be read or what the model named does
-    not know, and ContractError for a model whose steps are none.
+    The history is called by `name`, or else by its path. Raises HistoryError for a file that cannot be read or an
+    operation that the model does not know, and ContractError for a model whose steps are malformed.
     """
     if not isinstance(given, str):
-        yield from _readings(given, asked, budget, name, None)
+        yield from _Check(asked, budget, name).results(given)
         return
     file = inside if os.path.isfile(inside := os.path.join(given, HISTORY)) else file_of(given)
     history = load_with(file, asked.format, asked.options)
-    asked = replace(asked, store=store_of(file, history.reading))
-    require_effect(history.reading.unused if history.reading and not asked.is_shared else (), asked.options)
+    if history.reading is not None and not asked.is_shared:
+        require_effect(history.reading.unused, asked.options)
+    check = _Check(replace(asked, store=store_of(file, history.reading)), budget, name or given, run_of(file))
     try:
-        yield from _readings(history, asked, budget, name or given, run_of(file))
+        yield from check.results(history)
     except OperationError as error:
-        from splitbrain.histories.line_numbers import line_of
-
-        answer = isinstance(error, AnswerError)
-        line = line_of(history, error.operation, answer, file, asked.format, asked.options)
-        if line is None:
-            raise
-        raise error.at(file, line) from None
+        raise _with_line(error, history, file, asked) from None
 
 
-def _readings(given: History, asked: Asked, budget: Budget, name: str, run: "Path | None") -> Iterator[CheckResult]:
-    """Judge a history by all readings that its file allows."""
-    if isinstance(asked.chosen, Model) or asked.initial is not None:
-        given = _read_for(asked, given)
-    if given.reading is None or not given.reading.questions:
-        yield from _unless_assumed(given, asked, budget, name, run)
-        return
-    from .readings import ReadingGrade, compare
+class _Check(Struct, frozen=True):
+    """The arguments of one check. `run` is the run directory of the history, if it has one."""
 
-    def graded(read: History, left: Budget) -> ReadingGrade:
-        checked = next(_stages(read, asked, left, name, run))
-        has_model = checked.verdicts[0].details.get("model", "") is not None
-        return ReadingGrade(checked.grade, has_model, checked.judged.interrupted)
+    asked: Asked
+    budget: Budget
+    name: str
+    run: "Path | None" = None
 
-    found = compare(given, graded, budget)
-    if found.alternatives:
-        undecided = Verdicts((_undecided(found.sentence),))
-        yield CheckResult(
-            name, given, CheckerChoice(given, ()), undecided, budget, None, given.reading, found.alternatives
-        )
-        return
-    for checked in _unless_assumed(given, asked, budget, name, run):
-        yield replace(checked, agreement=found.sentence)
+    def results(self, given: History) -> Iterator[CheckResult]:
+        """Settle the doubts about the file, decide, settle the doubts about an invalid verdict, and look for more."""
+        history = _reread_for(self.asked, given)
 
+        readings = self._compare_readings(history)
+        if readings is not None and readings.alternatives:
+            result = self._undecided(history, history.reading, readings.sentence)
+            yield replace(result, alternatives=readings.alternatives)
+            return
 
-def _unless_assumed(
-    given: History, asked: Asked, budget: Budget, name: str, run: "Path | None"
-) -> Iterator[CheckResult]:
-    """Judge one reading, and ask if it is invalid only by an assumption that the file gives reason to doubt."""
-    stages = _stages(given, asked, budget, name, run)
-    first, notes = next(stages), tuple[str, ...]()
-    if first.verdicts[0].validity is Validity.INVALID and run is None and asked.initial is None:
+        stages = self._stages(history)
+        decided = next(stages)
+
+        question, notes = self._doubt_assumption(history, decided)
+        if question is not None:
+            yield question
+            return
+
+        for result in chain([decided], stages):
+            choice = replace(result.choice, notes=(*result.choice.notes, *notes))
+            yield replace(result, choice=choice, agreement=readings.sentence if readings else "")
+
+    def _compare_readings(self, history: History) -> "Comparison | None":
+        """Decide each reading that the file allows; None if there is only one."""
+        if history.reading is None or not history.reading.questions:
+            return None
+        from .readings import ReadingGrade, compare
+
+        def decide(read: History, left: Budget) -> ReadingGrade:
+            result = next(replace(self, budget=left)._stages(read))
+            has_model = result.verdicts[0].details.get("model", "") is not None
+            return ReadingGrade(result.grade, has_model, result.stage.interrupted)
+
+        return compare(history, decide, self.budget)
+
+    def _doubt_assumption(self, history: History, decided: CheckResult) -> tuple[CheckResult | None, tuple[str, ...]]:
+        """A question if the history is invalid only by a doubtful assumption; otherwise notes on that assumption.
+
+        For example, transactions read 0 from keys that nobody wrote: do keys begin empty, or with 0?
+        """
+        verdict = decided.verdicts[0]
+        if verdict.validity is not Validity.INVALID or self.run is not None or self.asked.initial is not None:
+            return None, ()
         from .assumptions import doubted
 
-        if doubt := doubted(first.judges, first.verdicts[0], asked.store):
-            with suppress(HistoryError):  # the operations do not allow the other choice
-                otherwise = replace(asked, initial=doubt.initial, store=doubt.store)
-                other = next(_stages(given, otherwise, budget, name, run))
-                notes = doubt.notes(other.grade, other.sentence)
-                if other.grade in doubt.asks_if:
-                    undecided = Verdicts((_undecided(f"It depends on {doubt.subject}:"),))
-                    by = CheckerChoice(first.history, ())
-                    yield replace(first, judges=by, judged=undecided, alternatives=doubt.alternatives(other.grade))
-                    return
-    for each in chain([first], stages):
-        yield replace(each, judges=replace(each.judges, notes=(*each.judges.notes, *notes))) if notes else each
+        doubt = doubted(decided.choice, verdict, self.asked.store)
+        if doubt is None:
+            return None, ()
+        otherwise = replace(self, asked=replace(self.asked, initial=doubt.initial, store=doubt.store))
+        try:
+            other = next(otherwise._stages(history))
+        except HistoryError:  # The operations do not allow the other choice.
+            return None, ()
+        if other.grade not in doubt.asks_if:
+            return None, doubt.notes(other.grade, other.sentence)
+        question = self._undecided(decided.history, decided.reading, f"It depends on {doubt.subject}:")
+        return replace(question, alternatives=doubt.alternatives(other.grade)), ()
+
+    def _stages(self, given: History) -> Iterator[CheckResult]:
+        """Judge one reading: name its operations, choose the checkers, and let them judge."""
+        asked, record = self.asked, self._record()
+        is_left_open = self.run is None and asked.chosen is None and asked.level is None
+        of_maelstrom = maelstrom_workload(given, asked.store, asked.workload) if is_left_open else None
+        has_workload = self.run is not None or asked.workload is not None or of_maelstrom is not None
+        history, reading = self._named(given, has_workload), given.reading
+        if has_workload and reading is not None:
+            reading = replace(reading, names=asked.names)
+        try:
+            choice = self._choose(history, given.reading, of_maelstrom)
+        except NoModelError as why:
+            yield replace(self._undecided(history, reading, str(why)), record=record)
+            return
+        if asked.initial is not None and history.initial is not None:
+            choice = with_first_values(choice, history, asked.engine)
+        if asked.level is not None and choice.model is not None:
+            choice = at_level(choice, asked.level)
+        is_unfinished = self.run is not None and record is None
+        for stage in _verdicts_of(choice, self.budget):
+            yield CheckResult(self.name, history, choice, stage, self.budget, record, reading, is_unfinished)
+
+    def _record(self) -> "RunRecord | None":
+        """The record of the history's run."""
+        if self.run is None:
+            return None
+        from ..directories.directory import read_record
+
+        return read_record(self.run)
+
+    def _named(self, history: History, has_workload: bool) -> History:
+        """The history with its first values, and with the checkers' names for operations. A workload has its own."""
+        asked = self.asked
+        if asked.initial is not None:
+            history = initial.with_initial(history, initial.parse(asked.initial))
+        if has_workload:
+            history = renamed(history, asked.names)
+        else:
+            known = asked.chosen.functions if isinstance(asked.chosen, Model) else frozenset()
+            history = with_usual_names(history, asked.names, known)
+        return _without_left_out(history) if LEFT_OUT in asked.names.values() else history
+
+    def _choose(self, history: History, reading: Reading | None, of_maelstrom: str | None) -> CheckerChoice:
+        """The checkers. The user's choice comes before that of the run. Raises NoModelError if none fits."""
+        asked = self.asked
+        if of_maelstrom is not None:
+            from .stores import checkers_of_store
+
+            return checkers_of_store(history, of_maelstrom, asked.store, asked.engine)
+        if asked.level is not None:
+            return checkers_at_level(history, asked.level, asked.chosen, asked.engine, reading)
+        if asked.chosen is None and asked.workload is not None:
+            return checkers_of_workload(history, asked.workload, asked.engine, self.run)
+        if asked.chosen is None and self.run is not None:
+            return checkers_of_run(history, self.run, asked.engine)
+        return checkers_for(history, asked.chosen, asked.engine, reading)
+
+    def _undecided(self, history: History, reading: Reading | None, why: str) -> CheckResult:
+        """The result `unknown`. The user has named no model, so the findings of a run still count."""
+        choice = CheckerChoice(history, (), guessed=self.asked.chosen is None and self.asked.level is None)
+        return CheckResult(self.name, history, choice, _unknown(why), self.budget, reading=reading)
 
 
-def _read_for(asked: Asked, history: History) -> History:
+def _with_line(error: OperationError, history: History, file: str, asked: Asked) -> HistoryError:
+    """The error with the line of its operation in the file, if that can be found."""
+    from splitbrain.histories.line_numbers import line_of
+
+    line = line_of(history, error.operation, isinstance(error, AnswerError), file, asked.format, asked.options)
+    return error if line is None else error.at(file, line)
+
+
+def _reread_for(asked: Asked, history: History) -> History:
     """The history as it is read for the model and the first values that the user gave, which are no guesses."""
-    if history.reading is None or history.reread is None:
+    is_given = isinstance(asked.chosen, Model) or asked.initial is not None
+    if not is_given or history.reading is None or history.reread is None:
         return history
     first, known = set[str](), set[str]()
     if isinstance(model := asked.chosen, Model):
@@ -263,53 +226,6 @@ def _read_for(asked: Asked, history: History) -> History:
     return history.reread(options) if options else history
 
 
-def _stages(given: History, asked: Asked, budget: Budget, name: str, run: "Path | None") -> Iterator[CheckResult]:
-    """Judge one reading of a history."""
-    reading = given.reading
-    is_chosen = asked.chosen is not None or asked.level is not None
-    by_itself = run is None and not is_chosen
-    stored = maelstrom_workload(given, asked.store, asked.workload) if by_itself else None
-    if asked.initial is not None:
-        given = initial.with_initial(given, initial.parse(asked.initial))
-    if run is None and asked.workload is None and stored is None:
-        known = asked.chosen.functions if isinstance(asked.chosen, Model) else frozenset()
-        history = with_usual_names(given, asked.names, known)
-    else:
-        history = renamed(given, asked.names)
-        reading = reading and replace(reading, names=asked.names)  # a workload has its own names
-    if LEFT_OUT in asked.names.values():
-        history = _without_left_out(history)
-    record = None
-    if run is not None:
-        from ..directories.directory import read_record
-
-        record = read_record(run)
-    try:
-        if stored is not None:
-            from .stores import judges_of_store
-
-            by = judges_of_store(history, stored, asked.store, asked.engine)
-        elif asked.level is not None:
-            by = judges_at_level(history, asked.level, asked.chosen, asked.engine, given.reading)
-        elif is_chosen or (run is None and asked.workload is None):
-            by = judges(history, asked.chosen, asked.engine, given.reading)
-        elif asked.workload is not None:
-            by = judges_of_workload(history, asked.workload, asked.engine, run)
-        else:
-            assert run is not None, "there is a workload otherwise"
-            by = judges_of_run(history, run, asked.engine)
-    except NoModelError as why:
-        by = CheckerChoice(history, ())
-        yield CheckResult(name, history, by, Verdicts((_undecided(str(why)),)), budget, record, reading)
-        return
-    if asked.initial is not None and history.initial is not None:
-        by = with_first_values(by, history, asked.engine)
-    if asked.level is not None and by.model is not None:
-        by = at_level(by, asked.level)
-    for judged in _judged(by, budget):
-        yield CheckResult(name, history, by, judged, budget, record, reading)
-
-
 def _without_left_out(history: History) -> History:
     """The history without the operations that the user leaves out, and with a warning that counts them."""
     kept = history.filter(lambda operation: operation.f != LEFT_OUT)
@@ -319,26 +235,28 @@ def _without_left_out(history: History) -> History:
     return kept
 
 
-def _judged(by: CheckerChoice, budget: Budget) -> Iterator[Verdicts]:
+def _verdicts_of(choice: CheckerChoice, budget: Budget) -> Iterator[Verdicts]:
+    """The checkers' verdicts in stages. An operation that a guessed model does not know makes them unknown."""
     try:
-        yield from judging(by.history, by.checkers, budget, requested=by.requested)
+        yield from judging(choice.history, choice.checkers, budget, requested=choice.requested)
     except HistoryError as error:
-        if not by.guessed:
+        if not choice.guessed:
             raise
         # Nobody said that this is what the history is.
         advice = "" if "--f " in error.reason else f": {ADVICE}"
-        what = by.model.name if by.model else "known history"
-        yield Verdicts((_undecided(f"it is no {what}, {error.reason}{advice}"),))
+        what = choice.model.name if choice.model else "known history"
+        yield _unknown(f"it is no {what}, {error.reason}{advice}")
     except (AttributeError, TypeError, ValueError) as error:
         from splitbrain.checkers.models.contract import misstep
 
-        models = filter(None, map(model_in, by.checkers))
-        wrong = next(filter(None, (misstep(each, by.history) for each in models)), "")
+        models = filter(None, map(model_in, choice.checkers))
+        wrong = next(filter(None, (misstep(each, choice.history) for each in models)), "")
         if not wrong:
             raise
         raise ContractError(wrong) from error
 
 
-def _undecided(why: str) -> Verdict:
-    """The verdict `unknown` on a history whose model could not be inferred."""
-    return Verdict("linearizable", Validity.UNKNOWN, why, details={"model": None, "engines": {}, "by_key": []})
+def _unknown(why: str) -> Verdicts:
+    """The verdict on a history for which no model was chosen."""
+    details: dict[str, object] = {"model": None, "engines": {}, "by_key": []}
+    return Verdicts((Verdict("linearizable", Validity.UNKNOWN, why, details=details),))

@@ -23,7 +23,6 @@ if TYPE_CHECKING:
 
 EVIDENCE: Final = "looking for evidence"
 BEYOND: Final = "looking for weaker guarantees"
-CHECK_INTERRUPTED: Final = "the check was interrupted; the history is complete"
 
 
 class Verdicts(Struct, frozen=True):

@@ -30,7 +30,7 @@ _LEVELS: Final = {"repeatable-read": "serializable", "causal-cerone": "causal"}
 """Our names for Elle's. Its repeatable read differs from serializable only by predicates, which Maelstrom lacks."""
 
 
-def judges_of_store(history: History, workload: str, store: Store, engine: str | None) -> CheckerChoice:
+def checkers_of_store(history: History, workload: str, store: Store, engine: str | None) -> CheckerChoice:
     """The checkers of one of Maelstrom's workloads. Raises NoModelError for a consistency model that is not judged."""
     by = _of_workload(history, workload, store, engine)
     return replace(by, checkers=(*by.checkers, _Availability(store.availability))) if store.availability else by

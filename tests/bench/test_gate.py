@@ -51,7 +51,7 @@ def judge_by_everything(history):
             continue
         if checked.grade == "valid":
             orders = {"join", "leave", "move", "query"}
-            answered = sum(each.outcome == "ok" and each.f not in orders for each in checked.judges.history)
+            answered = sum(each.outcome == "ok" and each.f not in orders for each in checked.choice.history)
             assert checked.operations_judged == answered > 0, name
 
 

@@ -112,7 +112,10 @@ def test_a_long_history_with_hostile_values(quiet: int, reader: Reader, tmp_path
 def test_transactions_show_their_cycle(reader: Reader, tmp_path: Path) -> None:
     skew = [(("r", seen, ()), ("append", changed, 1)) for seen, changed in ("xy", "yx")]
     history = build([(n, "txn", steps, steps, "ok", n, 9) for n, steps in enumerate(skew)], key=None)
-    (tmp_path / "report.html").write_text(render_check("skew", history, [check(history)]), "utf-8")
+    verdict = check(history)
+    (tmp_path / "report.html").write_text(
+        render_check("skew", history, [verdict], ("invalid", verdict.reason)), "utf-8"
+    )
     page = reader.read(tmp_path / "report.html", ".picture .cycle")
     assert page.locator(".chart .edge").count() == 2
 

@@ -189,10 +189,10 @@ def test_a_run_without_operations_has_no_timeline() -> None:
 
 def test_a_history_from_elsewhere() -> None:
     history = build(STEPS, nemesis=NEMESIS)
-    text = render_check("history.jsonl", history, [judge(history, "stale read", [0, 1, 2])])
+    text = render_check("history.jsonl", history, [judge(history, "stale read", [0, 1, 2])], ("invalid", "stale"))
     assert "history.jsonl" in text
     assert "s1 | s2" in text
-    assert render_check("h", build([]), []).count("Unknown") == 0
+    assert "<title>vacuous" in render_check("h", build([]), [], ("vacuous", "it is empty"))
 
 
 def test_the_servers_of_a_database_are_shown_with_their_roles_and_logs() -> None:

@@ -1,0 +1,122 @@
+"""The result of a check: the verdicts on one history, its grade, and the remarks on it."""
+
+from collections.abc import Sequence
+from functools import cached_property
+from typing import TYPE_CHECKING
+
+from msgspec import Struct
+
+from splitbrain.checkers.advice.lints import lints
+from splitbrain.checkers.checker import Budget
+from splitbrain.checkers.verdict import Validity, Verdict
+from splitbrain.histories.history import History
+from splitbrain.histories.reading import Reading
+
+from .checker_choice import (
+    CheckerChoice,
+)
+from .grades import UNFINISHED, Observed, grade_of, is_cut_short, observed_in
+from .stages import Verdicts
+
+if TYPE_CHECKING:
+    from splitbrain.reports.record import Grade, RunRecord
+
+    from .readings import Alternative
+
+
+class CheckResult(Struct, frozen=True, dict=True):
+    """One history, judged by the checkers of `choice`, as far as `stage` says.
+
+    `record` is what was kept of its run, if it is from one.
+    """
+
+    path: str
+    history: History
+    choice: CheckerChoice
+    stage: Verdicts
+    budget: Budget
+    record: "RunRecord | None" = None
+    reading: Reading | None = None
+    is_unfinished: bool = False
+    """Whether it is from a run that has no results: one that was killed, or is still running."""
+    alternatives: "tuple[Alternative, ...]" = ()
+    """The answers to the question on which the verdict depends, if there is one."""
+    agreement: str = ""
+    """The note that all readings of the file give this verdict, if there are several."""
+
+    @cached_property
+    def graded(self) -> "tuple[Grade, str]":
+        """The grade, and the sentence that says why. The terminal, JSON, the page and Python all show this one."""
+        if self.alternatives:
+            return "unknown", self.verdicts[0].reason
+        grade, sentence = grade_of(self.history, self.verdicts, self._observed)
+        if grade == "vacuous" and self.record is None:
+            sentence = "; ".join((sentence, *(verdict.reason for verdict in self.verdicts)))
+        if self.record is not None and is_cut_short(self.record) and grade != "interrupted":
+            sentence += "; the run was interrupted, so this history was cut short"
+        return grade, sentence
+
+    @property
+    def _observed(self) -> Observed | None:
+        """What the run saw beside its history. It does not count if the user has named a model or a level."""
+        if self._by_model:
+            return None
+        if self.record is None:
+            return UNFINISHED if self.is_unfinished else None
+        return observed_in(self.record, has_other_checkers=self.choice.guessed)
+
+    @property
+    def _by_model(self) -> bool:
+        """Whether the user has named what the history is judged by, whatever it is from."""
+        return not self.choice.from_run and not self.choice.guessed
+
+    @property
+    def grade(self) -> "Grade":
+        return self.graded[0]
+
+    @property
+    def sentence(self) -> str:
+        return self.graded[1]
+
+    @property
+    def verdicts(self) -> Sequence[Verdict]:
+        return self.stage.verdicts
+
+    @property
+    def operations_judged(self) -> int:
+        """How many answered operations were judged, by the checker that judged the most."""
+        return max(verdict.judged or 0 for verdict in self.verdicts)
+
+    @property
+    def began(self) -> int | None:
+        """When its run began, if it is from one that got so far (nanoseconds)."""
+        return None if self.record is None else self.record.started_at
+
+    @cached_property
+    def instead(self) -> str | None:
+        """The name of a model that differs in what nobody recorded, and by which the history is valid."""
+        if self.choice.model is None or self.stage.interrupted or self.verdicts[0].validity is not Validity.INVALID:
+            return None
+        if self.verdicts[0].checker != "linearizable":
+            return None
+        from splitbrain.checkers.advice.alternative_model import valid_instead
+
+        return valid_instead(self.history, self.choice.model, self.verdicts[0], self.budget)
+
+    @cached_property
+    def warnings(self) -> tuple[str, ...]:
+        """The remarks on how the history was read, followed by the signs of a bad recording."""
+        asked = {*map(str, self.reading.questions)} if self.reading else ()
+        return (*(each for each in self.history.warnings if each not in asked), *self.notes, *self.lints)
+
+    @property
+    def notes(self) -> tuple[str, ...]:
+        """What was taken for granted, and what its run was found to be if only the history was judged."""
+        if self.record is None or not self._by_model or self.record.grade in ("valid", "unknown"):
+            return self.choice.notes
+        return (*self.choice.notes, f"the run was {self.record.grade}: {self.record.sentence}")
+
+    @cached_property
+    def lints(self) -> tuple[str, ...]:
+        """Signs that the history was recorded wrongly."""
+        return lints(self.history)
