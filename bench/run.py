@@ -44,9 +44,9 @@ from .driving.runner import Runner, Summary
 from .driving.spans import narrowed
 from .exits import of_grade
 from .inquiry.servers import servers_of
+from .judging.grades import CHECK_INTERRUPTED
 from .judging.guarded_checker import Guarded
 from .judging.live_check import Watch
-from .judging.grades import CHECK_INTERRUPTED
 from .judging.stages import Verdicts, judging
 from .keeper import Keeper, write_finished
 from .worlds.kind import Setting

@@ -42,7 +42,7 @@ def grade_of(history: History, verdicts: Sequence[Verdict], run: Observed | None
     """
     if run is None:
         return grade_history(history, verdicts)
-    if broken := _grade_broken(verdicts, run):
+    if broken := grade_broken(verdicts, run.findings, run.liveness, run.crashes):
         return broken
     grade, sentence = grade_history(history, verdicts)
     if run.objection is None:
@@ -81,16 +81,18 @@ def grade_history(history: History, verdicts: Sequence[Verdict]) -> "tuple[Grade
     return "valid", "; ".join(verdict.reason for verdict in verdicts)
 
 
-def _grade_broken(verdicts: Sequence[Verdict], run: Observed) -> "tuple[Grade, str] | None":
+def grade_broken(
+    verdicts: Sequence[Verdict], findings: "Sequence[Finding]", liveness: "Liveness | None", crashes: "Sequence[Crash]"
+) -> "tuple[Grade, str] | None":
     """The grade of a run in which something was wrong, and the sentence that says what; None if nothing was.
 
     Its checkers judge the history, which tells of none of the others: they were seen while the run went on.
     """
-    crashed = [crash.sentence for crash in run.crashes if not crash.excuse]
+    crashed = [crash.sentence for crash in crashes if not crash.excuse]
     broken = crashed + [verdict.reason for verdict in verdicts if verdict.validity is Validity.INVALID]
-    broken += [f"invariant {each.monitor} broken at {each.node}: {each.sentence}" for each in run.findings]
-    if run.liveness is not None and run.liveness.promised and not run.liveness.met:
-        broken.append(f"no recovery after the faults: {run.liveness.sentence}")
+    broken += [f"invariant {each.monitor} broken at {each.node}: {each.sentence}" for each in findings]
+    if liveness is not None and liveness.promised and not liveness.met:
+        broken.append(f"no recovery after the faults: {liveness.sentence}")
     if not broken:
         return None
     more = len(broken) - 1

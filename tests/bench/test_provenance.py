@@ -9,6 +9,8 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from splitbrain import Test
+from splitbrain.bench.definition.own_files import hashes, named_paths
 from splitbrain.bench.worlds.provenance import Provenance, differences, provenance
 
 RECORDED = Provenance(
@@ -90,3 +92,37 @@ def test_a_module_under_git_has_its_commit_and_the_repository_is_not_written_to(
         commits.append(provenance(module, {}).commits["system"])
     assert commits == [git("rev-parse", "HEAD"), git("rev-parse", "HEAD") + "-dirty"]
     assert (tmp_path / ".git/index").read_bytes() == index
+
+
+def test_own_files_are_found_through_imports_and_names(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    files = {
+        "shop/__init__.py": "",
+        "shop/main.py": "import json, msgspec\nfrom . import cart\nCOMMAND = ['node', 'server.js', 'data.txt']",
+        "shop/cart.py": "def later():\n    from prices import VAT",
+        "shop/server.js": "",
+        "shop/data.txt": "",
+        "shop/unused.py": "",
+        "prices.py": "",
+        "nodes/node.py": "import wire",
+        "nodes/wire.py": "",
+    }
+    for name, text in files.items():
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text(text)
+    monkeypatch.chdir(tmp_path)
+    test = Test("maelstrom", binaries={"node": "python3 nodes/node.py"})
+    test = msgspec.structs.replace(test, system="shop.main:system", rate=1)
+    found = hashes(test)
+    assert {*found} == {
+        "shop/__init__.py",
+        "shop/main.py",
+        "shop/cart.py",
+        "server.js",
+        "prices.py",
+        "node.py",
+        "wire.py",
+    }
+    assert named_paths(test) == (str(Path("shop/main.py")), str(Path("nodes/node.py")))
+    (tmp_path / "nodes/wire.py").write_text("VERSION = 2")
+    assert differences(changed(files=found), changed(files=hashes(test))) == ("wire.py has changed",)
+    assert differences(RECORDED, changed(files=found)) == ()

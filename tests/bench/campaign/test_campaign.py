@@ -51,7 +51,8 @@ def test_what_failed_is_kept_and_reported() -> None:
     page = Path("runs/ping_pong/index.html").read_text()
     assert all(f'href="{name}/report.html"' in page for name in kept)
     cases = ElementTree.parse("junit.xml").getroot().findall("testsuite/testcase")
-    assert [len(case.findall("failure")) for case in cases] == [0, 1]
+    assert [len(case.findall("failure")) for case in cases] == [1, 1]
+    assert all("Report: runs/ping_pong/" in case.findtext("failure") for case in cases)
     assert "| ping\\_pong | ping | none | bug previous-ping | - | 3 |" in Path("summary.md").read_text()
 
 

@@ -1,0 +1,101 @@
+"""Printed commands are pasted into a shell, and do what the sentence before them says."""
+
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import graded_register
+import pytest
+
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(sys.platform == "win32", reason="the commands are for sh")]
+
+RUN = "splitbrain run store.py --bug forgets --faults kill --seed 1"
+
+
+@pytest.fixture(autouse=True)
+def project(tmp_path, monkeypatch, brief):
+    folder = tmp_path / "my project"
+    (folder / "below").mkdir(parents=True)
+    shutil.copy(graded_register.__file__, folder / "store.py")
+    monkeypatch.chdir(folder)
+    monkeypatch.setenv("PATH", f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}")
+    return folder
+
+
+def pasted(command, code=1, folder="."):
+    done = subprocess.run(command, shell=True, cwd=folder, capture_output=True, text=True)
+    assert done.returncode == code, done.stdout + done.stderr
+    return done.stdout + done.stderr
+
+
+def commands_in(printed):
+    found = re.findall(r"(?m)(?:^E? +|: )((?:PYTHONPATH=\S+ )?splitbrain (?:run|replay|explain|shrink) .*)$", printed)
+    assert found, printed
+    return found
+
+
+def change(file):
+    Path(file).write_text(Path(file).read_text().replace("HEALTHY = 8", "HEALTHY = 9"))
+
+
+def test_paths_with_blanks():
+    printed = pasted(f"{RUN} --runs-dir 'my runs'") + pasted("splitbrain shrink --runs-dir 'my runs'")
+    printed += pasted(f"{RUN} --seeds 2 --runs-dir 'my runs'")
+    for command in set(commands_in(printed)):
+        pasted(command)
+
+
+def test_a_run_that_was_copied():
+    assert "This replays it exactly, as it was before shrinking:" in pasted(f"{RUN} --shrink")
+    shutil.copytree("runs/latest", "from CI")
+    shutil.rmtree("runs")
+    for folder, run in ((".", "'from CI'"), ("below", "'../from CI'"), ("..", "'my project/from CI'")):
+        (command,) = commands_in(pasted(f"splitbrain explain {run}", folder=folder))
+        assert "the event logs are equal" in pasted(command, folder=folder)
+    explanation = json.loads(pasted("splitbrain explain 'from CI' --json"))["explanation"]
+    assert explanation["replay"] == "splitbrain replay 'from CI/smallest'"
+
+
+def test_defaults_that_came_later():
+    first = json.loads(pasted(f"{RUN} --json -q"))
+    Path("pyproject.toml").write_text("[tool.splitbrain]\noperations = 4\n")
+    (command,) = commands_in(pasted("splitbrain explain"))
+    assert json.loads(pasted(f"{command} --json -q"))["violation"] == first["violation"]
+
+
+def test_a_changed_file_promises_nothing():
+    pasted(RUN)
+    assert "This replays it exactly" in pasted("splitbrain explain")
+    change("store.py")
+    assert "perhaps not exactly, because store.py has changed" in pasted("splitbrain explain")
+    assert "store.py has changed" in pasted("splitbrain replay --exact", 254)
+    Path("store.py").unlink()
+    assert "store.py is missing" in pasted("splitbrain explain")
+
+
+def test_a_campaign_is_not_resumed_with_a_changed_import():
+    Path("main.py").write_text("from store import system\n")
+    campaign = "splitbrain campaign main.py --bug forgets --faults kill --processes 1 --keep 0"
+    pasted(f"{campaign} --seeds 1")
+    pasted(f"{campaign} --seeds 2 --resume")
+    change("store.py")
+    assert "store.py has changed" in pasted(f"{campaign} --seeds 3 --resume", 254)
+
+
+@pytest.mark.parametrize("module", ["store", "package.store"])
+def test_a_system_that_only_pytest_can_import(module):
+    file = Path("tests", *module.split(".")).with_suffix(".py")
+    file.parent.mkdir(parents=True)
+    Path("store.py").rename(file)
+    Path("tests/test_store.py").write_text(
+        f"import splitbrain\nfrom {module} import system\n"
+        "def test():\n    splitbrain.verify(system, bug='forgets', faults='kill', seed=1)\n"
+    )
+    commands = set(commands_in(pasted("pytest -q -p no:cacheprovider")))
+    assert len(commands) == 3  # replay, shrink and run
+    for command in commands:
+        assert "INVALID" in pasted(command)
