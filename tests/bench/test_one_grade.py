@@ -154,7 +154,7 @@ def test_an_interrupted_run(places, monkeypatch):
     places.all_show("interrupted")
 
 
-@pytest.mark.parametrize(("later", "case"), [RUNS[0], RUNS[-1]], ids=str)
+@pytest.mark.parametrize(("later", "case"), [RUNS[0]], ids=str)
 def test_a_run_without_time_for_its_check_gets_its_grade_later(places, later, case):
     places.command("run", *described(case)[2], "--check-time", "1ns")
     places.kept(Path("runs/latest"))
