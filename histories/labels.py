@@ -17,7 +17,7 @@ Times: TypeAlias = Literal["clock", "nanoseconds", "numbers", "dates", "position
 
 
 class Labels(Struct, frozen=True):
-    """The names of clients and the kind of times in the file of a history. No verdict depends on them."""
+    """The names of clients and the kind of times in the file of a history."""
 
     times: Times = "clock"
     unit: int = 1
@@ -26,6 +26,8 @@ class Labels(Struct, frozen=True):
     """The nanoseconds by which the dates in the file are ahead of UTC."""
     clients: tuple[tuple[int, int | str], ...] = ()
     """Each process whose number is not in the file, with its client there: a name, or the number of another process."""
+    anonymous: int = 0
+    """How many operations have no client in the file. Each is a process of its own."""
 
 
 NO_LABELS: Final = Labels()

@@ -22,6 +22,7 @@ from ..orders.sequential_orders import guess, is_sequential
 from ..orders.version_graph import VersionGraph, version_graph
 from ..orders.versions import Versions, versions
 from ..verdict import Validity, Verdict
+from .clients import is_split
 from .sequential import Sequential, decide, ruled_out
 from .sessions import SINGLE, Broken, find_broken, sentence, status
 from .sessions import as_data as broken_as_data
@@ -69,6 +70,8 @@ class Graded:
     """How many acknowledged writes have a value that is not unique."""
     split: bool = False
     """Whether a client of the file became several processes, each with a session of its own."""
+    anonymous: bool = False
+    """Whether the file has operations without a client."""
 
 
 def grade(history: History, model: Model, budget: Budget, suspects: Collection[Value] | None = None) -> Graded:
@@ -104,18 +107,14 @@ def _graded(history: History, model: Model, budget: Budget, suspects: Collection
         tuple(broken),
         tuple(measure_register(register) for register, _ in registers.values()),
         sum(_repeated(register) for register, _ in registers.values()),
-        _is_split(history),
+        is_split(history),
+        history.labels.anonymous > 0,
     )
 
 
 def _repeated(register: Versions) -> int:
     writes = (each for each in register.operations if register.access[each.index].writes is not ANY)
     return sum(each.outcome == "ok" and register.left(each) is ANY for each in writes)
-
-
-def _is_split(history: History) -> bool:
-    clients = [client for _, client in history.labels.clients]
-    return int in map(type, clients) or len({*clients}) < len(clients)
 
 
 def _judged(
@@ -192,7 +191,11 @@ def headline(graded: Graded) -> str:
         text = f"neither linearizable nor sequentially consistent{each}"
     else:
         text = f"not linearizable; not known whether it is sequentially consistent ({found.reason}){each}"
-    return f"{text}; {how_stale(graded.staleness)}" if graded.staleness else text
+    if not graded.staleness:
+        return text
+    if any(each.least or each.unexplained for each in graded.staleness) or not graded.untraced + graded.repeated:
+        return f"{text}; {how_stale(graded.staleness)}"
+    return f"{text}; the age of reads is not known, because values were written more than once"
 
 
 def _in_words(graded: Graded) -> str:
@@ -206,6 +209,7 @@ def _in_words(graded: Graded) -> str:
         "some values were written more than once": graded.repeated,
         "some keys were not looked at": graded.left_out,
         "a client begins a new session after an unknown outcome, or while it waits for an answer": graded.split,
+        "operations without a client belong to no session": graded.anonymous,
     }
     but = ", and ".join(limit for limit, applies in limits.items() if applies)
     if not but:

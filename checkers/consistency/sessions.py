@@ -20,8 +20,8 @@ Where each guarantee can be kept, but not several at once, they are reported tog
 process, then its first, had its reads go backwards, or the writes were swapped; no history tells which.
 
 Everything is judged per key, by traceable values (orders/versions.py). Values that were written several times count
-only where a process misses its own write whichever writer it read from. A process that goes on under a fresh number
-after an unknown outcome begins a new session.
+in `broken` only where a process misses its own write whichever writer it read from; the checker tries their writers
+(unclear_reads.py). A process that goes on under a fresh number after an unknown outcome begins a new session.
 """
 
 from bisect import bisect_left
@@ -43,6 +43,7 @@ from ..orders.version_graph import ALL, ALWAYS, INITIAL, REAL_TIME, SWAPPED, Gua
 from ..orders.versions import Versions, versions
 from ..signatures import Signature, Signatures
 from ..verdict import Validity, Verdict
+from .unclear_reads import Finding, decide, violation
 
 Order = Literal["any", "real-time"]
 
@@ -81,7 +82,7 @@ class Broken(Struct, frozen=True):
 
 
 def sessions(model: Model) -> Checker:
-    """The checker of the four guarantees, for a register model. `valid` means that nothing shows them broken."""
+    """The checker of the four guarantees, for a register model. Each key is judged by itself."""
     return _Sessions(model)
 
 
@@ -97,15 +98,19 @@ def find_broken(
     register: Versions, graph: VersionGraph, known: Iterable[tuple[Guarantee, Order]] = ()
 ) -> Iterator[Broken]:
     """The smallest sets that do not hold, apart from those that contain one of the same order that is known."""
-    everywhere, missed = _nodes(graph.cyclic), _missed_own_writes(register)
+    everywhere = _nodes(graph.cyclic)
+    beside_the_graph = {
+        Guarantee.READ_YOUR_WRITES: _missed_own_writes(register),
+        Guarantee.WRITES_FOLLOW_READS: _read_of_own_later_write(register),
+    }
     found: list[int] = []
     orders: tuple[tuple[Order, int], ...] = (("any", ALWAYS), ("real-time", ALWAYS | REAL_TIME))
     for order, always in orders:
         found += [guarantees.value for guarantees, of in known if of == order]
-        is_new = {0, Guarantee.READ_YOUR_WRITES.value}.isdisjoint(found)
-        if order in missed and is_new and not graph.cycles(always, everywhere):
-            found.append(Guarantee.READ_YOUR_WRITES.value)
-            yield Broken(register.key, Guarantee.READ_YOUR_WRITES, order, missed[order])
+        for guarantee, steps in beside_the_graph.items():
+            if order in steps and {0, guarantee.value}.isdisjoint(found) and not graph.cycles(always, everywhere):
+                found.append(guarantee.value)
+                yield Broken(register.key, guarantee, order, steps[order])
         nodes = everywhere
         for sets in _SETS_BY_SIZE:
             alone = sum(guarantee.value for guarantee in SINGLE if guarantee.value in found)
@@ -147,6 +152,16 @@ def _missed_own_writes(register: Versions) -> dict[Order, tuple[Step, ...]]:
         if access.writes is not ANY:
             own[read.process] = read
     return missed
+
+
+def _read_of_own_later_write(register: Versions) -> dict[Order, tuple[Step, ...]]:
+    """A write would have to be newer than itself. The graph has no cycles of one version."""
+    for version, reads in register.readers.items():
+        write = register.writers[version]
+        for read in reads:
+            if write is not None and read.process == write.process and read.call < write.call:
+                return {"any": (Step(Guarantee.WRITES_FOLLOW_READS.title, read, write),)}
+    return {}
 
 
 def _nodes(cyclic: Iterable[Sequence[int]]) -> list[int]:
@@ -218,12 +233,28 @@ class _Sessions(Struct, frozen=True):
             others = len({each.key for each in found}) - 1
             more = f" (and something on {others} more keys)" if others else ""
             return Verdict(self.name, Validity.INVALID, sentence(self.model, found[0]) + more, details=details)
+        rest = decide(self.model, registers, self._finding, budget)
+        if not rest.holds:
+            reason = rest.why if rest.evidence is None else rest.evidence.sentences[0]
+            return Verdict(self.name, rest.validity, reason, tuple(filter(None, [rest.evidence])), details)
         if not traced:
             return Verdict(
                 self.name, Validity.UNKNOWN, "no read found a value whose writer is certain", details=details
             )
         reason = f"nothing that {traced} reads found contradicts a session guarantee"
         return Verdict(self.name, Validity.VALID, reason, details=details)
+
+    def _finding(self, registers: Sequence[Versions]) -> Finding:
+        for register in registers:
+            for found in find_broken(register, version_graph(register)):
+                return as_violation(self.model, found, f"{self.name} broken")
+        return Finding(Validity.VALID)
+
+
+def as_violation(model: Model, found: Broken, anomaly: str) -> Finding:
+    """The finding, with the operations of the cycle as evidence."""
+    operations = (operation for step in found.cycle for operation in (step.older, step.newer) if operation)
+    return violation(anomaly, [sentence(model, found)], operations)
 
 
 def status(guarantee: Guarantee, found: Sequence[Broken]) -> str:

@@ -2,7 +2,8 @@
 
 A value is traceable if exactly one operation can have written it, or if nobody wrote it and it is the initial value.
 Weaker guarantees than linearizability are judged by what was read from whom (Gibbons & Korach, "Testing shared
-memories", SIAM J. Comput. 1997, call that a read map), so other values constrain nothing there.
+memories", SIAM J. Comput. 1997, call that a read map), so other values constrain nothing here.
+read_maps.py has the writes that reads of them may have found.
 """
 
 from collections.abc import Hashable, Mapping, Sequence
@@ -23,7 +24,7 @@ class Versions(Struct, frozen=True):
     `writers` names who wrote each value, None for the initial one. `readers` are operations `ok` that found the value,
     successful compare-and-sets among them. `unwritten` are those that found a value that nobody can have written,
     `ambiguous` those that found one that several can have. `access` has every operation that may have taken effect, by
-    its index.
+    its index. `seen` has the indexes of operations of unknown outcome whose own read counts, since they took effect.
     """
 
     key: Value
@@ -34,10 +35,12 @@ class Versions(Struct, frozen=True):
     readers: Mapping[Hashable, Sequence[Operation]]
     unwritten: tuple[Operation, ...]
     ambiguous: tuple[Operation, ...]
+    seen: frozenset[int] = frozenset()
 
     def found(self, operation: Operation) -> Hashable:
         """The traceable value that the operation certainly found, or ANY."""
-        value = self.access[operation.index].reads if operation.outcome == "ok" else ANY
+        has_read = operation.outcome == "ok" or operation.index in self.seen
+        value = self.access[operation.index].reads if has_read else ANY
         return value if value in self.writers else ANY
 
     def left(self, operation: Operation) -> Hashable:

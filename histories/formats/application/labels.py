@@ -31,7 +31,8 @@ def labels_of(reading: Reading, table: Table, layout: Layout, processes: Iterabl
         times = "dates"
     elif (unit == 1 and table.format in _IN_NANOSECONDS) or str(first)[-1].isalpha():  # such as `1.5s`
         times = "nanoseconds"
-    return Labels(times, unit, zone or 0, own)
+    anonymous = sum(client is None for client in clients.values())
+    return Labels(times, unit, zone or 0, own, anonymous)
 
 
 def _name(client: Any) -> int | str:

@@ -38,7 +38,7 @@ def records(text):
         ("0rx1 0wy1 1ry1 1wx1", "iiiivvvi"),
         ("0wx1 1rx7", "iiiiiiii"),
         ("0wx1 0wx2 0wx1 1rx2 1rx1", "ivvvvvvv"),
-        ("0wx1 0wx1 0wx2 1rx2 1rx1", "iiuuuuuu"),
+        ("0wx1 0wx1 0wx2 1rx2 1rx1", "iiiiviiv"),
     ],
 )
 def test_textbook_histories(text, verdicts):

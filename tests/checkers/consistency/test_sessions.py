@@ -82,7 +82,7 @@ def kinds(history: History) -> set[tuple[Guarantee, str]]:
         ),
         pytest.param(
             [(1, "cas", (2, 1)), (1, "write", 2)],
-            {(MW, "any"), (Guarantee(0), "real-time")},
+            {(MW, "any"), (WFR, "any"), (Guarantee(0), "real-time")},
             id="a swap of what its process wrote only later",
         ),
         pytest.param(
@@ -162,6 +162,8 @@ def minimal(register: Versions) -> list[tuple[Guarantee, str]]:
 def can_hold(register: Versions, guarantees: Guarantee, order: str) -> bool:
     if guarantees & RYW and missed_own_writes(register, order):
         return False
+    if guarantees & WFR and any(is_own_later_write(register, *pair) for pair in permutations(register.operations, 2)):
+        return False
     asked = set()
     for one in register.operations:
         found, left = register.found(one), register.left(one)
@@ -178,6 +180,11 @@ def can_hold(register: Versions, guarantees: Guarantee, order: str) -> bool:
     return any(
         all(arranged.index(a) < arranged.index(b) for a, b in pairs) for arranged in permutations(register.writers)
     )
+
+
+def is_own_later_write(register: Versions, read: Operation, write: Operation) -> bool:
+    in_session = read.process == write.process and read.index < write.index
+    return in_session and register.found(read) == register.left(write) is not ANY
 
 
 def missed_own_writes(register: Versions, order: str) -> list[tuple[Operation, Operation]]:

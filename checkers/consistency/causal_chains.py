@@ -1,0 +1,120 @@
+"""Finds the violations of causal consistency over all keys, and the guarantees of writes that each of them breaks."""
+
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+from typing import Final
+
+from msgspec import Struct, structs
+
+from splitbrain.histories.operation import Operation
+
+from ..models.model import ANY, Model
+from ..orders.causal_past import CausalPast
+from ..orders.graphs import components, shortest_path
+from ..orders.version_graph import ALL, Guarantee
+from ..orders.versions import Versions
+from ..verdict import Evidence, Validity
+from .unclear_reads import Finding, named
+
+CHAINS: Final = 100
+"""How many violations of causal consistency are searched for one that breaks a single guarantee."""
+
+
+class _Chain(Struct, frozen=True):
+    """A violation of causal consistency, and the guarantees of writes that its causal chain relies on."""
+
+    evidence: Evidence
+    guarantees: Guarantee
+
+
+class CausalChains:
+    """The violations of causal consistency. A compare-and-set is a read and then a write."""
+
+    def __init__(self, model: Model, registers: Sequence[Versions]) -> None:
+        self._model = model
+        self._recorded = {each.index: each for register in registers for each in register.operations}
+        self._steps = sorted(
+            (step for register in registers for step in _traced(register)), key=lambda each: each.index
+        )
+        self._past = CausalPast(self._steps)
+
+    def finding(self, wanted: Guarantee) -> Finding:
+        """Whether a chain breaks this guarantee of writes. For all guarantees or none, any chain does."""
+        doubt = ""
+        for number, chain in enumerate(self._chains()):
+            if number == CHAINS:
+                return Finding(Validity.UNKNOWN, doubt or f"causal consistency is violated more than {CHAINS} times")
+            if wanted in (0, ALL, chain.guarantees):
+                return Finding(Validity.INVALID, evidence=chain.evidence)
+            if wanted in chain.guarantees:
+                doubt = f"it does not hold together with the other guarantee of writes: {chain.evidence.sentences[0]}"
+            elif self._past.unordered and self._is_relied_on(wanted):
+                doubt = f"nothing is known beyond a cycle in the causal order: {chain.evidence.sentences[0]}"
+        return Finding(Validity.UNKNOWN if doubt else Validity.VALID, doubt)
+
+    def _is_relied_on(self, wanted: Guarantee) -> bool:
+        """Whether the guarantee orders any two steps."""
+        earlier = "write" if wanted == Guarantee.MONOTONIC_WRITES else "read"
+        processes = set()
+        for step in self._steps:
+            if step.f == "write" and step.process in processes:
+                return True
+            if step.f == earlier:
+                processes.add(step.process)
+        return False
+
+    def _chains(self) -> Iterator[_Chain]:
+        past = self._past
+        if past.unordered:
+            cycles = components(sorted(past.unordered), past.following.__getitem__)
+            start = next(each for each in cycles if len(each) > 1)[0]
+            yield self._chain("cycle in the causal order", self._path(start, start), "comes causally before itself")
+            return
+        for newer, read in past.missed():
+            source = past.source(read)
+            path = [*([] if source is None else self._path(source, newer)[:-1]), *self._path(newer, read)]
+            what = f"comes causally after {named(self._model, self._of(newer))}, which replaced the value that it found"
+            yield self._chain("causally stale read", path, what)
+
+    def _of(self, place: int) -> Operation:
+        return self._recorded[self._steps[place].index]
+
+    def _path(self, start: int, end: int) -> list[int]:
+        """A causal chain, without the steps in the middle of one process."""
+        path = shortest_path(start, end, self._past.following.__getitem__) or ()
+        onward = [self._is_in_session(one, other) for one, other in pairwise(path)]
+        is_inner = [False, *(before and after for before, after in pairwise(onward)), False]
+        return [place for place, skipped in zip(path, is_inner, strict=True) if not skipped]
+
+    def _is_in_session(self, one: int, other: int) -> bool:
+        """Whether one process took the steps in this order. A read of its own later write leads back."""
+        return one < other and self._steps[one].process == self._steps[other].process
+
+    def _chain(self, anomaly: str, path: Sequence[int], what: str) -> _Chain:
+        operations = [*dict.fromkeys(map(self._of, path))]
+        names = {each.index: f"T{number}" for number, each in enumerate(operations, 1)}
+        links, guarantees = [], Guarantee(0)
+        for places in pairwise(path):
+            one, other = (self._steps[place] for place in places)
+            is_in_session = self._is_in_session(*places)
+            if is_in_session and other.f == "write":
+                guarantees |= Guarantee.MONOTONIC_WRITES if one.f == "write" else Guarantee.WRITES_FOLLOW_READS
+            if one.index != other.index:
+                why = "in the order of their process" if is_in_session else "which found its value"
+                links.append(f"{names[one.index]} comes before {names[other.index]}, {why}.")
+        last = self._of(path[-1])
+        headline = f"{named(self._model, last)} {what}"
+        return _Chain(
+            Evidence(last.key, tuple(operations), anomaly, last.index, sentences=(headline, *links)), guarantees
+        )
+
+
+def _traced(register: Versions) -> Iterator[Operation]:
+    """The reads and writes that certainly happened. The value of each is the index of its write."""
+    for each in filter(register.happened, register.operations):
+        access = register.access[each.index]
+        if access.reads in register.writers:
+            writer = register.writers[access.reads]
+            yield structs.replace(each, f="read", output=writer and writer.index)
+        if access.writes is not ANY:
+            yield structs.replace(each, f="write", input=each.index)
