@@ -29,6 +29,8 @@ def gated(
 ) -> list[Iterator[Verdict]]:
     """The stages of each checker. Each verdict has the number of operations judged, and none is valid without any.
 
+    Nor is any valid if the source of the history says that something is `unjudged`.
+
     Raises OperationError for the first operation that no checker knows, or whose input or output has another shape.
 
     `requested` says that the workload of these checkers requested the operations, as in a run. Nothing is refused then.
@@ -144,6 +146,9 @@ def _counted(
         judged = answered if verdict.judged is None else verdict.judged
         if verdict.validity is not Validity.VALID:
             yield replace(verdict, judged=judged)
+        elif unjudged := history.source.unjudged:
+            reason = f"no violation was found, but {unjudged}"
+            yield replace(verdict, judged=judged, validity=Validity.UNKNOWN, reason=reason)
         elif judged:
             yield replace(verdict, judged=judged, reason=verdict.reason + passed_over)
         else:

@@ -135,6 +135,8 @@ class History:
         file = self.source.file
         assert file is not None
         other = file.read(options)
+        if self.source.unjudged != file.loaded.source.unjudged:
+            other = other.with_source(unjudged=self.source.unjudged)
         if self.columns is not file.loaded.columns:
             other = other.with_operations(same_part(self.operations, file.loaded.operations, other.operations))
         return other if self.initial == file.loaded.initial else other.with_initial(self.initial)

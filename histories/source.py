@@ -30,6 +30,8 @@ class Source(Struct, Generic[H], frozen=True):
     """When its run began, if it comes from one. Reports count times from there."""
     null_stands_for: int | None = None
     """The first value that the format of the file prescribes. Reads of it were loaded as reads of null."""
+    unjudged: str = ""
+    """What the history lacks, if that could hide a violation. Then no verdict is valid, and this is the reason."""
 
 
 def same_part(part: Sequence[Operation], whole: Sequence[Operation], reread: Sequence[Operation]) -> list[Operation]:

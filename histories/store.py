@@ -56,19 +56,20 @@ def load_with(path: str | os.PathLike[str], format: str | None, options: Options
     if not data or data.isspace():
         raise HistoryError("the file is empty: there is no history in it", str(path))
     name = os.fsdecode(path)
-    data, warning = _unwrapped(name, data)
-    found = None if format else transactions.read(name, data, options)
-    history = read(name, data, format, options) if found is None else found
-    return history.with_warnings((warning, *history.warnings)) if warning else history
-
-
-def _unwrapped(name: str, data: bytes) -> tuple[bytes, str]:
-    """The records in an excerpt, and a warning that says how they were made. Other files stay as they are."""
-    if data[:100].lstrip(b"[ \t\r\n").startswith(b"{"):
-        return data, ""
+    if data[:100].lstrip(b"[ \t\r\n").startswith(b"{"):  # no excerpt begins like that
+        return _read(name, data, format, options)
     from .formats.excerpts.detect import unwrapped
 
-    return unwrapped(name, data)
+    excerpt = unwrapped(name, data)
+    history = _read(name, excerpt.records, format, options)
+    if excerpt.warning:
+        history = history.with_warnings((excerpt.warning, *history.warnings))
+    return history.with_source(unjudged=excerpt.unjudged) if excerpt.unjudged else history
+
+
+def _read(name: str, data: bytes, format: str | None, options: Options) -> History:
+    found = None if format else transactions.read(name, data, options)
+    return read(name, data, format, options) if found is None else found
 
 
 def _file_of(path: str | os.PathLike[str]) -> str | os.PathLike[str]:

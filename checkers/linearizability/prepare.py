@@ -1,6 +1,7 @@
 """Simplifies a history for the engines. Removes operations that cannot matter, and narrows intervals."""
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Callable, Hashable, Sequence
+from functools import partial
 from heapq import heapify, heappop, heappush
 from math import inf
 
@@ -8,9 +9,8 @@ from msgspec.structs import replace
 
 from splitbrain.histories.operation import Operation
 
-from ..models.model import ANY, Model
+from ..models.model import ANY, Access, Marks, Model
 from ..models.values import canonical
-from .evidence.observation import Observation
 
 
 def relevant(model: Model, operations: Sequence[Operation]) -> list[Operation]:
@@ -30,11 +30,48 @@ def simplify(model: Model, operations: Sequence[Operation]) -> list[Operation]:
     and was read after its write was called: intervals shrink to that. (etcd's robustness tests do the same with the
     help of the write-ahead log; here the history itself is enough.)
     """
-    places = range(len(operations))
-    pending = {place for place in places if operations[place].return_ is None}
-    observation = Observation(model, operations, among=pending)
-    observed = observation.observed(pending, [place for place in places if operations[place].return_ is not None])
-    return _tightened(model, [operations[place] for place in places if place not in pending or place in observed])
+    observed = _observed(model, operations)
+    kept = [each for place, each in enumerate(operations) if each.return_ is not None or place in observed]
+    return _tightened(model, kept)
+
+
+def _observed(model: Model, operations: Sequence[Operation]) -> set[int]:
+    """The places of the unanswered writes that an answered operation, or a write so found, observes and may follow.
+
+    A write waits under each mark that it leaves, and only until it is found. So few pairs are looked at.
+    """
+    marks = model.marks if model.access is None else partial(_marks_of_register, model.access)
+    unanswered = [place for place, each in enumerate(operations) if each.return_ is None]
+    waiting: dict[Hashable, list[int]] = {}  # the earliest call comes last
+    for place in sorted(unanswered, key=lambda place: -operations[place].call):
+        for mark in marks(operations[place]).leaves:
+            waiting.setdefault(mark, []).append(place)
+    found: set[int] = set()
+    observers = [each for each in operations if each.return_ is not None]
+    while observers and len(found) < len(unanswered):
+        observer = observers.pop()
+        for mark in marks(observer).needs:
+            writes, unobserved = waiting.get(mark, []), []
+            while writes and not observer.precedes(operations[writes[-1]]):
+                place = writes.pop()
+                if place in found:
+                    continue
+                if model.access is not None or model.observes(observer, operations[place]):
+                    found.add(place)
+                    observers.append(operations[place])
+                else:
+                    unobserved.append(place)
+            writes += reversed(unobserved)
+    return found
+
+
+def _marks_of_register(access: Callable[[Operation], Access], operation: Operation) -> Marks:
+    """An operation observes the writes of the value that it found, and all if it only knows what it did not find."""
+    done = access(operation)
+    leaves = () if done.writes is ANY else ("any value", ("value", done.writes))
+    if done.differs is not ANY:
+        return Marks(leaves, ("any value",))
+    return Marks(leaves, () if done.reads is ANY else (("value", done.reads),))
 
 
 def _tightened(model: Model, operations: list[Operation]) -> list[Operation]:

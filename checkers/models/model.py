@@ -42,6 +42,13 @@ class Access(Struct, frozen=True):
     differs: Hashable = ANY
 
 
+class Marks(Struct, frozen=True):
+    """An index of writes. An operation can observe a write only if it `needs` a mark that the write `leaves`."""
+
+    leaves: tuple[Hashable, ...] = (None,)
+    needs: tuple[Hashable, ...] = (None,)
+
+
 def describe(operation: Operation) -> str:
     """One short line: `write(3)`, `read() → 3`, `cas(1, 2) → ?` for an unknown outcome, `→ refused` for a failure."""
     value = operation.input
@@ -93,6 +100,7 @@ class Model:
       take a legal sequence, and leave out operations that none of those that stay observes, or that have a reset
       between them and the observer which stays. What stays (and, when its outcome is unknown, changed the state) is
       still legal. True is always safe.
+    * `marks(op)`: `observes` is false unless the two share a mark, which spares asking it for every pair.
     * `access(op)`: for models whose state is one value that operations read and replace whole, how `op` does so.
 
     Three hints are for evidence alone; without them it is larger.
@@ -145,6 +153,7 @@ class Model:
     describe: Callable[[Operation], str] = describe
     describe_state: Callable[[State], str] = show
     specialised: "Callable[[Sequence[Operation]], Model] | None" = None
+    marks: Callable[[Operation], Marks] = lambda _: Marks()
 
     def __post_init__(self) -> None:
         """Take any collection of names. Raises UsageError for what no model can be made of."""

@@ -27,7 +27,7 @@ from splitbrain.errors import AnswerError
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 
-from .model import ANY, Access, Adapted, Anomaly, Anything, Model, Step
+from .model import ANY, Access, Adapted, Anomaly, Anything, Marks, Model, Step
 from .object_requests import EXISTS, FUNCTIONS, Expected, Request, content_and_tag, request_of
 from .operation_names import answers, functions, inputs, renamed, with_values
 from .step_kinds import kind
@@ -63,6 +63,7 @@ def object_store(initial: Value = None) -> Model:
         step=step,
         is_read=lambda operation: operation.f == "get" and (operation.outcome != "ok" or operation.output is None),
         observes=lambda operation, mutator: observes(operation, mutator) or _frees_number(operation, mutator),
+        marks=marks,
         blind=blind,
         among=partial(_for_evidence, initial),
         specialised=partial(specialised, initial),
@@ -232,6 +233,30 @@ def observes(operation: Operation, mutator: Operation) -> bool:
     if operation.f == "get" and request.content is not None:
         return same(request.content, change.content)
     return request.needed_tag is None or change.tag is None or same(request.needed_tag, change.tag)
+
+
+def marks(operation: Operation) -> Marks:
+    """The index for `observes` and `_frees_number`."""
+    request = request_of(operation)
+    leaves: tuple[Hashable, ...] = ("change", "missing") if request.deletes else ()
+    if request.puts:
+        leaves = ("change", "object", ("content", canonical(request.content)), ("tag", canonical(request.tag)))
+    freed = ("missing",) if _is_number(request.tag) or _is_number(request.expects) else ()
+    return Marks(leaves, (*_needed_marks(operation.f, request), *freed))
+
+
+def _needed_marks(f: str, request: Request) -> tuple[Hashable, ...]:
+    if request.refused:
+        return ("change",)
+    if request.expects is None:
+        return ("missing",)
+    if request.expects is ANY:
+        return ()
+    if f == "get" and request.content is not None:
+        return (("content", canonical(request.content)),)
+    if request.needed_tag is None:
+        return ("object",)
+    return ("tag", canonical(request.needed_tag)), ("tag", None)  # a tag that was not recorded may be any
 
 
 def _frees_number(operation: Operation, mutator: Operation) -> bool:

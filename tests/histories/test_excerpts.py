@@ -31,7 +31,7 @@ Then:
 @pytest.mark.parametrize("text", [SKEW, SKEW * 2, f"We got this:\n```\n{SKEW}```\n", SKEW.replace(":index 1", ":x 1")])
 def test_elle_explains_a_write_skew_among_values_of_others(check, text):
     assert "write skew" in check(text, level="serializable").reason
-    assert check(text, level="snapshot-isolation")
+    assert "only an excerpt" in check(text, level="snapshot-isolation").reason
 
 
 def test_elle_tells_when_a_transaction_was_invoked(check):
@@ -40,7 +40,7 @@ def test_elle_tells_when_a_transaction_was_invoked(check):
   T2 = {:type :ok, :f :txn, :value [[:append 1 4]], :process 1, :index 5}
 Then:
 """
-    assert check(text)
+    assert check(text).validity == "unknown"
     reason = "  - However, T2 < T1, because T2 completed at index 5, just before the invocation of T1, at index 7: a"
     assert check(text + reason).validity == "invalid"
     with pytest.raises(splitbrain.HistoryError, match="one index"):
@@ -55,13 +55,38 @@ Then:
   - However, T2 < T1, because T1 appended 6 after T2 appended 5 to :a: a contradiction!
 """
     assert check(text, level="read-committed").evidence[0].anomaly.startswith("G1c")
-    assert check(text.replace("[:r :b [3]]", ""))
+    assert check(text.replace("[:r :b [3]]", "")).validity == "unknown"
+
+
+def test_an_excerpt_whose_cycle_is_not_found_does_not_pass(check, tmp_path):
+    text = """Let:
+  T1 = {:index 4, :type :ok, :process 1, :f :txn, :value [[:r :x 1] [:w :y 2]]}
+  T2 = {:index 5, :type :ok, :process 2, :f :txn, :value [[:r :y 3] [:w :x 4]]}
+"""
+    assert check(text).validity == "unknown"
+    assert splitbrain.check(splitbrain.load(tmp_path / "excerpt")[:]).validity == "unknown"
+
+
+@pytest.mark.parametrize("shortened", ["[... 7 8]", "[7 … 8]", "[7 8 ..]", "[7...8]", "..."])
+def test_a_shortened_value_is_refused(check, shortened):
+    with pytest.raises(splitbrain.HistoryError, match=r":4: .* was left out"):
+        check(SKEW.replace("[7 8]", shortened))
 
 
 STALE = """{:process 0, :type :invoke, :f :write, :value 1} ; a comment with a bracket ]
  {:process 0, :type :ok, :f :write, :value 1}
  {:process 1, :type :invoke, :f :read, :value nil}
  {:process 1, :type :ok, :f :read, :value nil}"""
+
+
+@pytest.mark.parametrize("form", ["(def h [... %s])", "(def h [%s\n ...])", "```\n%s\n...\n```"])
+def test_a_shortened_list_of_operations_is_refused(check, form):
+    with pytest.raises(splitbrain.HistoryError, match="was left out"):
+        check(form % STALE)
+    assert (
+        check(f"(def h [{STALE} ; and so on...\n]) (is ...)".replace(":value 1}", ':value "..."}')).validity
+        == "invalid"
+    )
 
 
 @pytest.mark.parametrize(

@@ -199,7 +199,7 @@ def _pure_codes(table: Table, initial: int, steps: int, limits: Limits) -> bytes
         state = work.pop()
         for code in range(len(hinted)):
             steps -= 1
-            if steps < 0 or table.is_half_full() or limits.left == 0:
+            if steps < len(work) * len(hinted) or table.is_half_full() or limits.left == 0:
                 return hinted
             following = table.step(state, code)
             if following not in (state, NOWHERE):

@@ -6,12 +6,15 @@ from typing import Final
 
 from splitbrain.errors import HistoryError
 
+from .excerpt import Excerpt, require_whole
+
 _TOKENS: Final = re.compile(r'"(?:[^"\\]|\\.)*"|;.*|\\.|[(\[{}\])]')
 _FENCED: Final = re.compile(r"(?ms)^```\w*[ \t\r]*$(.*?)^```")
+_REST_OF_LIST: Final = re.compile(r"[^])`]*")
 _OPERATION: Final = re.compile(r"\{(?=[\s,]*:)(?:[^{}]|\{[^{}]*\})*?:type[\s,]+:(?:invoke|ok|fail|info)\b")
 
 
-def records(path: str, text: str) -> tuple[bytes, str] | None:
+def records(path: str, text: str) -> Excerpt | None:
     """The maps of the operations, each on its line; None if there are none. Raises `HistoryError` for two histories."""
     blocks = [each.span(1) for each in _FENCED.finditer(text)] or [(0, len(text))]
     found = [each for block in blocks for each in _operations(text, *block)]
@@ -21,12 +24,15 @@ def records(path: str, text: str) -> tuple[bytes, str] | None:
         if around != found[0][0]:
             line = text.count("\n", 0, begin) + 1
             raise HistoryError("a second list of operations begins here: save each history by itself", path, line)
+    first, last = found[0][0] + 1, found[-1][2]
+    after = _REST_OF_LIST.match(text, last)
+    require_whole(path, text[first : after.end() if after else last], text.count("\n", 0, first) + 1)
     ends = [0, *(end for _, _, end in found)]
     parts = (
-        "\n" * text.count("\n", last, begin) + text[begin:end]
-        for last, (_, begin, end) in zip(ends, found, strict=False)
+        "\n" * text.count("\n", previous, begin) + text[begin:end]
+        for previous, (_, begin, end) in zip(ends, found, strict=False)
     )
-    return " ".join(parts).encode(), ""
+    return Excerpt(" ".join(parts).encode())
 
 
 def _operations(text: str, begin: int, end: int) -> Iterator[tuple[int, int, int]]:

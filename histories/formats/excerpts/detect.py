@@ -5,6 +5,8 @@ from typing import Final
 
 from splitbrain.support.loading import resolve
 
+from .excerpt import Excerpt
+
 SIZE: Final = 1 << 16
 """In how many bytes at the beginning the marks must stand."""
 
@@ -20,11 +22,11 @@ _NOTATIONS: Final = (
 """For each notation: bytes that are quick to look for, its marks, and the function that rewrites it."""
 
 
-def unwrapped(path: str, data: bytes) -> tuple[bytes, str]:
-    """The records of an excerpt, and a warning about them; other bytes as they are. Raises `HistoryError`."""
+def unwrapped(path: str, data: bytes) -> Excerpt:
+    """The records of an excerpt; other bytes as they are. Raises `HistoryError`."""
     begin = data[:SIZE]
     for sign, marks, home in _NOTATIONS:
         if sign in begin and re.search(marks, begin):
-            found: tuple[bytes, str] | None = resolve(home, __package__)(path, data.decode(errors="replace"))
-            return found or (data, "")
-    return data, ""
+            found: Excerpt | None = resolve(home, __package__)(path, data.decode(errors="replace"))
+            return found or Excerpt(data)
+    return Excerpt(data)

@@ -2,7 +2,7 @@
 
 The transactions are judged anew. Of the reasons, only facts are taken that the maps lack: the indexes of invocations,
 and the order of appends, for which a reader stands in. A value read from other transactions gets a writer of unknown
-outcome, which constrains nothing.
+outcome, which constrains nothing. The rest of the history is missing, so an excerpt can be invalid, but never valid.
 """
 
 import re
@@ -15,14 +15,16 @@ from splitbrain.errors import HistoryError
 from ..notations import edn
 from ..notations.forms import are_steps, value_of
 from .completions import Event, as_lines, event_of, invocations_of, order_of, with_invocations
+from .excerpt import Excerpt, require_whole
 
 _TRANSACTION: Final = re.compile(r"\b(T\d+) = (?=(?:#[\w.]+)?\{)")
 _INVOCATION: Final = re.compile(r"before the invocation of (T\d+),? at index (\d+)")
 _APPENDED: Final = re.compile(r"T\d+ appended ([\w:-]+) after T\d+ appended ([\w:-]+) to (:?[\w-]+)")
 _WARNING: Final = "only the {} transactions that Elle names are known; further processes stand in for the rest"
+_UNJUDGED: Final = "this is only an excerpt, in which Elle found a cycle: check the whole history"
 
 
-def records(path: str, text: str) -> tuple[bytes, str]:
+def records(path: str, text: str) -> Excerpt:
     """The events of all cycles in the text, in JSON. Raises `HistoryError`."""
     events: list[Event] = []
     calls: dict[int, int] = {}
@@ -45,11 +47,13 @@ def records(path: str, text: str) -> tuple[bytes, str]:
         whole = [*invocations_of(others), *with_invocations(events, order, calls), *others]
     else:
         whole = others + events
-    return as_lines(whole), _WARNING.format(len(events))
+    return Excerpt(as_lines(whole), _WARNING.format(len(events)), _UNJUDGED)
 
 
 def _transaction(path: str, line: int, text: str) -> Event:
-    event = event_of(edn.first(path, line, text.partition("\nThen:")[0])[0])
+    text = _TRANSACTION.split(text.partition("\nThen:")[0])[0]
+    require_whole(path, text[: text.rfind("}")], line)
+    event = event_of(edn.first(path, line, text)[0])
     has_steps = are_steps(event.get("value")) and all(len(step) == 3 for step in event["value"])
     if not has_steps or type(event.get("process")) is not int or event.get("type") not in ("ok", "info"):
         raise HistoryError("a transaction of Elle has a :process, a :type and its steps as :value", path, line)

@@ -14,6 +14,7 @@ from splitbrain.errors import HistoryError
 
 from ..notations.lines import shorten
 from ..vocabulary import READING, operation
+from .excerpt import Excerpt
 
 _DATA: Final = re.compile(r"\bconst data = (?=[\[{])")
 _CALL: Final = re.compile(r"(?s)\s*([\w.-]+)\((.*?)\)\s*(?:(?:->|→|=>)\s*(.*?))?\s*")
@@ -31,7 +32,7 @@ class _Partition(Struct, rename="pascal"):
     history: list[_Operation]
 
 
-def records(path: str, text: str) -> tuple[bytes, str]:
+def records(path: str, text: str) -> Excerpt:
     """A record in JSON for each operation. Raises `HistoryError` for any other page, or another notation."""
     partitions = _partitions(path, text)
     calls = [(number, each, *_call(path, each)) for number, one in enumerate(partitions) for each in one.history]
@@ -42,7 +43,8 @@ def records(path: str, text: str) -> tuple[bytes, str]:
         key = arguments.pop(0) if are_keyed else number if partitions[1:] else None
         record = {"client": each.client_id, "op": f, "key": key, "in": _one(arguments), "out": _one(answers)}
         lines.append(msgspec.json.encode(record | {"call": each.start, "return": each.end}))
-    return b"\n".join(lines), "the operations were taken from the descriptions on Porcupine's page, without its model"
+    warning = "the operations were taken from the descriptions on Porcupine's page, without its model"
+    return Excerpt(b"\n".join(lines), warning)
 
 
 def _partitions(path: str, text: str) -> list[_Partition]:

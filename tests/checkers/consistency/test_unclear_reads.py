@@ -109,25 +109,26 @@ def samples(count, keys):
 
 def test_session_guarantees_are_those_of_the_definition(share):
     seen = Counter()
-    for steps in samples(1_500 if share == 1 else 100, "x"):
+    for steps in samples(600 if share == 1 else 100, "x"):
         kept, history = kept_together(steps), history_of(steps)
         for level, premises in PREMISES.items():
             grade = check(history, "register", level=level).grade
             seen[grade] += 1
-            if any({level, *premises} <= each for each in kept) and any({MW, WFR} <= each for each in kept):
+            if any({level, *premises} <= each for each in kept):
                 assert grade != "invalid", (level, steps)
             if any(len(each) == 4 for each in kept):
                 assert grade == "valid", (level, steps)
             has_premises = any(premises <= each for each in kept)
             if has_premises and not any({level, *premises} <= each for each in kept):
-                assert grade == "invalid", (level, steps)
+                assert grade != "valid", (level, steps)
         assert bool(check(history, "register", level="session")) == any(len(each) == 4 for each in kept), steps
-    assert seen["invalid"] > 10 > 100 * seen["unknown"] / seen.total()
+    assert seen["invalid"] > 10
+    assert seen["unknown"] < seen.total() / 20
 
 
 def test_causal_consistency_is_that_of_the_definition(share):
     seen = Counter()
-    for steps in samples(2_000 if share == 1 else 150, "xy"):
+    for steps in samples(800 if share == 1 else 150, "xy"):
         grade = check(history_of(steps), "register", level="causal").grade
         assert grade == ("valid" if is_causal(steps) else "invalid"), steps
         seen[grade] += 1

@@ -2,6 +2,8 @@
 
 import random
 from collections import Counter
+from dataclasses import replace
+from itertools import permutations
 
 import pytest
 from oracles.tagged_objects import Call, is_linearizable, random_calls
@@ -10,7 +12,7 @@ from samples.handmade import build
 from splitbrain import HistoryError, check, linearizable
 from splitbrain.checkers.checker import Budget, StreamedChecker, stages
 from splitbrain.checkers.linearizability.engines.choose import decide
-from splitbrain.checkers.linearizability.prepare import relevant
+from splitbrain.checkers.linearizability.prepare import relevant, simplify
 from splitbrain.checkers.models import by_name
 
 
@@ -45,6 +47,26 @@ def test_verdicts_are_those_of_a_brute_force(share):
         if seed % 4 == 0:  # without the shortcuts for columns and registers
             assert decide(model, relevant(model, history.operations), Budget()).validity == right, seed
     assert min(seen.values()) > seen.total() / 6
+
+
+def test_an_observer_shares_a_mark_with_the_write():
+    model, observed = by_name("objects"), 0
+    for seed in range(300):
+        for observer, write in permutations(history_of(random_calls(random.Random(seed))), 2):
+            if model.observes(observer, write):
+                observed += 1
+                assert {*model.marks(observer).needs} & {*model.marks(write).leaves}, seed
+    assert observed > 500
+
+
+def test_writes_without_answers_are_not_compared_with_every_operation():
+    model, asked = by_name("objects"), []
+    rows = [
+        row for n in range(200) for row in (("put", f"lost{n}", ...), ("put", n, f"t{n}"), ("get", None, (n, f"t{n}")))
+    ]
+    counting = replace(model, observes=lambda *pair: asked.append(pair) or model.observes(*pair))
+    assert len(simplify(counting, in_turn(*rows).operations)) == 400
+    assert len(asked) < len(rows)
 
 
 def test_each_violation_has_evidence(share):
