@@ -1,11 +1,13 @@
 """Counts the operations of a history by kind and outcome, and decides whether enough of them succeeded."""
 
-import textwrap
-from collections import Counter
+import re
+from collections import Counter, defaultdict
+from collections.abc import Sequence
 
 from msgspec import Struct
 
 from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
 
 from .checker import Budget, Checker
 from .verdict import Validity, Verdict
@@ -19,22 +21,44 @@ CRASH = "crash"
 LONGEST = 120
 """Characters of an error that are repeated."""
 
+ERRORS = "; errors: "
+"""Stands before the errors in a sentence."""
+
+PARTICULAR = r"\d+(\.\d+)+|\d{4,}"
+"""Times, addresses, ports and ids, which differ between errors of one kind. Status codes such as 503 do not."""
+
 
 def vacuous(history: History) -> str | None:
     """Why the history proves nothing: no operation was `ok`, or none of an `f` invoked often. None if it may."""
     counts = count(history)
     if not any(of["ok"] for of in counts.values()):
-        return f"none of the {len(history)} operations was ok{_mostly(history)}"
+        return f"none of the {len(history)} operations was ok{commonest_errors(history.operations)}"
     for f, of in counts.items():
         if not of["ok"] and of["invoked"] >= ENOUGH and f != CRASH:
-            return f"none of the {of['invoked']} operations {f} was ok{_mostly(history, f)}"
+            errors = commonest_errors([op for op in history.operations if op.f == f])
+            return f"none of the {of['invoked']} operations {f} was ok{errors}"
     return None
 
 
-def _mostly(history: History, f: str | None = None) -> str:
-    """What the operations, or those called `f`, were told most often: it may be a wrong port. "" if nothing."""
-    said = Counter(op.error for op in history.operations if op.error and f in (None, op.f))
-    return "".join(f"; {number} were told: {textwrap.shorten(error, LONGEST)}" for error, number in said.most_common(1))
+def commonest_errors(operations: Sequence[Operation]) -> str:
+    """The end of a verdict's sentence, such as `; errors: 31 × "database is locked", 4 × "no answer within 1 s"`.
+
+    It has the three commonest errors. It is "" if fewer than a tenth of the operations did not succeed.
+    """
+    failed = [each for each in operations if each.outcome != "ok"]
+    if 10 * len(failed) < len(operations):
+        return ""
+    kinds: defaultdict[str, Counter[str]] = defaultdict(Counter)
+    for error, number in Counter(each.error for each in failed if each.error).items():
+        kinds[re.sub(PARTICULAR, "…", error)][error] += number
+    counts = Counter({next(iter(texts)) if len(texts) == 1 else kind: texts.total() for kind, texts in kinds.items()})
+    named = ", ".join(f'{number:,} × "{_short(error)}"' for error, number in counts.most_common(3))
+    return named and ERRORS + named
+
+
+def _short(error: str) -> str:
+    words = " ".join(error.split())
+    return words if len(words) <= LONGEST else f"{words[: LONGEST - 1]}…"
 
 
 def count(history: History) -> dict[str, dict[str, int]]:

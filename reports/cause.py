@@ -4,6 +4,7 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import Final, Protocol
 
+from splitbrain.checkers.stats import ERRORS
 from splitbrain.checkers.verdict import Evidence, Validity, Verdict
 
 from .record import Finding, RunRecord
@@ -45,7 +46,7 @@ def cause(result: Graded) -> str:
     if record.grade == "valid":
         return ""
     if record.grade not in ("invalid", "crashed"):
-        return f"{record.grade}: {alike(record.sentence)}"
+        return f"{record.grade}: {alike(record.sentence.partition(ERRORS)[0])}"
     crashes = [crash for crash in record.crashes if not crash.excuse]
     if crashes:
         return f"crash: {alike(crashes[0].sentence, (crashes[0].node,))}"

@@ -114,8 +114,8 @@ def tested_sentence(tested: Tested) -> str:
     phrase = tested.phrase + (f"; faults with an effect: {tested.families}" if tested.episodes else "")
     if not tested.failover_missed:
         return phrase
-    advice = "try a longer --time, and check that the system can fail over"
-    return f"the leader never changed, although faults took it away: {advice}; {phrase}"
+    advice = "try more seeds, and check that the system can fail over"
+    return f"no failover before the heal, although faults took the leader away: {advice}; {phrase}"
 
 
 def totals(tally: Tally) -> Iterator[Line]:

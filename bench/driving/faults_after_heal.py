@@ -4,17 +4,18 @@ With every server back, a replica that is stuck for good or a store that never f
 disk shows only when its server starts again.
 """
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import TypeAlias
 
 from splitbrain.nemesis.fault import Fault, Trigger
+from splitbrain.systems.system import System
 
 from ..definition.generators import After, Each, Request, TimeLimit
 from ..definition.test import Test
 from ..definition.workload import Calls
-from .liveness import Probes
+from .liveness import AnyClientProbes, Probes
 from .phase import Phase
 
 Asked: TypeAlias = Mapping[int, Sequence[Callable[[], Request]]]
@@ -27,15 +28,15 @@ class Absence:
 
     fault: Fault
     trigger: Trigger
-    probes: Probes
+    probes: Probes | AnyClientProbes
 
     def phases(self) -> Iterator[Phase]:
         """The wait before the fault, the fault, and the probes after it."""
         fault, probes = self.fault, self.probes
         phase = partial(Phase, "away", deadline=probes.deadline, follows=self.trigger.follows)
         yield phase(After(self.trigger.wait, Each(())))
-        if fault.until_served:
-            yield phase(TimeLimit(fault.lasts, probes), away=fault)
+        if isinstance(probes, AnyClientProbes):
+            yield phase(TimeLimit(fault.lasts, probes), away=fault, renews_sessions=lambda: probes.all_ask)
         else:
             yield phase(After(fault.lasts, Each(())), away=fault)
             yield phase(probes)
@@ -50,11 +51,14 @@ class Absence:
         return f"{missed}, while {names} {'was' if len(away) == 1 else 'were'} away"
 
 
-def after_heal(test: Test, calls: Calls, plan: Sequence[Fault], bound: int) -> tuple[Asked, list[Absence]]:
+def after_heal(
+    test: Test, calls: Calls, plan: Sequence[Fault], bound: int, by_each: Callable[[Asked], Probes]
+) -> tuple[Asked, list[Absence]]:
     """The probes for right after the heal, and the absences that follow them.
 
-    The workload's probes are asked by every client, but by only one while servers are away. Requests that the test has
-    chosen are asked once: each absence takes one of the last, and there is no absence before one of them was answered.
+    The workload's probes must be answered for every client (`by_each`), but for only one while servers are away.
+    Requests that the test has chosen are asked once: each absence takes one of the last, and there is no absence before
+    one of them was answered.
     """
     faults = [fault for fault in plan if fault.after_heal]
     threads = range(test.clients)
@@ -66,14 +70,30 @@ def after_heal(test: Test, calls: Calls, plan: Sequence[Fault], bound: int) -> t
     else:
         probes = dict.fromkeys(threads, calls.probes)
         later = [
-            {**dict.fromkeys(threads, ()), turn % test.clients: calls.probes} if fault.until_served else probes
-            for turn, fault in enumerate(faults)
+            {turn % test.clients: calls.probes} if fault.until_served else probes for turn, fault in enumerate(faults)
         ]
+
+    def while_away(asked: Asked) -> AnyClientProbes:
+        thread = max(asked, key=lambda thread: len(asked[thread]))
+        return AnyClientProbes(asked[thread], thread, bound, try_timeout(test, bound))
+
     return probes, [
-        Absence(fault, fault.at, Probes(asked, bound))
+        Absence(fault, fault.at, while_away(asked) if fault.until_served else by_each(asked))
         for fault, asked in zip(faults, later, strict=False)
         if isinstance(fault.at, Trigger)
     ]
+
+
+def try_timeout(test: Test, bound: int) -> int:
+    """How long a client waits for the answer to a probe before it asks again in a new session (nanoseconds)."""
+    return max(test.timeout, bound // 10)
+
+
+def is_stranded(test: Test, system: System, thread: int, gone: Collection[str]) -> bool:
+    """Whether the thread is a session, and the server of its `Site` is gone. It may know no other server."""
+    number = thread % test.servers + 1
+    has_site = system.processes is not None or system.database is not None
+    return has_site and (f"s{number}" in gone or f"n{number}" in gone)
 
 
 def _dealt(requests: Sequence[Request], threads: range) -> Asked:

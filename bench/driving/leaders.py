@@ -19,12 +19,12 @@ class Leaders:
         self._peers = {name: {peer for peer in groups if groups[peer] == groups[name]} - {name} for name in groups}
         self._terms: dict[str, list[RoleSpan]] = {}
         """For each group, the spans in which its successive leaders led."""
-        always = {span.server for span in roles} - {span.server for span in roles if span.role not in PRIMARY_ROLES}
+        leaderless = {group for group in groups.values() if _all_are_primaries(group, roles, groups)}
         before: dict[str, str] = {}
         for span in sorted(roles, key=lambda span: span.start):
             # A server that is alone has no successor, and a group of nothing but primaries has no leader.
             peers = self._peers.get(span.server)
-            if span.role in PRIMARY_ROLES and peers and not {span.server, *peers} <= always:
+            if span.role in PRIMARY_ROLES and peers and groups[span.server] not in leaderless:
                 terms = self._terms.setdefault(groups[span.server], [])
                 # A leader that comes back from a pause or a kill may not know yet that it was replaced.
                 if not (before.get(span.server) in PRIMARY_ROLES and terms[-1].end > span.start):
@@ -55,3 +55,15 @@ class Leaders:
         peers = self._peers[leader]
         reached = sum((leader, peer) not in cut for peer in peers)
         return 2 * (reached + 1) <= len(peers) + 1
+
+
+def _all_are_primaries(group: str, roles: Sequence[RoleSpan], groups: Mapping[str, str]) -> bool:
+    """Whether all servers of a group were primaries at once from their start, and never anything else.
+
+    That each has led at some time is not enough, because followers need not report a role.
+    """
+    spans = sorted((span for span in roles if groups.get(span.server) == group), key=lambda span: span.start)
+    first = {span.server: span for span in reversed(spans)}
+    if len(first) < sum(its == group for its in groups.values()) or any(s.role not in PRIMARY_ROLES for s in spans):
+        return False
+    return max(span.start for span in first.values()) < min(span.end for span in first.values())

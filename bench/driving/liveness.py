@@ -5,18 +5,31 @@ from dataclasses import replace
 
 from splitbrain.support.units import MILLISECOND, SECOND
 
-from ..definition.generators import Context, Request, Step, Update, Wait, soonest
+from ..definition.generators import DONE, Context, Request, Step, Update, Wait, soonest
 
 
 class Probes:
     """A generator that makes every thread invoke each of its probes until one is ok, for at most `bound` ns each.
 
     A probe that ends otherwise is tried anew after a short pause.
+
+    A session may wait for ever on a dead connection, while the system would serve a new one. So with a `timeout`, a try
+    has only until half of the bound is over, and each later try has this timeout. A thread for which `is_stranded` is
+    true may miss its probes, because its own server is gone.
     """
 
     PAUSE = 50 * MILLISECOND
 
-    def __init__(self, probes: Mapping[int, Sequence[Callable[[], Request]]], bound: int) -> None:
+    def __init__(
+        self,
+        probes: Mapping[int, Sequence[Callable[[], Request]]],
+        bound: int,
+        timeout: int | None = None,
+        is_stranded: Callable[[int], bool] = lambda thread: False,
+    ) -> None:
+        self._timeout = timeout
+        self._is_stranded = is_stranded
+        self.stranded: set[int] = set()
         self._missed: dict[tuple[str, str], list[int]] = {}
         self._bound = bound
         self._left = {thread: list(its) for thread, its in probes.items()}
@@ -47,7 +60,7 @@ class Probes:
             if thread not in context.free:
                 waits.append(Wait())
                 continue
-            if self._left[thread] and context.now >= self.deadline(thread, context.now):
+            if self._left[thread] and context.now >= self._end(thread, context.now):
                 self._give_up(thread)
             if not self._left[thread]:
                 continue
@@ -69,9 +82,15 @@ class Probes:
         else:
             refused = update.completion.outcome == "fail" and update.completion.error
             self._refused[thread] = f": {refused}" if refused else ""
-            self._again[thread] = min(update.completion.time + self.PAUSE, self.deadline(thread, 0))
+            self._again[thread] = min(update.completion.time + self.PAUSE, self._end(thread, 0))
 
     def deadline(self, thread: int, now: int) -> int:
+        """Until when a try has time that the thread begins now."""
+        if self._timeout is None:
+            return self._end(thread, now)
+        return _deadline(self._tried.get(thread, now), now, self._bound, self._timeout)
+
+    def _end(self, thread: int, now: int) -> int:
         """Until when the thread's current probe has time; one that begins now has the whole bound."""
         return self._tried.get(thread, now) + self._bound
 
@@ -83,5 +102,76 @@ class Probes:
     def _give_up(self, thread: int) -> None:
         del self._left[thread][0]
         tried = self._tried.pop(thread)
+        if self._is_stranded(thread):
+            self.stranded.add(thread)
+            self._left[thread].clear()
+            return
         self.since = tried if self.since is None else self.since
         self._missed.setdefault((self._f[thread], self._refused.get(thread, "")), []).append(thread)
+
+
+class AnyClientProbes:
+    """A generator that asks each probe until some client gets an answer, for at most `bound` ns each.
+
+    It tests that a system serves while servers are away. One client asks first. But its connection may lead to a server
+    that is away, so after half of the bound all clients ask, each try with `timeout` and in a new session.
+    `missed` has a sentence for the probe that nobody got an answer to, and `since` is when it was first tried.
+    """
+
+    def __init__(self, probes: Sequence[Callable[[], Request]], first: int, bound: int, timeout: int) -> None:
+        self.missed: tuple[str, ...] = ()
+        self.since: int | None = None
+        self.all_ask = False
+        self._probes = probes
+        self._first = first
+        self._bound = bound
+        self._timeout = timeout
+        self._passed = 0
+        self._tried: int | None = None
+        """When the current probe was first tried."""
+        self._asking: dict[int, int] = {}
+        """The number of the probe that each thread has invoked last."""
+        self._again: dict[int, int] = {}
+        self._f = self._refused = ""
+
+    def next(self, context: Context) -> Step:
+        if self.missed or self._passed == len(self._probes):
+            return DONE
+        now = context.now
+        tried = self._tried = now if self._tried is None else self._tried
+        half, end = tried + self._bound // 2, tried + self._bound
+        if now >= end:
+            self.since = tried
+            self.missed = (f"no {self._f} of any client was ok within {self._bound / SECOND:g} s{self._refused}",)
+            return DONE
+        self.all_ask = self.all_ask or now >= half
+        free = [thread for thread in context.free if self.all_ask or thread == self._first]
+        for thread in free:
+            if now >= self._again.get(thread, 0):
+                request = self._probes[self._passed]()
+                self._asking[thread], self._f = self._passed, request.f
+                return replace(request, thread=thread)
+        return Wait(min([end if self.all_ask else half, *(self._again[thread] for thread in free)]))
+
+    def update(self, update: Update) -> None:
+        completion = update.completion
+        if completion is None or self._asking[update.thread] != self._passed:
+            return
+        if completion.outcome == "ok":
+            self._passed, self._tried, self._refused = self._passed + 1, None, ""
+            return
+        self._again[update.thread] = completion.time + Probes.PAUSE
+        if completion.outcome == "fail" and completion.error:
+            self._refused = f": {completion.error}"
+
+    def deadline(self, thread: int, now: int) -> int:
+        """Until when a try has time that the thread begins now."""
+        tried = now if self._tried is None else self._tried
+        if self.all_ask and thread != self._first:
+            return min(now + self._timeout, tried + self._bound)
+        return _deadline(tried, now, self._bound, self._timeout)
+
+
+def _deadline(tried: int, now: int, bound: int, timeout: int) -> int:
+    """The end of a try that begins now, of a probe that was first `tried` then."""
+    return min(max(tried + bound // 2, now + timeout), tried + bound)

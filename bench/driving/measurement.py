@@ -2,12 +2,13 @@
 
 from bisect import bisect_left
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from itertools import takewhile
 from math import inf
-from textwrap import shorten
+from typing import Final
 
-from splitbrain.checkers.stats import LONGEST
+from splitbrain.checkers.stats import ENOUGH, commonest_errors
 from splitbrain.histories.operation import Operation
 from splitbrain.nemesis.effects import disturbing
 from splitbrain.nemesis.family import KILLS
@@ -15,21 +16,33 @@ from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.record import Grade
 from splitbrain.reports.tested import Tested
 from splitbrain.reports.words import counted, duration
+from splitbrain.systems.database import Database
 
 from ..definition.catalogue import bundled
 from .driver import Played
+from .fault_coverage import is_any_tested
 from .leaders import Leaders
 from .preparation import Prepared
 from .writes import acknowledged_writes
 
+UNTESTED: Final = (
+    "no fault was tested ({families}): no operation succeeded during one, and no earlier write was read after one; "
+    "try other seeds (--seeds 20)"
+)
+NO_SPLIT_BRAIN: Final = (
+    "no operation succeeded during a fault ({families}), so the partitions could not show a split brain; "
+    "try other seeds (--seeds 20)"
+)
+
 
 @dataclass(frozen=True)
 class Measured:
-    """The counts of a run. With an `objection` the run proves nothing; the `caveat` belongs in its headline."""
+    """The counts of a run. With an `objection` the run proves nothing; `caveat` and `errors` belong in its headline."""
 
     tested: Tested
     objection: tuple[Grade, str] | None = None
     caveat: str = ""
+    errors: str = ""
 
 
 def measure(prepared: Prepared, played: Played) -> Measured:
@@ -58,17 +71,32 @@ def measure(prepared: Prepared, played: Played) -> Measured:
         restarts=sum(each.count for each in effective if each.family in KILLS and each.stopped is not None),
         episodes=dict(sorted(Counter(str(each.family) for each in effective).items())),
     )
+    errors = commonest_errors(operations)
     if prepared.test.requests or prepared.workload.script:
-        return Measured(tested)
+        return Measured(tested, errors=errors)
     longest = max((_stop(each, end) - (each.started or 0) for each in on_leaders), default=0)
     caveat = _caveat(prepared, tested, longest, ", ".join(leaders.at(end)))
+    objection: tuple[Grade, str] | None = None
     if tested.writes == 0:
-        return Measured(tested, ("vacuous", _no_write([each for each in operations if each.invoked < end], writes)))
-    if effective and not any(map(active.meets, operations)):
+        objection = "vacuous", _no_write([each for each in operations if each.invoked < end], writes)
+    elif unserved := _unserved(operations, end, bool(effective)):
+        objection = "vacuous", unserved
+    elif effective and not any(map(active.meets, operations)):
         faults = f"{counted(len(effective), 'fault')} in {duration(active.length)}"
         advice = "let faults last longer, or let clients send more operations (--rate)"
-        return Measured(tested, ("inert", f"no operation ran while a fault was active ({faults}): {advice}"))
-    return Measured(tested, caveat=caveat)
+        objection = "inert", f"no operation ran while a fault was active ({faults}): {advice}"
+    elif effective and not _is_any_tested(effective, end, played.history.operations, prepared):
+        objection = "vacuous", UNTESTED.format(families=tested.families)
+    elif "partition" in tested.episodes and prepared.test.servers > 1 and not tested.succeeded_during_faults:
+        objection = "vacuous", NO_SPLIT_BRAIN.format(families=tested.families)
+    return Measured(tested, objection, caveat, errors)
+
+
+def _is_any_tested(effects: Iterable[Effect], end: int, operations: Sequence[Operation], prepared: Prepared) -> bool:
+    """The writes of the warm-up count here, because a later read shows that they have survived."""
+    spans = [(each.started or 0, _stop(each, end)) for each in effects]
+    succeeded = [each for each in operations if each.outcome == "ok"]
+    return is_any_tested(spans, succeeded, acknowledged_writes(operations, prepared.workload.checkers))
 
 
 class _Active:
@@ -107,6 +135,23 @@ def _stop(effect: Effect, end: int) -> int:
     return max(effect.started or 0, end if effect.stopped is None else min(effect.stopped, end))
 
 
+def _unserved(operations: Sequence[Operation], healed_at: int, had_faults: bool) -> str:
+    """Why the system was too far from serving its clients for the run to prove anything; "" if it served them."""
+    before = [each for each in operations if each.invoked < healed_at]
+    succeeded = sum(each.outcome == "ok" for each in before)
+    if len(before) >= ENOUGH and 10 * succeeded < len(before):
+        advice = "try fewer --faults, or a longer --timeout" if had_faults else "see the logs of the servers"
+        return f"only {succeeded:,} of {len(before):,} operations succeeded before the final requests: {advice}"
+    last = operations[len(before) :] or (() if had_faults else before[-ENOUGH:])
+    if not last or any(each.outcome == "ok" for each in last):
+        return ""
+    unanswered = sum(1 for _ in takewhile(lambda each: each.outcome != "ok", reversed(operations)))
+    advice = "see the logs of the servers"
+    if had_faults:
+        advice += "; if they need more time to recover, state `liveness`, or raise --timeout"
+    return f"the system stopped serving, and none of the last {counted(unanswered, 'operation')} succeeded: {advice}"
+
+
 def _no_write(before_heal: list[Operation], after_heal: list[Operation] | None) -> str:
     """Why no write was acknowledged before the heal, as far as the history shows it."""
     if after_heal:
@@ -115,9 +160,16 @@ def _no_write(before_heal: list[Operation], after_heal: list[Operation] | None) 
         if before_heal and all(each.outcome == "fail" for each in before_heal):
             advice = f"all were refused; if the system starts slowly, let its adapter wait with `ready`, or {advice}"
         return f"no write was acknowledged before the faults ended ({asked} until then): {advice}"
-    errors = Counter(each.error for each in before_heal if each.error)
-    told = "".join(f" (the most frequent error: {shorten(error, LONGEST)})" for error, _ in errors.most_common(1))
-    return f"no write was acknowledged{told}: check that the system accepts writes, with --faults none"
+    return "no write was acknowledged: check that the system accepts writes, with --faults none"
+
+
+def _lacks_roles(prepared: Prepared) -> bool:
+    """Whether the user's own adapter starts several servers, and does not say which of them leads."""
+    test, system = prepared.test, prepared.system
+    if system.database is None or system.cluster is not None or bundled(test.system) or test.schedule:
+        return False
+    tells_roles = type(system.database).role is not Database.role
+    return test.servers > 1 and system.fault_model.failover != 0 and not tells_roles
 
 
 def _caveat(prepared: Prepared, tested: Tested, longest: int, leader: str) -> str:
@@ -127,7 +179,10 @@ def _caveat(prepared: Prepared, tested: Tested, longest: int, leader: str) -> st
         advice = (
             f"to test a failover, let the command keep {leader} away for longer than the cluster takes to replace it"
         )
-        return f"the leader never changed: {advice}"
+        return f"no failover before the heal: {advice}"
+    if _lacks_roles(prepared) and tested.episodes:
+        advice = "give the adapter `role` (a service: `leads`), or set `failover` to 0 if no server leads"
+        return f"no fault was aimed at a leader: {advice}"
     if not tested.failover_missed or model.failover == 0:
         return ""
     if test.schedule:
@@ -135,7 +190,9 @@ def _caveat(prepared: Prepared, tested: Tested, longest: int, leader: str) -> st
     elif prepared.system.cluster is not None:
         advice = "raise fault_time in the cluster file, and --time"
     elif model.failover is None and not bundled(test.system):
-        advice = "try other seeds or a longer --time, and state the system's `failover` time"
+        advice = "state the system's `failover` time, and try other seeds (--seeds 20)"
+    elif test.open_ended or not model.foreign:
+        advice = "other seeds draw longer faults (--seeds 20)"
     else:
-        advice = "try other seeds or a longer --time"
-    return f"the leader never changed, although faults took it away for up to {duration(longest)}: {advice}"
+        advice = "leave out --time, so that the run waits for a failover"
+    return f"no failover before the heal, although faults took the leader away for up to {duration(longest)}: {advice}"

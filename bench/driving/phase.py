@@ -19,3 +19,5 @@ class Phase(Struct, frozen=True):
     """A fault that begins and ends with the phase."""
     follows: int | None = None
     """A unit of the plan. The phase is left out unless that unit has begun."""
+    renews_sessions: Callable[[], bool] = lambda: False
+    """Whether a client that is refused now asks again in a new session."""

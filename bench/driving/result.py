@@ -3,6 +3,7 @@
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
+from splitbrain.checkers.stats import ERRORS
 from splitbrain.checkers.verdict import Verdict
 from splitbrain.histories.history import History
 from splitbrain.nemesis.effects import inert
@@ -45,6 +46,8 @@ def record_of(
     )
     if grade == "valid" and summary.healed_at is not None:
         grade, sentence = measured.objection or (grade, _passed(sentence, measured))
+    if grade not in ("invalid", "crashed") and ERRORS not in sentence:
+        sentence += measured.errors
     if objection := played.world.objection:
         if grade in ("valid", "vacuous", "inert") and not interrupted:
             grade, sentence = objection
@@ -141,7 +144,9 @@ def unpromised(system: System, deployment: Deployment) -> tuple[str, ...]:
 def _passed(sentence: str, measured: Measured) -> str:
     """The reason of the checkers, followed by what the run has tested."""
     tested = measured.tested
-    return "; ".join(filter(None, (sentence, f"{tested.succeeded:,} succeeded", tested.phrase, measured.caveat)))
+    families = tested.families and f"faults: {tested.families}"
+    parts = (sentence, f"{tested.succeeded:,} succeeded", tested.phrase, families, measured.caveat)
+    return "; ".join(filter(None, parts))
 
 
 def _excused(crashes: Sequence[Crash]) -> Iterator[str]:

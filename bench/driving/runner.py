@@ -16,6 +16,7 @@ world's reports back:
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from typing import TypeVar
 
 from msgspec import Struct
@@ -65,7 +66,7 @@ from ..worlds.actions import (
     Undone,
 )
 from .fault_phase import NEVER, fault_phase
-from .faults_after_heal import after_heal
+from .faults_after_heal import Absence, Asked, after_heal, is_stranded, try_timeout
 from .liveness import Probes
 from .patient_clients import Patience
 from .phase import Phase
@@ -115,10 +116,41 @@ class Runner:
     """
 
     __slots__ = (
-        "_absences", "_answered", "_begun", "_bound", "_clients", "_count", "_crashes", "_drawn", "_faults",
-        "_findings", "_free", "_healed_at", "_healing", "_is_read", "_journal", "_lost", "_next_deadline",
-        "_now", "_open", "_outbox", "_patience", "_phases", "_probed", "_probes", "_process", "_promised", "_threads",
-        "_timeouts", "_wait", "_warm_up", "_warmed_at", "_workload", "script",
+        "_absences",
+        "_answered",
+        "_begun",
+        "_bound",
+        "_clients",
+        "_count",
+        "_crashes",
+        "_drawn",
+        "_faults",
+        "_findings",
+        "_free",
+        "_healed_at",
+        "_healing",
+        "_is_read",
+        "_is_stranded",
+        "_journal",
+        "_lost",
+        "_next_deadline",
+        "_now",
+        "_open",
+        "_outbox",
+        "_patience",
+        "_phases",
+        "_probed",
+        "_probes",
+        "_process",
+        "_promised",
+        "_threads",
+        "_timeouts",
+        "_try_timeout",
+        "_wait",
+        "_warm_up",
+        "_warmed_at",
+        "_workload",
+        "script",
     )  # fmt: skip
 
     def __init__(self, test: Test, system: System, workload: Workload, plan: Sequence[Fault], journal: Journal) -> None:
@@ -135,10 +167,13 @@ class Runner:
         if not isinstance(calls, Calls):
             raise ContractError(f"the `calls` of workload {test.workload} gave {calls!r:.80}, not a splitbrain.Calls")
         self._drawn = not test.requests
-        probes, self._absences = after_heal(test, calls, plan, self._bound)
+        self._is_stranded = partial(is_stranded, test, system)
+        has_sessions = system.processes is not None or system.fault_model.foreign
+        self._try_timeout = try_timeout(test, self._bound) if has_sessions else None
+        probes, self._absences = after_heal(test, calls, plan, self._bound, self._by_each)
         self._patience = Patience()
         self._probed = self._drawn or any(probes.values())
-        self._probes = Probes(probes, self._bound)
+        self._probes = self._by_each(probes)
         self._faults, requests = fault_phase(test, system, workload, calls, plan)
         self._phases = self._plan_phases(test, calls, requests)
         self._warmed_at = 0
@@ -314,7 +349,7 @@ class Runner:
         patience = max(test.timeout, self._bound)
         if calls.final and any(each.fault.until_served for each in self._absences):
             # The final requests are tried only once, so each client first finds the servers that have come back.
-            back = Probes(dict.fromkeys(self._threads, calls.probes[:1]), self._bound)
+            back = self._by_each(dict.fromkeys(self._threads, calls.probes[:1]))
             away.append(Phase("away", back, back.deadline))
         final = Each(calls.final) if isinstance(calls.final, tuple) else calls.final
         return [
@@ -323,6 +358,18 @@ class Runner:
             *away,
             Phase("final", After(calls.settle, final), lambda thread, now: now + patience),
         ]
+
+    def _by_each(self, asked: Asked) -> Probes:
+        """Probes that each client must get an answer to, unless its own server has crashed for good."""
+        return Probes(asked, self._bound, self._try_timeout, lambda thread: self._is_stranded(thread, self._crashed()))
+
+    def _crashed(self) -> list[str]:
+        return [node for unit in self._faults.units.values() if unit.fault.family == "crash" for node in unit.nodes]
+
+    def _strands_all(self, absence: Absence) -> bool:
+        """Whether an absence leaves no client whose own server is there. Then missed probes prove nothing."""
+        away = self._faults.units[absence.fault.unit].nodes if absence.fault.until_served else ()
+        return all(self._is_stranded(thread, (*away, *self._crashed())) for thread in self._threads)
 
     def _pass(self, now: int) -> None:
         self._faults.pass_time(now)
@@ -440,8 +487,9 @@ class Runner:
         if outcome == "ok":
             self._answered.add(one.op.f)
             self._faults.succeeded(now)
-        if outcome == "info":
-            # The operation may still take effect: neither its process nor its client may be used again. The fresh
+        if outcome == "info" or (outcome == "fail" and self._phases and self._phases[0].renews_sessions()):
+            # The operation may still take effect (or its session is given up):
+            # neither its process nor its client may be used again. The fresh
             # number is one that no other thread comes to: process p is always of thread p % clients.
             self._process[one.thread] += self._clients
             self._outbox.append(Discard(one.thread))
@@ -480,9 +528,14 @@ class Runner:
             return Liveness(promised=False, met=False, sentence="the workload has no requests that test the recovery")
         if self._phases and self.phase != "final":
             return Liveness(promised=False, met=False, sentence="the run ended before liveness was tried")
+        if missed := next((each for each in self._absences if each.probes.missed), None):
+            gone = " and ".join(self._faults.units[missed.fault.unit].nodes)
+            sentence = f"not judged: no client has another server than {gone}, which went away; use more --clients"
+            return Liveness(promised=False, met=False, sentence=sentence)
         away = [" ".join(unit.nodes) for unit in self._faults.units.values() if unit.fault.until_served and unit.nodes]
         also = f", and one without {', then without '.join(away)}" if away else ""
-        sentence = f"every client was served within {bound} after the faults ended{also}"
+        who = "every client of a remaining server" if self._probes.stranded else "every client"
+        sentence = f"{who} was served within {bound} after the faults ended{also}"
         return Liveness(promised=True, met=True, sentence=sentence)
 
     def _unserved(self) -> Liveness | None:
@@ -495,7 +548,9 @@ class Runner:
             hint = f"; no {' or '.join(never)} was ever ok: choose a --workload without it" if never else ""
             hint = hint if self._answered else "; no operation was ever ok"
             sentence, since = "; ".join(self._probes.missed) + hint, self._probes.since
-        elif failed := next((each for each in self._absences if each.probes.missed), None):
+        elif failed := next(
+            (each for each in self._absences if each.probes.missed and not self._strands_all(each)), None
+        ):
             sentence, since = failed.sentence(self._faults.units[failed.fault.unit].nodes), failed.probes.since
         else:
             return None

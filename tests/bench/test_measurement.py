@@ -64,19 +64,22 @@ def test_the_counts_are_those_of_the_history_and_are_stored(tmp_path: Path) -> N
     during = sum(done in span for done in writes for span in spans)
     assert 0 < during == tested.writes_during_faults < tested.writes < len(writes)
     assert (tested.failovers, tested.leader_faults, tested.restarts, tested.episodes) == (1, 1, 2, {"kill": 2})
-    assert record.sentence.endswith(f" succeeded; {during} writes during faults, 1 failover, 2 restarts")
+    assert f" succeeded; {during} writes during faults, 1 failover, 2 restarts; faults: 2 kill" in record.sentence
     assert read_results(result.directory).record.tested == tested
 
 
-def test_the_headline_says_that_the_leader_never_changed() -> None:
+def test_the_headline_says_that_there_was_no_failover() -> None:
     pause = Fault(unit=0, family="pause", on="leader", at=SECOND, lasts=60 * MILLISECOND)
     record = run(Test(system="raft", seed=1, schedule=[pause])).record
     assert record.grade == "valid"
-    assert record.sentence.endswith(
-        "0 failovers; the leader never changed, although faults took it away for up to 60 ms: "
-        "let the faults of the plan last longer"
+    assert (
+        "0 failovers; faults: 1 pause; no failover before the heal, although faults took the leader away for up to "
+        "60 ms: let the faults of the plan last longer"
+    ) in record.sentence
+    assert (
+        "no failover"
+        not in run(Test(system="raft", seed=1, schedule=[kill("followers", SECOND, SECOND)])).record.sentence
     )
-    assert "never" not in run(Test(system="raft", seed=1, schedule=[kill("followers", SECOND, SECOND)])).record.sentence
 
 
 never_fails_over = replace(raft, fault_model=replace(raft.fault_model, failover=0))
@@ -86,19 +89,20 @@ def test_no_failover_is_expected_of_a_system_that_promises_none() -> None:
     pause = Fault(unit=0, family="pause", on="leader", at=SECOND, lasts=60 * MILLISECOND)
     record = run(Test(system=f"{__name__}:never_fails_over", seed=1, schedule=[pause])).record
     assert record.tested.failover_missed
-    assert record.sentence.endswith("0 failovers")
+    assert record.sentence.endswith("0 failovers; faults: 1 pause")
 
 
 def test_a_store_in_which_no_write_succeeds_is_vacuous() -> None:
     record = run(Test(system=f"{__name__}:read_only", seed=1, faults="none", operations=10)).record
     assert record.grade == "vacuous"
-    assert record.sentence.startswith("no write was acknowledged (the most frequent error: no answer within")
+    assert record.sentence.startswith("no write was acknowledged: ")
+    assert record.sentence.endswith(' × "no answer within 1 s"')
 
 
 def test_a_run_that_is_too_short_for_a_write_is_vacuous() -> None:
     record = run(Test(system="raft", seed=1, time=MILLISECOND)).record
     assert record.grade == "vacuous"
-    assert record.sentence.endswith("give the run more --time")
+    assert "give the run more --time" in record.sentence
 
 
 def test_a_fault_that_meets_no_operation_is_inert() -> None:
@@ -110,7 +114,7 @@ def test_a_fault_that_meets_no_operation_is_inert() -> None:
 def test_a_workload_without_writes_counts_answers() -> None:
     record = run(Test(system="ping_pong", seed=1, schedule=[kill("one", SECOND, SECOND)])).record
     assert (record.grade, record.tested.writes, record.tested.failovers) == ("valid", None, None)
-    assert record.sentence.endswith(" during faults, 1 restart")
+    assert " during faults, 1 restart; faults: 1 kill" in record.sentence
 
 
 def operations(*calls: tuple) -> tuple:
@@ -154,8 +158,17 @@ GROUPS = {"a": "one", "b": "one", "c": "one", "x": "two", "y": "two", "alone": "
         ([("a", "leader", 0, 3), ("b", "leader", 4, 5), ("a", "leader", 6, 9)], 2),
         ([("a", "leader", 0, 9), ("b", "follower", 0, 4), ("b", "leader", 4, 9)], 1),
         ([("a", "primary", 0, 9), ("b", "primary", 0, 9), ("c", "primary", 1, 9)], None),
+        ([("a", "leader", 0, 3), ("b", "leader", 4, 6), ("c", "leader", 7, 9)], 2),
     ],
-    ids=["no leader", "elected again", "stale after a pause", "there and back", "split brain", "all take writes"],
+    ids=[
+        "no leader",
+        "elected again",
+        "stale after a pause",
+        "there and back",
+        "split brain",
+        "all take writes",
+        "in turn",
+    ],
 )
 def test_failovers_are_counted_in_each_group(spans: list, failovers: int | None) -> None:
     assert Leaders([RoleSpan(*span) for span in spans], GROUPS).failovers == failovers
@@ -171,3 +184,10 @@ def test_a_partition_takes_the_leader_away_if_it_leaves_it_no_majority(cut: str,
 def test_counts_add_up_and_unknown_stays_unknown() -> None:
     total = Tested(writes=2, episodes={"kill": 1}) + Tested(restarts=1, episodes={"kill": 2, "pause": 1})
     assert total == Tested(writes=2, restarts=1, episodes={"kill": 3, "pause": 1})
+
+
+def test_partitions_during_which_nothing_succeeded_are_no_pass() -> None:
+    """The store has a bug that only a read during a partition shows."""
+    record = run(Test(system="raft", bug="reads-locally", seed=2)).record
+    assert (record.grade, record.tested.succeeded_during_faults) == ("vacuous", 0)
+    assert "(7 partition, 1 kill, 1 pause)" in record.sentence

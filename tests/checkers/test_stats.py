@@ -3,7 +3,7 @@
 from msgspec.structs import replace
 
 from splitbrain.checkers.checker import Budget
-from splitbrain.checkers.stats import ENOUGH, count, stats, vacuous
+from splitbrain.checkers.stats import ENOUGH, commonest_errors, count, stats, vacuous
 from splitbrain.checkers.verdict import Validity
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Outcome
@@ -39,7 +39,17 @@ def test_what_most_operations_were_told_is_repeated() -> None:
     told = ["no answer", *["no connection: port 7001"] * 2, None]
     operations = history(("read", "fail"), ("read", "fail"), ("read", "info"), ("read", "info")).operations
     refused = History(replace(op, error=error) for op, error in zip(operations, told, strict=True))
-    assert vacuous(refused) == "none of the 4 operations was ok; 2 were told: no connection: port 7001"
+    errors = 'errors: 2 × "no connection: port 7001", 1 × "no answer"'
+    assert vacuous(refused) == f"none of the 4 operations was ok; {errors}"
+
+
+def test_the_three_commonest_errors_are_named_if_a_tenth_of_the_operations_failed() -> None:
+    told = [*(f"no answer within 1.00{n} s" for n in range(5)), *["HTTP 503"] * 3, *["HTTP 429"] * 2, "rare"]
+    failed = [replace(history(("read", "fail")).operations[0], error=error) for error in told]
+    ok = history(("read", "ok")).operations
+    errors = '; errors: 5 × "no answer within … s", 3 × "HTTP 503", 2 × "HTTP 429"'
+    assert commonest_errors([*failed, *ok * 99]) == errors
+    assert commonest_errors([*failed, *ok * 100]) == ""
 
 
 def test_a_function_that_never_succeeds_is_vacuous_once_it_was_tried_often() -> None:
