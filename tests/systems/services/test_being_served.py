@@ -1,0 +1,57 @@
+"""A service that serves its clients never fails for liveness, and one that does not serve them never passes."""
+
+import false_alarms
+import pytest
+
+from splitbrain import Fault, Trigger, run
+from splitbrain.support.units import SECOND
+
+
+def away(server: str) -> list[Fault]:
+    served = Trigger(moment="served")
+    return [Fault(unit=0, family="pause", on=server, at=served, until=served, lasts=60 * SECOND)]
+
+
+@pytest.mark.parametrize("name", ["bound", "roaming", "stubborn"])
+@pytest.mark.parametrize("server", ["s1", "s2", "s3"])
+def test_one_client_of_a_remaining_server_is_enough(name: str, server: str) -> None:
+    record = run(f"echo_services:{name}", seed=1, schedule=away(server), operations=10).record
+    assert record.grade == "valid", record.sentence
+    assert record.liveness.sentence.endswith(f"and one without {server}")
+
+
+def test_a_service_that_needs_the_server_that_is_away_fails() -> None:
+    result = run("echo_services:needs_first", seed=1, schedule=away("s1"), operations=10)
+    assert result.found_by == ("liveness",)
+    assert result.record.liveness.sentence == "no ping of any client was ok within 30 s, while s1 was away"
+
+
+def test_an_absence_is_not_judged_if_it_leaves_no_client_a_server() -> None:
+    liveness = run("echo_services:bound", seed=1, schedule=away("s1"), operations=10, clients=1).record.liveness
+    assert not liveness.promised
+    assert liveness.sentence.endswith("use more --clients")
+
+
+def test_the_clients_of_a_crashed_server_need_not_be_served() -> None:
+    crash = Fault(unit=0, family="crash", on="s2", at=SECOND // 10, lasts=SECOND)
+    record = run("echo_services:may_crash", seed=1, schedule=[crash]).record
+    assert record.grade == "valid", record.sentence
+    assert record.liveness.sentence.startswith("every client of a remaining server was served")
+
+
+@pytest.mark.parametrize(
+    ("name", "reason"),
+    [("stops_early", "only 4 of 100 operations"), ("stops_late", "the system stopped serving"), ("seldom", "only ")],
+)
+def test_a_service_that_stops_answering_does_not_pass_without_faults(name: str, reason: str) -> None:
+    record = run(f"echo_services:{name}", seed=2, faults="none", time="60s").record
+    assert record.grade == "vacuous"
+    assert record.sentence.startswith(reason)
+    assert record.sentence.endswith(' × "no answer within 1 s"')
+
+
+@pytest.mark.parametrize("service", false_alarms.SERVICES)
+def test_correct_services_get_no_false_alarm(service: str, share: float) -> None:
+    for seed in range(2, 2 + max(1, round(4 * share))):
+        record = run(false_alarms.default_test(service, seed)).record
+        assert record.grade in ("valid", *false_alarms.INCONCLUSIVE), f"seed {seed}: {record.sentence}"
