@@ -1,10 +1,9 @@
 """The constant readings of formats that are known exactly. Native code reads their files if these are plain."""
 
-import re
 from array import array
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from itertools import chain, compress, islice
+from itertools import compress
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -20,11 +19,10 @@ from ..labels import Labels
 from ..operation import is_of_lock
 from ..reading import Reading
 from ..value import to_value
-from .field_names import HARMLESS, LONGEST_GROUP, NUMBERED_SPACES, SPACES, names_transaction, stem, suggested
 from .notations.lines import Record, connect_errors
 from .rows import plain
 from .rows.numbering import recoded, split_warnings
-from .vocabulary import CHANGING, READING, UNITS, operation
+from .vocabulary import UNITS, operation
 
 if TYPE_CHECKING:
     from .rows.table import Table
@@ -36,13 +34,10 @@ _FIELDS: Final = {
     "etcd": _PAIRED | {"unknown": "unknown"},
     "events": _JEPSEN | {"time": "t"},
 }
-_OF_CLIENTS: Final = ("final?", "exception", "poll-ms", "seek-to-beginning?", "rebalance-log")
+_OF_CLIENTS: Final = ("final?", "final", "exception", "poll-ms", "seek-to-beginning?", "rebalance-log")
 """Fields that only steer or describe Jepsen's clients. Its history.txt does not have them."""
 _NODE, _FIELD = 2, 8
 """Where a text stands in a file: see `Place` in foreign.hpp."""
-
-_FILLED: Final = rb"""(?!(?i:null|nil|false|0\b(?!\.)|-1|"(?:none|null|nil|n/?a|-|)"))("[^"]*"|[^,}\s]*)"""
-"""The value of a field, unless it stands for nothing."""
 
 
 def constant(format: str, records: int, unused: Iterable[str] = ()) -> Reading:
@@ -62,63 +57,33 @@ def history_of(table: "Table", unused: Iterable[str] = ()) -> History:
     return (operations_of(reading, table) if table.lines else History()).with_reading(shown)
 
 
-def is_complete(history: History, format: str, unused: Iterable[str]) -> bool:
-    """Whether the constant reading explains the whole history: no other field can matter, and inputs are plain."""
-    columns = history.columns
-    values, kinds = columns.values, {f: operation(str(columns.values[f])) for f in distinct(columns.f)}
-    harmless = HARMLESS | ({"exception", "final"} if format in ("jepsen", "elle") else set())
-    if unknown := [each for each in unused if stem(each) not in harmless and each not in _OF_CLIENTS]:
-        has_keys = any(columns.key) or not {"txn", "transfer"}.isdisjoint(kinds.values())
-        is_named = any(suggested(each) or stem(each) in SPACES | NUMBERED_SPACES for each in unknown)
-        if format != "jepsen" or is_named or not (has_keys and any(columns.input) and any(columns.output)):
-            return False
-    for f, kind in [each for each in kinds.items() if each[1] in ("cas", "transfer", "read", "get", "dequeue", "pop")]:
-        rows = rows_with(columns.f, {f})
-        inputs: Any = [values[each] for each in distinct(picked(columns.input, rows)) if each or kind not in READING]
-        if kind not in READING and not all(_are_parts(each, kind) for each in inputs):
-            return False
-        if kind in READING and inputs and format != "jepsen":
-            are_keys = all(len(each) <= 1 if type(each) is tuple else each and type(each) is str for each in inputs)
-            are_accounts = "transfer" in kinds.values() and len(inputs) == 1 and any(picked(columns.output, rows))
-            if are_keys or (format == "paired" and inputs != [""] and not are_accounts):  # they may be answers
-                return False
-    return True
-
-
-def may_qualify(data: bytes, format: str, history: History, unused: Iterable[str]) -> bool:
-    """Whether an unused field may be a condition of writes or the id of a transaction, so that its values count."""
-    kinds = {f: operation(f) for f in history.columns.functions}
-    if CHANGING.isdisjoint(kinds.values()) or "txn" in kinds.values():
+def is_complete(history: History, data: bytes) -> bool:
+    """Whether the constant reading, by which the history was made of these bytes, explains all of them."""
+    columns, reading = history.columns, history.reading or Reading()
+    if not all(_are_parts(value, kind) for kind in ("cas", "transfer") for value in _inputs(columns, kind)):
         return False
-    reads = b"|".join(re.escape(f.encode(errors="replace")) for f, kind in kinds.items() if kind in READING)
-    for field in (each for each in unused if each not in _OF_CLIENTS):
-        name = re.escape(field.encode(errors="replace"))
-        entry = (rb":%s[\s,]++" if format == "jepsen" else rb'"%s"\s*:\s*+') % name + _FILLED
-        found = ((each[1], _line_at(data, each.start())) for each in re.finditer(entry, data))
-        asked = (each for each in found if format == "paired" or b"invoke" in each[1])
-        if not (first := [*islice(asked, 1000)]):
-            continue
-        is_repeated = 1 < len(first) / len({value for value, _ in first}) <= LONGEST_GROUP
-        is_read = reads and any(re.search(rb'[":](?:%s)\b' % reads, line) for _, line in chain(first, asked))
-        if not is_read or is_repeated or (format == "jepsen" and stem(field) not in HARMLESS):
-            return True
-    return False
+    unused = [each for each in reading.fields["none"] if each not in _OF_CLIENTS or reading.format == "paired"]
+    read_inputs = {} if reading.format == "jepsen" else _read_inputs(columns)
+    if not unused and not read_inputs:
+        return True
+    from .inference.glance import Glance  # most files need none of the inference, which is slow to load
+    from .inference.guesses import needs_inference
+
+    return not needs_inference(Glance(data, reading.format, columns, unused, read_inputs), reading.records)
 
 
-def _may_answer(data: bytes, format: str, history: History, unused: Iterable[str]) -> bool:
-    """Whether only reads have an unused field of a file of whole operations, so that it may hold their answers."""
-    reads = [re.escape(f.encode(errors="replace")) for f in history.columns.functions if operation(f) in READING]
-    if format != "paired" or not reads:
-        return False
-    is_read = re.compile(b'"(?:%s)"' % b"|".join(reads)).search
-    entries = (re.finditer(b'"%s"' % re.escape(field.encode(errors="replace")), data) for field in unused)
-    return any(all(is_read(_line_at(data, each.start())) for each in found) for found in entries)
+def _inputs(columns: Columns, kind: str) -> list[Any]:
+    """The distinct inputs of the operations of this kind."""
+    numbers = {each for each in distinct(columns.f) if operation(str(columns.values[each])) == kind}
+    inputs = distinct(picked(columns.input, rows_with(columns.f, numbers))) if numbers else ()
+    return [columns.values[each] for each in inputs]
 
 
-def _line_at(data: bytes, place: int) -> bytes:
-    """The line around this place, or the part of it that is near."""
-    before, after = data[max(place - 500, 0) : place], data[place : place + 500]
-    return before.rpartition(b"\n")[2] + after.partition(b"\n")[0]
+def _read_inputs(columns: Columns) -> dict[str, list[Any]]:
+    """For each kind of read that has inputs, the distinct ones. Go writes an empty text for none."""
+    kinds = ("read", "get", "dequeue", "pop")
+    found = {kind: [each for each in _inputs(columns, kind) if each is not None] for kind in kinds}
+    return {kind: inputs for kind, inputs in found.items() if inputs not in ([], [""])}
 
 
 def _are_parts(value: Any, kind: str) -> bool:
@@ -133,25 +98,9 @@ def read_natively(data: bytes, format: str) -> History | None:
     found = plain.read(format, data) if format in ("paired", "events", "jepsen", "elle") else ()
     with suppress(*plain.NOT_PLAIN):
         if found and (read := (_of_jepsen if format in ("jepsen", "elle") else _of_lines)(found, data, format)):
-            history, reading = read
-            unused = [each for each in reading.fields["none"] if not _is_inert(data, each, history.columns, reading)]
-            may_count = may_qualify(data, format, history, unused) or _may_answer(data, format, history, unused)
-            if is_complete(history, format, unused) and not may_count:
-                return history.with_reading(reading)
+            history = read[0].with_reading(read[1])
+            return history if is_complete(history, data) else None
     return None
-
-
-def _is_inert(data: bytes, field: str, columns: Columns, reading: Reading) -> bool:
-    """Whether an unknown field of JSON tells no operations apart: all records have one value, or each has its own."""
-    is_unknown = stem(field) not in HARMLESS and suggested(field).keys() <= {"id", "index", "remark"}
-    is_unknown &= not names_transaction(field)
-    if not is_unknown or reading.format == "jepsen" or not (any(columns.input) and any(columns.output)):
-        return False
-    entry = re.compile(b'"%s": ?(?:"[^"]*"|[0-9]+[,}])' % re.escape(field.encode()))
-    if (first := entry.search(data)) and data.count(first[0]) == reading.records:
-        return True
-    may_be_id = reading.format == "paired" and "remark" not in suggested(field)
-    return may_be_id and len({*entry.findall(data)}) == reading.records > 3
 
 
 def _of_lines(found: Any, data: bytes, format: str) -> tuple[History, Reading] | None:

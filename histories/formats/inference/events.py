@@ -3,14 +3,16 @@
 from collections.abc import Sequence
 from functools import cache
 from itertools import product
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from ...reading import word
-from ..field_names import HARMLESS, MACHINES, OFFICIAL, named, stem, suggested
+from ..field_names import named, stem, suggested
 from ..notations.times import is_time
 from ..rows.table import picked
 from ..vocabulary import CONNECT_ERROR, NEMESIS, known_meaning
 from .intervals import Intervals
+from .pairing import Pairing
+from .rules import first
 from .signs import invokes
 
 SAMPLE: Final = 1000
@@ -22,73 +24,22 @@ class Events(Intervals):
 
     def events(self, f: Sequence[str | None], *, by_word: bool) -> bool:
         """Find the field that tells invocations from completions, and those that pair and order them."""
-        draft, free, is_given = self.draft, self.draft.free(self.columns), self.draft.is_given("type")
+        draft, free = self.draft, self.draft.free(self.columns)
         who = self.table.first(self.candidates("client", bool)[:1])
         rows = [row for row in range(f.index(next(filter(None, f))), len(who)) if who[row] != NEMESIS]
-        given = [said for (_, said), meaning in draft.options.items() if meaning == "invoke"]
         for field in draft.having("type") or dict.fromkeys((*named("type", free), *free)):
-            kin = draft.having("type") or [*dict.fromkeys((field, *(e for e in free if stem(e) == stem(field))))]
-            types, is_named = self.table.first(kin), is_given or "type" in suggested(field)
-            said = dict.fromkeys(each for each in picked(types, rows) if each not in (None, CONNECT_ERROR))
-            if len(said) > 20 or (len(said) <= 1 and stem(field) not in ("type", "event")):
+            types = _TypeField(self, field, rows, by_word=by_word)
+            opening = types.opening()
+            events = types.events(opening, f) if opening else None
+            if opening is None or events is None:
                 continue
-            opening = [each for each in said if (word(each) in given if given else invokes(each))]
-            is_sure = is_given or (by_word and is_named)
-            if field == "type" and said.keys() <= {"ok", "fail", "info"}:
-                opening = ["invoke"]
-            elif not by_word and (is_named or not suggested(field)):
-                opening = [*said][:1]
-            elif not opening and is_sure and "outcome" not in suggested(field) and len(said) == 2:
-                opening, is_sure = [*said][:1], False
-            if not opening or (not is_sure and any(f[row] and types[row] is None for row in rows)):
-                continue
-            events = [row for row in rows[:SAMPLE] if types[row] in said]
-            events = [row for row in events if f[row] or known_meaning(types[row]) or not is_sure or len(said) == 2]
-            if self._partners(field, events, [types[row] in opening for row in events], picked(f, events), is_sure):
-                draft.give("type", *kin)
-                draft.invocations = tuple(map(word, opening))
+            opens = [types.column[row] in opening.words for row in events]
+            if Pairing(self, field, events, opens, picked(f, events), is_sure=opening.is_sure).choose():
+                draft.give("type", *types.names)
+                draft.invocations = tuple(map(word, opening.words))
                 self._order(events)
                 return True
         return False
-
-    def _partners(self, type_: str, rows: Sequence[int], opens: list[bool], f: Sequence[Any], is_sure: bool) -> bool:
-        """Find the client or the id by which these events make pairs."""
-        draft, free = self.draft, self.draft.free(self.columns)
-        values = cache(lambda field: picked(self.table.joined(field.split("+")), rows))
-
-        def pairs(field: str) -> bool:
-            waiting: dict[Any, str] = {}
-            for who, is_open, name in zip(values(field), opens, f, strict=True):
-                if is_open and who is not None:
-                    waiting[who] = name
-                elif who not in waiting or name not in (None, waiting.pop(who)):
-                    return False
-            return field != type_ and (is_sure or 5 * opens.count(False) > 2 * len(opens))
-
-        def count(field: str) -> int:
-            return len({*values(field)})
-
-        known = sorted(self.candidates("client", bool), key=lambda e: count(e) == 1 and stem(e) not in OFFICIAL)
-        for machine in free if known and not draft.is_given("client") else ():
-            is_machine = stem(machine) in MACHINES or (stem(machine) == "host" and not pairs(known[0]))
-            if is_machine and count(both := f"{machine}+{known[0]}") > count(known[0]):
-                known.insert(0, both)
-        ids = [f for f in free if suggested(f).keys() <= {"id", "index"} and pairs(f) and count(f) == sum(opens)]
-        ids = self.candidates("id", ids.__contains__) or ids
-        clients = [each for each in known if pairs(each) and (count(each) > 1 or stem(each) in OFFICIAL)][:1]
-        if not clients and not draft.is_given("client"):
-            others = [f for f in free if suggested(f).keys() <= {"node", "id"} and stem(f) not in HARMLESS]
-            others = [f for f in others if pairs(f) and count(f) > 1 and (f not in ids or (ids == [f] and not known))]
-            clients = known[:1] if known and (count(known[0]) > 1 or not others) and (is_sure or ids) else others
-        given = "+".join(draft.having("client"))
-        if not ids and not clients and not given and is_sure:
-            raise self.missing("who did what", "client=NAME")
-        if not ids and not is_sure and not (pairs(given) if given else clients):
-            return False
-        draft.choose("which field is the client", [{"client": each} for each in clients])
-        if not draft.having("client") or not pairs("+".join(draft.having("client"))):
-            draft.give("id", *draft.free(ids)[:1])
-        return True
 
     def _order(self, rows: Sequence[int]) -> None:
         """Find the index and the time of events. A field that contradicts the order of the lines is never ignored."""
@@ -115,3 +66,67 @@ class Events(Intervals):
         choices = [*known[:1], *rivals] if known else [*rivals, ""]
         draft.choose("which field is the time", [{"time": each} for each in choices])
         self.units(rows, who)
+
+
+class _Opening(NamedTuple):
+    """The types of invocations. Unless they are sure, they count only if all events make pairs."""
+
+    words: list[Any]
+    is_sure: bool
+
+
+class _TypeField:
+    """A field that may have the types of events, with those of the same name in other maps. `said` has its words."""
+
+    def __init__(self, search: Intervals, field: str, rows: Sequence[int], *, by_word: bool) -> None:
+        self.draft, self.field, self.rows, self.by_word = search.draft, field, rows, by_word
+        alike = (each for each in self.draft.free(search.columns) if stem(each) == stem(field))
+        self.names = self.draft.having("type") or [*dict.fromkeys((field, *alike))]
+        self.column = search.table.first(self.names)
+        self.said = dict.fromkeys(each for each in picked(self.column, rows) if each not in (None, CONNECT_ERROR))
+        self.is_named = self.draft.is_given("type") or "type" in suggested(field)
+        self.is_sure = self.draft.is_given("type") or (by_word and self.is_named)
+
+    def opening(self) -> _Opening | None:
+        """The types of invocations; None if the field has no types."""
+        if len(self.said) > 20 or (len(self.said) <= 1 and stem(self.field) not in ("type", "event")):
+            return None
+        found = first(OPENING_RULES, self)
+        return found if found and found.words else None
+
+    def events(self, opening: _Opening, f: Sequence[str | None]) -> list[int] | None:
+        """The rows of the first events; None if the types are not sure, and some operation has none."""
+        if not opening.is_sure and any(f[row] and self.column[row] is None for row in self.rows):
+            return None
+        typed = [row for row in self.rows[:SAMPLE] if self.column[row] in self.said]
+        if not opening.is_sure or len(self.said) == 2:
+            return typed
+        return [row for row in typed if f[row] or known_meaning(self.column[row])]  # others may be notes of the test
+
+
+def _only_completions(types: _TypeField) -> _Opening | None:
+    """`type=ok` and no `invoke`: these are Jepsen's events, so the error can say that their invocations are missing."""
+    is_so = types.field == "type" and types.said.keys() <= {"ok", "fail", "info"}
+    return _Opening(["invoke"], types.is_sure) if is_so else None
+
+
+def _first_word(types: _TypeField) -> _Opening | None:
+    """`dir=>` and `dir=<`. Where no known word was found, the first event is an invocation."""
+    is_so = not types.by_word and (types.is_named or not suggested(types.field))
+    return _Opening([*types.said][:1], types.is_sure) if is_so else None
+
+
+def _known_words(types: _TypeField) -> _Opening | None:
+    """`event=call`, or the word of `--answers ask=invoke`."""
+    given = [said for (_, said), meaning in types.draft.options.items() if meaning == "invoke"]
+    words = [each for each in types.said if (word(each) in given if given else invokes(each))]
+    return _Opening(words, types.is_sure) if words else None
+
+
+def _first_of_two_words(types: _TypeField) -> _Opening | None:
+    """`phase=B` and `phase=E`. Under a known name, this wins against two fields that only look like times."""
+    is_so = types.is_sure and "outcome" not in suggested(types.field) and len(types.said) == 2
+    return _Opening([*types.said][:1], is_sure=False) if is_so else None
+
+
+OPENING_RULES: Final = (_only_completions, _first_word, _known_words, _first_of_two_words)

@@ -3,9 +3,9 @@
 import re
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
-from functools import cache
+from functools import cache, cached_property
 from itertools import pairwise, product
-from typing import Any
+from typing import Any, Final, NamedTuple
 
 from splitbrain.errors import HistoryError
 
@@ -15,6 +15,7 @@ from ..notations.times import is_recent, is_since_1970, is_time, nanoseconds, ne
 from ..rows.table import Table, picked
 from ..vocabulary import UNITS, known_meaning, normal, parts_of
 from .draft import Draft
+from .rules import Choices, first
 
 
 class Intervals:
@@ -40,66 +41,17 @@ class Intervals:
         try:
             return [each if type(each) in (int, float, type(None)) else nanoseconds(each, 1) for each in values]
         except HistoryError:
-            return []
+            return None
 
     def interval(self, rows: Sequence[int], *, by_name: bool) -> bool:
         """Find two times, or a time and a duration, in each record. With `by_name`, the call needs a known name."""
-        draft, free = self.draft, self.draft.free(self.columns)
-        values, times = cache(lambda f: picked(self.table.column(f), rows)), cache(lambda f: self.times(f, rows))
-        varied = self.candidates("client", lambda field: len({*values(field)}) > 1 or stem(field) in OFFICIAL)
-        clients = picked(self.table.first(varied[:1]), rows)
-
-        def begins(field: str) -> bool:
-            is_sure = stem(field) in ("call", "start") and None not in values(field)
-            return sum(map(is_time, values(field))) > (0 if is_sure else 0.9 * len(rows))
-
-        def follows(call: str, end: str, *, strictly: bool = True) -> bool:
-            both = [(a, b) for a, b in zip(times(call), times(end), strict=False) if a is not None and b]
-            if any(a > b for a, b in both) or all(a == b for a, b in both):
-                return False
-            are_close = min(b for _, b in both) <= max(a for a, _ in both) and 2 * len(both) >= len(rows)
-            return not strictly or (are_close and not overlap(clients, times(call), times(end)))
-
-        def are_codes(field: str) -> bool:
-            said = {*values(field)} - {None}
-            return len(said) < len(rows) / 2 and 200 in said and all(map(known_meaning, said))
-
-        calls, ends = self.candidates("call", begins), self.candidates("return", lambda each: not are_codes(each))
-        if by_name and not calls and not draft.having("return"):
+        found = _TimeFields(self, rows, by_name=by_name)
+        if by_name and not found.calls and not self.draft.having("return"):
             return False
-        clocks = [f for f in free if suggested(f).keys() <= {"time", "call", "return"} and stem(f) not in HARMLESS]
-        clocks = [each for each in clocks if CIRCUMSTANCES.isdisjoint(parts_of(each)) and times(each)]
-        durations = named("duration", free) or [each for each in clocks if normal(each)[1] and not suggested(each)]
-        durations = draft.having("duration") or [each for each in durations if any(map(is_time, values(each)))]
-        sure = [f for f in ends if draft.is_given("return") or len(suggested(f)) == 1 or stem(f) in OFFICIAL]
-        sure = [each for each in sure if times(each) or any(map(is_time, values(each)))]
-        pairs = [*product(calls, sure)][:1]
-        if pairs and stem(calls[0]) not in OFFICIAL and not re.search("mono|perf", stem(calls[0])):  # the best clocks
-            pairs += [each for each in product(calls, sure) if each != pairs[0] and follows(*each)]
-        if pairs and not any(follows(*each) or stem(each[0]) in OFFICIAL for each in pairs):  # a name may mislead
-            pairs += [each for each in product(filter(begins, clocks), sure) if follows(*each)]
-        pairs = pairs or [each for each in product(calls, ends) if follows(*each)][:1]
-        if not pairs and not draft.having("duration"):
-            known = named("duration", durations)
-            others = [each for each in clocks if not (known and "time" in suggested(each))]
-            pairs = [each for each in product(calls or filter(begins, others), sure or others) if follows(*each)]
-            pairs = [(a, b) for a, b in pairs if not known or _measure(times(a), times(b), values(known[0]))]
-        pairs = pairs or [each for each in product(calls, ends) if follows(*each, strictly=False) and not durations][:1]
-        choices = [{"call": call, "return": end} for call, end in pairs]
-        if not choices:
-            stamps = named("time", clocks) or ([] if by_name else [f for f in clocks if f not in durations])
-            stamps = [each for each in stamps if begins(each) and len({*values(each)}) > (len(rows) > 1)]
-            returns = sure or [*filter(begins, ends)]
-            anchors = [("call", each) for each in calls[:1]] or [("return", each) for each in returns[:1]]
-            is_clear = anchors and (len(suggested(anchors[0][1])) == 1 or stem(anchors[0][1]) in OFFICIAL)
-            anchors += [] if is_clear else product(("call", "return"), stamps)  # `request` may be a counter
-            choices = [{end: field, "duration": took} for end, field in anchors for took in durations if took != field]
-            choices = [each for each in choices if self._is_sequential(each, rows, clients)] or choices
-        if not choices and calls == ["call"] and self.table.format == "paired" and not clocks[1:]:
-            choices = [{"call": "call"}]
-        draft.choose("which fields hold the times", choices)
+        choices = first(RULES, found) or []
+        self.draft.choose("which fields hold the times", choices)
         if choices:
-            self.units(rows, clients)
+            self.units(rows, found.clients)
         return bool(choices)
 
     def _timed(self, fields: Iterable[str], rows: Sequence[int], clients: Sequence[Any]) -> list[tuple[Any, ...]]:
@@ -107,7 +59,7 @@ class Intervals:
         cells = zip(clients, *(picked(self.table.column(each), rows) for each in fields), strict=True)
         return [each for each in cells if not any(map(never_came, each[1:]))]
 
-    def _is_sequential(self, fields: dict[str, str], rows: Sequence[int], clients: Sequence[Any]) -> bool:
+    def is_sequential(self, fields: dict[str, str], rows: Sequence[int], clients: Sequence[Any]) -> bool:
         """Whether clients do one thing at a time, if a time is the call or the return."""
         ((clock, stamp), (_, took)), timed = fields.items(), self._timed(fields.values(), rows, clients)
         unit = normal(stamp)[1] or unit_of([each[1] for each in timed])
@@ -120,24 +72,203 @@ class Intervals:
         fields = {each: draft.having(each)[0] for each in ("time", "call", "return", "duration") if draft.having(each)}
         stated = {meaning: draft.units.get(meaning) or normal(field)[1] for meaning, field in fields.items()}
         clocks = [meaning for meaning in fields if meaning != "duration"]
-        columns = zip(*(self.table.column(fields[meaning]) for meaning in clocks), strict=True)
-        moments = [time for row in columns for time in row if time and not never_came(time)]
-        usual = next(filter(None, map(stated.get, clocks)), "") or unit_of(moments)
+        usual = next(filter(None, map(stated.get, clocks)), "") or self._unit_by_size([fields[each] for each in clocks])
         draft.units = {meaning: unit or usual for meaning, unit in stated.items()}
-        timed = self._timed(fields.values(), rows, clients) if "duration" in fields and len(clocks) == 1 else []
+        if "duration" in fields and len(clocks) == 1:
+            self._doubt_units(self._timed(fields.values(), rows, clients), clocks[0], stated)
+
+    def _unit_by_size(self, fields: Sequence[str]) -> str:
+        rows = zip(*map(self.table.column, fields), strict=True)
+        return unit_of([time for row in rows for time in row if time and not never_came(time)])
+
+    def _doubt_units(self, timed: Sequence[tuple[Any, ...]], clock: str, stated: dict[str, str]) -> None:
+        """Ask for the unit of the time or of the duration, if only its size suggests one."""
         if len(timed) <= 1:
             return
-        (clock,), (_, time, took) = clocks, timed[0]
+        draft, (_, time, took) = self.draft, timed[0]
         doubtful = clock if stated["duration"] or isinstance(took, str) else "duration"
+        usual = draft.units[doubtful]
         if stated[doubtful] or (doubtful == clock and is_since_1970(time, usual)):
             return
-        load = {unit: _load(timed, draft.units | {doubtful: unit}, clock) for unit in (usual, *UNITS)}
-        possible = [unit for unit, share in load.items() if share is not None]
-        busy = [unit for unit in possible if (load[unit] or 0) > 1 / 50]
-        likely = [usual] if usual in busy else [*busy, *{usual} & {*possible}] if busy else possible or [usual]
-        likely += [unit for unit in possible if unit not in likely and doubtful == clock and is_recent(time, unit)]
-        name, draft.units[doubtful] = fields[doubtful], likely[0]
+        loads = {unit: _load(timed, draft.units | {doubtful: unit}, clock) for unit in (usual, *UNITS)}
+        possible = {unit: load for unit, load in loads.items() if load is not None}
+        facts = _Units(usual, possible, time if doubtful == clock else None)
+        likely = first(UNIT_RULES, facts) or [usual]
+        likely += [unit for rule in FURTHER_UNIT_RULES for unit in rule(facts) if unit not in likely]
+        name, draft.units[doubtful] = draft.having(doubtful)[0], likely[0]
         draft.ask(f"the unit of `{name}`", {unit: field_option(doubtful, name, unit=unit) for unit in likely})
+
+
+class _TimeFields:
+    """The fields that may hold the times of these rows, by their names and their values."""
+
+    def __init__(self, search: Intervals, rows: Sequence[int], *, by_name: bool) -> None:
+        self.search, self.draft, self.rows, self.by_name = search, search.draft, rows, by_name
+        self.values = cache(lambda field: picked(search.table.column(field), rows))
+        self.times = cache(lambda field: search.times(field, rows))
+        varied = search.candidates("client", lambda field: len({*self.values(field)}) > 1 or stem(field) in OFFICIAL)
+        self.clients = picked(search.table.first(varied[:1]), rows)
+        self.calls = search.candidates("call", self.may_be_call)
+        self.ends = search.candidates("return", lambda field: not self._holds_status_codes(field))
+
+    @cached_property
+    def sure_ends(self) -> list[str]:
+        """The ends whose names have no other meaning, and that hold times."""
+        ends = [field for field in self.ends if self.draft.is_given("return") or _has_one_meaning(field)]
+        return [field for field in ends if self.times(field) or any(map(is_time, self.values(field)))]
+
+    @cached_property
+    def clocks(self) -> list[str]:
+        """The fields that hold times, and whose names say nothing else."""
+        free = self.draft.free(self.search.columns)
+        clocks = [f for f in free if suggested(f).keys() <= {"time", "call", "return"} and stem(f) not in HARMLESS]
+        return [field for field in clocks if CIRCUMSTANCES.isdisjoint(parts_of(field)) and self.times(field)]
+
+    @cached_property
+    def durations(self) -> list[str]:
+        """The fields that are named like durations, or else those whose names only give a unit."""
+        found = named("duration", self.draft.free(self.search.columns))
+        found = found or [field for field in self.clocks if normal(field)[1] and not suggested(field)]
+        return self.draft.having("duration") or [field for field in found if any(map(is_time, self.values(field)))]
+
+    def may_be_call(self, field: str) -> bool:
+        """Whether nine tenths of the values are times. One is enough in a full column named `call` or `start`."""
+        is_sure = stem(field) in ("call", "start") and None not in self.values(field)
+        return sum(map(is_time, self.values(field))) > (0 if is_sure else 0.9 * len(self.rows))
+
+    def is_ordered(self, call: str, end: str) -> bool:
+        """Whether no operation ends before its call, and some end after it."""
+        both = self._both(call, end)
+        return not any(a > b for a, b in both) and not all(a == b for a, b in both)
+
+    def is_interval(self, call: str, end: str) -> bool:
+        """Whether the fields are ordered, lie on one clock, and let each client do one thing at a time."""
+        if not self.is_ordered(call, end):
+            return False
+        both = self._both(call, end)
+        are_close = min(b for _, b in both) <= max(a for a, _ in both) and 2 * len(both) >= len(self.rows)
+        return are_close and not overlap(self.clients, self.times(call), self.times(end))
+
+    def intervals(self, calls: Iterable[str], ends: Iterable[str]) -> list[tuple[str, str]]:
+        """The pairs of these fields that are intervals."""
+        return [pair for pair in product(calls, ends) if self.is_interval(*pair)]
+
+    def _both(self, call: str, end: str) -> list[tuple[Any, Any]]:
+        return [(a, b) for a, b in zip(self.times(call), self.times(end), strict=False) if a is not None and b]
+
+    def _holds_status_codes(self, field: str) -> bool:
+        distinct = {*self.values(field)} - {None}
+        return len(distinct) < len(self.rows) / 2 and 200 in distinct and all(map(known_meaning, distinct))
+
+
+def _named_call_and_return(found: _TimeFields) -> Choices:
+    """`start` and `end`. Other intervals are offered too, unless the call has a usual name or a monotonic clock."""
+    if not found.calls or not found.sure_ends:
+        return None
+    call = found.calls[0]
+    pairs = [(call, found.sure_ends[0])]
+    if stem(call) not in OFFICIAL and not re.search("mono|perf", stem(call)):
+        pairs += [pair for pair in found.intervals(found.calls, found.sure_ends) if pair != pairs[0]]
+    if not any(found.is_interval(*pair) or stem(pair[0]) in OFFICIAL for pair in pairs):  # a name may mislead
+        pairs += found.intervals(filter(found.may_be_call, found.clocks), found.sure_ends)
+    return _as_choices(pairs)
+
+
+def _ambiguous_return(found: _TimeFields) -> Choices:
+    """`sent` and `response`. The second name could also be that of an answer, so its values decide."""
+    return _as_choices(found.intervals(found.calls, found.ends)[:1])
+
+
+def _unnamed_clocks(found: _TimeFields) -> Choices:
+    """`a` and `b`: any two clocks that form an interval. If a duration is recorded too, they must agree with it."""
+    if found.draft.having("duration"):
+        return None
+    recorded = named("duration", found.durations)
+    clocks = [field for field in found.clocks if not (recorded and "time" in suggested(field))]
+    pairs = found.intervals(found.calls or filter(found.may_be_call, clocks), found.sure_ends or clocks)
+    if recorded:
+        pairs = [(a, b) for a, b in pairs if _measure(found.times(a), found.times(b), found.values(recorded[0]))]
+    return _as_choices(pairs)
+
+
+def _merely_ordered(found: _TimeFields) -> Choices:
+    """`sent` and `response`, of a client with several open operations. A duration is trusted more."""
+    pairs = [] if found.durations else [pair for pair in product(found.calls, found.ends) if found.is_ordered(*pair)]
+    return _as_choices(pairs[:1])
+
+
+def _time_and_duration(found: _TimeFields) -> Choices:
+    """`timestamp` and `latency`. The time may be the call or the return."""
+    stamps = named("time", found.clocks)
+    if not stamps and not found.by_name:
+        stamps = [field for field in found.clocks if field not in found.durations]
+    stamps = [f for f in stamps if found.may_be_call(f) and len({*found.values(f)}) > (len(found.rows) > 1)]
+    returns = found.sure_ends or [*filter(found.may_be_call, found.ends)]
+    anchors = [("call", field) for field in found.calls[:1]] or [("return", field) for field in returns[:1]]
+    if not anchors or not _has_one_meaning(anchors[0][1]):  # `request` may be a counter
+        anchors += product(("call", "return"), stamps)
+    choices = [{end: field, "duration": took} for end, field in anchors for took in found.durations if took != field]
+    return [each for each in choices if found.search.is_sequential(each, found.rows, found.clients)] or choices or None
+
+
+def _calls_only(found: _TimeFields) -> Choices:
+    """`call` and no `return`: a file in the format `paired` in which no operation has returned."""
+    is_so = found.calls == ["call"] and found.search.table.format == "paired" and len(found.clocks) <= 1
+    return [{"call": "call"}] if is_so else None
+
+
+RULES: Final = (
+    _named_call_and_return,
+    _ambiguous_return,
+    _unnamed_clocks,
+    _merely_ordered,
+    _time_and_duration,
+    _calls_only,
+)
+"""The ways in which recorders write times, the surest first. The first rule that finds any fields decides."""
+
+
+def _as_choices(pairs: Iterable[tuple[str, str]]) -> Choices:
+    return [{"call": call, "return": end} for call, end in pairs] or None
+
+
+def _has_one_meaning(field: str) -> bool:
+    return len(suggested(field)) == 1 or stem(field) in OFFICIAL
+
+
+class _Units(NamedTuple):
+    """The units that a time or a duration may have."""
+
+    usual: str
+    """The unit that the size of the times suggests."""
+    loads: dict[str, float]
+    """For each possible unit, how many operations would be open on average."""
+    first_time: Any
+    """None if the unit is that of the duration."""
+
+
+def _units_that_keep_clients_busy(units: _Units) -> list[str] | None:
+    """`time=0.5 latency=80`: in milliseconds, clients work most of the time; in microseconds they would only wait."""
+    busy = [unit for unit, load in units.loads.items() if load > 1 / 50]
+    if units.usual in busy:
+        return [units.usual]
+    return [*busy, *{units.usual} & units.loads.keys()] if busy else None
+
+
+def _any_possible_unit(units: _Units) -> list[str] | None:
+    """`time=1000 latency=2`, with long pauses in any unit: all units are offered in which no client overlaps itself."""
+    return [*units.loads] or None
+
+
+UNIT_RULES: Final = (_units_that_keep_clients_busy, _any_possible_unit)
+
+
+def _unit_of_a_recent_date(units: _Units) -> list[str]:
+    """`time=1700000000000` may be a date of our years in some unit, whatever the durations suggest."""
+    return [] if units.first_time is None else [unit for unit in units.loads if is_recent(units.first_time, unit)]
+
+
+FURTHER_UNIT_RULES: Final = (_unit_of_a_recent_date,)
 
 
 def overlap(clients: Iterable[Any], calls: Iterable[Any], ends: Iterable[Any]) -> float:

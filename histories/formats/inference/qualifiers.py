@@ -7,6 +7,7 @@ from typing import Any, Final
 from ...reading import Doubt
 from ..field_names import HARMLESS, LONGEST_GROUP, MACHINES, head, names_transaction
 from ..vocabulary import CHANGING, known_meaning, words
+from .glance import Glance
 from .sample import Field, Sample
 
 CONDITION: Final = Doubt(
@@ -47,6 +48,17 @@ def _only_writes_have(sample: Sample, field: Field) -> bool:
     return not others or (field.is_only_of(changes) and not _is_known(field))
 
 
+def guess_condition(glance: Glance) -> bool:
+    """Mirrors `_only_writes_have`: a write has `revision=4`, and no read has that field."""
+    filled = filter(glance.first_asked, glance.unused if glance.has_single_changes else ())
+    return any(not any(glance.is_read(line) for _, line in glance.asked(field)) for field in filled)
+
+
+def guess_argument_of_jepsen(glance: Glance) -> bool:
+    """Mirrors `doubt_about`: `:guard 4` in invocations of Jepsen may qualify them, even if reads have it too."""
+    return glance.format == "jepsen" and glance.has_single_changes and any(map(glance.first_asked, glance.unknown))
+
+
 def _groups(sample: Sample, field: Field) -> bool:
     """Whether each value of the field marks a few consecutive operations of a client."""
     rows = zip(sample.invoked, sample.joined(sample.draft.having("client")), field.asked, strict=True)
@@ -71,3 +83,9 @@ def _groups(sample: Sample, field: Field) -> bool:
     is_phase = len([*groupby(value for _, value in timed)]) == len({*field.asked})
     is_of_keys = sample.determines(sample.draft.having("key"), field.name)
     return not (is_phase or is_of_keys or _is_known(field)) and 2 * sum(size > 1 for size in sizes) >= len(sizes)
+
+
+def guess_transaction(glance: Glance) -> bool:
+    """Mirrors `_groups`: `trace=a` on two operations, then `trace=b` on two, may be the ids of transactions."""
+    samples = filter(None, map(glance.first_asked, glance.unused if glance.has_single_changes else ()))
+    return any(1 < len(values) / len({*values}) <= LONGEST_GROUP for values in samples)

@@ -1,20 +1,18 @@
 """Infers which fields hold the inputs and the answers of operations."""
 
-from itertools import permutations, product
+from itertools import product
 from typing import Any, Final
 
 from splitbrain.errors import HistoryError
 
 from ...reading import field_option
 from ..application.operations import PARTS
-from ..field_names import HARMLESS, LISTS, OFFICIAL, head, named
-from ..rows.table import picked
+from ..field_names import HARMLESS, LISTS, OFFICIAL, head
 from ..vocabulary import CHANGING, COUNTING, READING, WRITING, known_meaning
-from .sample import Field, Sample
-from .signs import elements, is_negative, is_taken, types
-
-FEW: Final = 8
-"""The most words that a field of unknown name has if it holds outcomes."""
+from .glance import Glance
+from .sample import FEW, Field, Sample
+from .signs import elements, is_taken, types
+from .value_field import infer_value_field
 
 _ARGUMENTS: Final = {
     **dict.fromkeys(READING | {"delete", "acquire", "release"}, (0,)),
@@ -78,7 +76,7 @@ class Values(Sample):
         if not self.read() and not draft.having("output") and not draft.is_given("output"):
             self._input_as_answer(self.having("input"))
         if draft.having("value") and not draft.invocations and not draft.is_given("value"):
-            self._value_as_answer(self.having("value"), self.having("input"))
+            infer_value_field(self)
 
     def _is_input(self, field: Field) -> bool:
         """Whether a field that is named like an input is none of the parts of one, and does not count requests."""
@@ -106,68 +104,6 @@ class Values(Sample):
             answering = [each for each in draft.having("input") if self.field(each).answers(kinds)]
             draft.fields["input"] = tuple(each for each in draft.having("input") if each not in answering)
             draft.give("output" if draft.having("input") else "value", *answering)
-
-    def _value_as_answer(self, values: Field, inputs: Field) -> None:
-        """Decide whether a field such as `value` holds the answers of changes, or keys too, and not only inputs."""
-        draft, said, name = self.draft, values.inputs(CHANGING), values.name
-        as_answer = {"output": "+".join((*draft.having("output"), name)), "value": ""}
-        are_words = all(type(w) is bool or (type(w) is str and (known_meaning(w) or is_negative(w))) for w in said)
-        has_flags = "acquire" in self.present and int not in types(values.inputs({"release"}))  # else they name locks
-        texts = said - {0, 1} if has_flags else said
-        if types(texts) <= {str} and self.present <= COUNTING | READING | {"acquire", "release"}:
-            is_name = types(values.of({"acquire"})) == {str}
-            are_words |= not is_name and not any(each.lstrip("-").isdecimal() for each in texts)
-        has_inputs = all(inputs.inputs({kind}) for kind in self.present & WRITING)
-        has_parts = PARTS.keys().isdisjoint(self.present) or inputs.inputs(PARTS)
-        are_elsewhere = has_inputs or ("ok" in map(known_meaning, said) and self.free())
-        confirms = said and are_words and said.isdisjoint(self.read()) and are_elsewhere
-        are_sums = types(said) == {int} and said != {1} and max(map(abs, said)) <= len(values.of(COUNTING))
-        are_pairs = all(type(each) is tuple and len(each) == 2 for each in values.inputs())
-        are_keyed = are_pairs and any(type(key) is str or value is None for key, value in values.inputs(READING))
-        if confirms or (inputs and has_inputs and has_parts and not draft.having("output")):
-            is_read = self.read() & values.inputs(WRITING) and self.read().isdisjoint(inputs.inputs(WRITING))
-            draft.choose(f"what `{name}` is", [as_answer, *[{"value": name, "input": ""}] * bool(is_read and inputs)])
-        elif are_sums and self.present <= COUNTING | READING and not self.having("output").answers(COUNTING):
-            draft.choose(f"what `{name}` is", [{"value": name}, as_answer])
-        elif are_keyed and not inputs and not draft.having("key") and name in self.table.raw:
-            draft.choose(f"what `{name}` is", [{"value": name}, {"key": f"{name}.0", "value": f"{name}.1"}])
-
-    def parts(self, *, is_last: bool = False) -> None:
-        """The fields of a compare-and-set or a transfer, unless its input is a list."""
-        draft = self.draft
-        for kind in sorted(PARTS.keys() & self.present):
-            meanings, inputs = PARTS[kind], draft.having("input", "value")
-            lists = [each for each in (*inputs, *draft.free(self.leaves)) if self._are_lists(each, kind)]
-            if lists and lists[0] not in inputs and is_last:
-                draft.give("value" if not self.read() and self.field(lists[0]).answers(READING) else "input", lists[0])
-            if lists or all(map(draft.having, meanings)):
-                continue
-            inner = [each for each in self.table.raw if each.rpartition(".")[0] in inputs]
-            fields = {name: self.field(name) for name in (*draft.free(self.leaves), *inner, *inputs)}
-            said = {name: f.inputs({kind}) for name, f in fields.items() if tuple not in types(f.inputs({kind}))}
-            own = [f for f in said if said[f] and (kind != "transfer" or None not in fields[f].of({kind}))]
-            own = [f for f in own if f in inputs or (fields[f].is_only_of({kind}) and bool not in types(said[f]))]
-            varied = [each for each in said if said[each] and len({*fields[each].asked}) > 1]
-            empty = [each for each in said if not said[each]]  # as for the cas of a missing key
-            for meaning in [each for each in meanings if not draft.having(each)]:
-                found = named(meaning, own) or named(meaning, varied) or named(meaning, empty * (meaning == "expected"))
-                draft.give(meaning, *found[:1])
-            lacking = [meaning for meaning in meanings if not draft.having(meaning)]
-            rest = [each for each in own if each not in draft.having(*meanings)][:4]
-            choices = [dict(zip(lacking, each, strict=True)) for each in permutations(rest, len(lacking))]
-            choices = [each for each in choices if "amount" not in each or types(said[each["amount"]]) == {int}]
-            if kind == "cas" and len(lacking) == 2:  # a cas expects the values of writes, and brings its own
-                known = self.field(*inputs).inputs(WRITING)
-                choices = [c for c in choices if said[c["expected"]] & known and not said[c["new"]] & known] or choices
-            draft.choose(f"which field of a {kind} is which", choices)
-            if not choices and is_last:
-                option = ",".join(f"{meaning}=NAME" for meaning in meanings)
-                why = f"the input of {kind} must be the list [{', '.join(meanings)}], or fields: say --fields {option}"
-                raise self.table.blame(self.layout.asked[self.kind_rows[kind][0]], why)
-
-    def _are_lists(self, field: str, kind: str) -> bool:
-        cells = picked(self.table.raw.get(field) or self.table.column(field), self.rows[0])
-        return any(isinstance(each, list | tuple) for each, own in zip(cells, self.kinds, strict=True) if own == kind)
 
     def swaps(self) -> None:
         """A field such as `value` holds the answers of compare-and-sets if it holds none of their inputs."""
@@ -222,6 +158,24 @@ class Values(Sample):
             else:
                 continue
             raise HistoryError(f"`{field.name}` {why}, or say --fields none={field.name}", self.table.source.path)
+
+
+def guess_keys_in_arguments(glance: Glance) -> bool:
+    """Mirrors `Values.argument_lists`: a read with the input `["x"]` or `"x"` may name its key there."""
+
+    def is_key(value: Any) -> bool:
+        return len(value) <= 1 if type(value) is tuple else type(value) is str and value != ""
+
+    return any(all(map(is_key, inputs)) for inputs in glance.read_inputs.values())
+
+
+def guess_answers_in_inputs(glance: Glance) -> bool:
+    """Mirrors `Values._input_as_answer`: `read in=5` may have its answer there. A bank's reads may list accounts."""
+    are_accounts = "transfer" in glance.kinds and all(len(each) == 1 for each in glance.read_inputs.values())
+    has_answers = (
+        any(glance.columns.output[row] for row in glance.rows_of(glance.read_inputs)) if are_accounts else False
+    )
+    return glance.format == "paired" and bool(glance.read_inputs) and not has_answers
 
 
 def _fits(arguments: Any, kind: str, keys: int) -> bool:

@@ -16,7 +16,7 @@ from splitbrain.errors import HistoryError
 from ...event import Completion, Event, Invocation
 from ...history import History
 from ...value import to_value
-from ..known_formats import history_of, is_complete, may_qualify
+from ..known_formats import history_of, is_complete
 from ..notations import edn
 from ..notations.forms import FIELDS, record_of, value_of
 from ..notations.lines import Source
@@ -36,7 +36,7 @@ def read(path: str, data: bytes, is_constant: bool = True) -> History | Table:
     if is_constant and all(map(_is_op, own)):
         try:
             found = history_of(Table(source, (record_of(each) for source.number, each in maps), "jepsen"), unused)
-            if is_complete(found, "jepsen", unused) and not may_qualify(data, "jepsen", found, unused):
+            if is_complete(found, data):
                 return found
         except HistoryError as error:
             if not unused:

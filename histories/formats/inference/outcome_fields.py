@@ -1,0 +1,124 @@
+"""Infers which of the fields with known names say how operations ended."""
+
+from typing import Final
+
+from ..application.operations import failure_in
+from ..field_names import BY_PART, named, suggested
+from ..vocabulary import CHANGING, READING, REFUSABLE, known_meaning
+from .rules import first
+from .sample import Field, Sample
+from .signs import types
+from .unnamed_outcomes import is_surely_outcome
+
+_VAGUE: Final = ("state", "type", "kind", "event", "msg", "message", "op", "action")
+_HTTP: Final = frozenset((200, 201, 204, 404, 409, 412, 500, 503, 504))
+
+
+def infer_outcome_fields(sample: Sample) -> None:
+    """Give the meanings `found`, `swapped`, `unknown`, `outcome`, `error` and `remark`."""
+    draft = sample.draft
+    for meaning in ("found", "swapped", "unknown"):
+        _give_flag(sample, meaning)
+    for field in dict.fromkeys((*sample.free("outcome"), *(each for each in sample.free() if each.stem == "type"))):
+        if _holds_outcomes(sample, field):
+            draft.give("outcome", field.name)
+    errors = sample.free("error")
+    sample.give("error", (f for f in errors if suggested(f.name)["error"] < BY_PART or True not in f.answers()))
+    remarks = [] if draft.having("outcome", "error") or sample.has_outcomes() else sample.free("remark")
+    sample.give("remark", (f for f in remarks if len({not failure_in(v) for v in sample.table.column(f.name)}) > 1))
+
+
+def _give_flag(sample: Sample, meaning: str) -> None:
+    given = named("outcome", sample.draft.having(meaning))  # `found=ok` still says whether writes were done
+    sample.draft.give("outcome", *(field for field in given if "output" not in suggested(field)))
+    flags = [each for each in sample.free(meaning) if each.answers() and each.answers() <= {False, True}]
+    flags = [each for each in flags if meaning != "unknown" or bool in types(each.answers())]
+    if meaning != "swapped" or "cas" in sample.present:
+        sample.give(meaning, flags[:1])
+
+
+def _holds_outcomes(sample: Sample, field: Field) -> bool:
+    candidate = _Candidate(sample, field)
+    if field.suggests("output"):
+        return bool(candidate.said and first(RESULT_RULES, candidate))
+    return first(STATUS_RULES, candidate) is not False
+
+
+class _Candidate:
+    """A field that is named like an outcome. `said` has its values, and `read` those of reads."""
+
+    def __init__(self, sample: Sample, field: Field) -> None:
+        self.sample, self.field = sample, field
+        self.said, self.read = field.answers(), field.answers(READING)
+        self.known = {*map(known_meaning, self.said)}
+        self.others = [each for each in sample.free() if each is not field]
+        self.rivals = [each for each in self.others if each.suggests("output", "value")]
+        """The other fields that may hold the answers."""
+        self.is_everywhere = None not in field.answered and len(self.read) < len(sample.kinds)
+
+
+def _lists(candidate: _Candidate) -> bool | None:
+    """`state=[1, 2]` is no outcome."""
+    return False if tuple in types(candidate.said) else None
+
+
+def _vague_name(candidate: _Candidate) -> bool | None:
+    """`state=leader`: under a name with many uses, the field needs a word for success."""
+    field = candidate.field
+    if field.stem not in _VAGUE and suggested(field.name).get("outcome") != BY_PART:
+        return None
+    has_zero = 0 in candidate.said and field.stem.endswith(("code", "status"))
+    return "ok" in candidate.known or has_zero or is_surely_outcome(candidate.sample, field)
+
+
+STATUS_RULES: Final = (_lists, _vague_name)
+"""A field such as `status` holds outcomes, unless the first rule that applies says no."""
+
+
+def _written_values(candidate: _Candidate) -> bool | None:
+    """`read result=done` after `write done` is an answer."""
+    inputs = (each.inputs(CHANGING) for each in candidate.others if each.suggests("input", "value", "new"))
+    return False if any(candidate.said & each - {True} for each in inputs) else None
+
+
+def _number_one(candidate: _Candidate) -> bool | None:
+    """`read result=1` beside `write result=true` is an answer, although a set takes 1 for true."""
+    return False if any(type(each) is int and each == 1 for each in candidate.read) else None
+
+
+def _unknown_words(candidate: _Candidate) -> bool | None:
+    """`read result=fine value=5`: reads have few words in the field, and their answers in another one."""
+    if None not in candidate.known:
+        return None
+    are_few = types(candidate.said) == {str} and 0 < len(candidate.read) <= 3
+    return are_few and any(each.answers(READING) - candidate.read for each in candidate.rivals)
+
+
+def _known_words(candidate: _Candidate) -> bool | None:
+    """`read result=ok`. If only changes have such words, the field may still have the answers of reads."""
+    if types(candidate.said) != {str} or any(each.isdecimal() for each in candidate.said):
+        return None
+    has_rival = any(each.suggests("output") or bool in types(each.answers(REFUSABLE)) for each in candidate.rivals)
+    return "ok" in map(known_meaning, candidate.read) or has_rival or (candidate.is_everywhere and bool(candidate.read))
+
+
+def _http_codes(candidate: _Candidate) -> bool | None:
+    """`response=204` or 404 in every record."""
+    return True if candidate.is_everywhere and candidate.said <= _HTTP else None
+
+
+def _success_of_reads_and_changes(candidate: _Candidate) -> bool | None:
+    """`read result=true value=5`, where changes have the field too."""
+    is_shared = candidate.read and candidate.field.answers(CHANGING)
+    return True if is_shared and candidate.rivals and candidate.said & {True, 200} else None
+
+
+RESULT_RULES: Final = (
+    _written_values,
+    _number_one,
+    _unknown_words,
+    _known_words,
+    _http_codes,
+    _success_of_reads_and_changes,
+)
+"""A field such as `result` holds answers, unless the first rule that applies says that it holds outcomes."""

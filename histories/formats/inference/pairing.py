@@ -1,0 +1,95 @@
+"""Infers the field by which invocations and completions make pairs: the client, or the id of the operation."""
+
+from collections.abc import Sequence
+from functools import cache
+from typing import Any, Final
+
+from ..field_names import HARMLESS, MACHINES, OFFICIAL, stem, suggested
+from ..rows.table import picked
+from .intervals import Intervals
+from .rules import first
+
+
+class Pairing:
+    """The events in these rows. `opens` marks the invocations; if that `is_sure`, few completions are enough."""
+
+    def __init__(
+        self, search: Intervals, type_: str, rows: Sequence[int], opens: list[bool], f: Sequence[Any], *, is_sure: bool
+    ) -> None:
+        self.search, self.draft, self.free = search, search.draft, search.draft.free(search.columns)
+        self.type, self.opens, self.f, self.is_sure = type_, opens, f, is_sure
+        self.values = cache(lambda field: picked(search.table.joined(field.split("+")), rows))
+        self.named = self._named_clients()
+        self.ids = self._ids()
+
+    def choose(self) -> bool:
+        """Give the meanings `client` and `id`, and tell whether the records are events. Raises `HistoryError`."""
+        draft, given = self.draft, "+".join(self.draft.having("client"))
+        clients = [] if draft.is_given("client") else first(CLIENT_RULES, self) or []
+        if not self.ids and self.is_sure and not clients and not given:
+            raise self.search.missing("who did what", "client=NAME")
+        if not self.ids and not self.is_sure and not (self.pairs(given) if given else clients):
+            return False
+        draft.choose("which field is the client", [{"client": each} for each in clients])
+        if not draft.having("client") or not self.pairs("+".join(draft.having("client"))):
+            draft.give("id", *draft.free(self.ids)[:1])
+        return True
+
+    def pairs(self, field: str) -> bool:
+        """Whether each completion follows an invocation of the same operation, with the same value in the field."""
+        waiting: dict[Any, str] = {}
+        for who, is_open, name in zip(self.values(field), self.opens, self.f, strict=True):
+            if is_open and who is not None:
+                waiting[who] = name
+            elif who not in waiting or name not in (None, waiting.pop(who)):
+                return False
+        return field != self.type and (self.is_sure or 5 * self.opens.count(False) > 2 * len(self.opens))
+
+    def count(self, field: str) -> int:
+        """How many distinct values the field has."""
+        return len({*self.values(field)})
+
+    def is_constant(self, field: str) -> bool:
+        """Whether the field has one value. Under a name such as `client`, there is simply one client."""
+        return self.count(field) <= 1 and stem(field) not in OFFICIAL
+
+    def _named_clients(self) -> list[str]:
+        """The fields that are named like clients. One that several machines share comes with the machine first."""
+        found = sorted(self.search.candidates("client", bool), key=self.is_constant)
+        for machine in self.free if found and not self.draft.is_given("client") else ():
+            is_machine = stem(machine) in MACHINES or (stem(machine) == "host" and not self.pairs(found[0]))
+            if is_machine and self.count(both := f"{machine}+{found[0]}") > self.count(found[0]):
+                found.insert(0, both)
+        return found
+
+    def _ids(self) -> list[str]:
+        """The fields that pair the events, with a value of its own for each operation."""
+        fields = [field for field in self.free if suggested(field).keys() <= {"id", "index"}]
+        fields = [field for field in fields if self.pairs(field) and self.count(field) == sum(self.opens)]
+        return self.search.candidates("id", fields.__contains__) or fields
+
+    def unnamed_clients(self) -> list[str]:
+        """The other fields that pair the events. An id is a client only if there is nothing else."""
+        fields = [f for f in self.free if suggested(f).keys() <= {"node", "id"} and stem(f) not in HARMLESS]
+        fields = [field for field in fields if self.pairs(field) and self.count(field) > 1]
+        return [field for field in fields if field not in self.ids or (self.ids == [field] and not self.named)]
+
+
+def _named_client_that_pairs(pairing: Pairing) -> list[str] | None:
+    """`thread` pairs the events, and `process` does not, because its threads overlap."""
+    return [field for field in pairing.named if pairing.pairs(field) and not pairing.is_constant(field)][:1] or None
+
+
+def _named_client_that_overlaps(pairing: Pairing) -> list[str] | None:
+    """`client=1` has two operations open, and `id` tells them apart."""
+    if not pairing.named or not (pairing.is_sure or pairing.ids):
+        return None
+    return pairing.named[:1] if pairing.count(pairing.named[0]) > 1 or not pairing.unnamed_clients() else None
+
+
+def _any_field_that_pairs(pairing: Pairing) -> list[str] | None:
+    """`lane=1`, `lane=2`: a field of unknown name pairs the events."""
+    return pairing.unnamed_clients() or None
+
+
+CLIENT_RULES: Final = (_named_client_that_pairs, _named_client_that_overlaps, _any_field_that_pairs)

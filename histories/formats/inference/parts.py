@@ -1,0 +1,115 @@
+"""Infers the fields of an operation with several inputs: a compare-and-set or a transfer."""
+
+from itertools import permutations
+from typing import Final, TypeAlias
+
+from ..application.operations import PARTS
+from ..field_names import named
+from ..rows.table import picked
+from ..vocabulary import READING, WRITING
+from .sample import Sample
+from .signs import types
+
+Choices: TypeAlias = list[dict[str, str]]
+
+
+def infer_parts(sample: Sample, *, is_last: bool = False) -> None:
+    """Find the inputs of each such operation. The last try raises `HistoryError` if it finds none."""
+    draft = sample.draft
+    for kind in sorted(PARTS.keys() & sample.present):
+        if _take_list(sample, kind, is_last=is_last) or all(map(draft.having, PARTS[kind])):
+            continue
+        candidates = _Candidates(sample, kind)
+        for meaning in candidates.lacking():
+            fitting = (named(meaning, rule(candidates, meaning)) for rule in NAME_RULES)
+            draft.give(meaning, *next(filter(None, fitting), [])[:1])
+        choices = candidates.assignments()
+        for narrowed in ORDER_RULES:
+            choices = narrowed(candidates, choices)
+        draft.choose(f"which field of a {kind} is which", choices)
+        if not choices and is_last:
+            option = ",".join(f"{meaning}=NAME" for meaning in PARTS[kind])
+            why = f"the input of {kind} must be the list [{', '.join(PARTS[kind])}], or fields: say --fields {option}"
+            raise sample.table.blame(sample.layout.asked[sample.kind_rows[kind][0]], why)
+
+
+def _take_list(sample: Sample, kind: str, *, is_last: bool) -> bool:
+    """Whether a field has all inputs as a list. The last try takes that field for the input, whatever its name."""
+
+    def has_lists(field: str) -> bool:
+        cells = picked(sample.table.raw.get(field) or sample.table.column(field), sample.rows[0])
+        return any(isinstance(each, list | tuple) for each, own in zip(cells, sample.kinds, strict=True) if own == kind)
+
+    inputs = sample.draft.having("input", "value")
+    field = next(filter(has_lists, (*inputs, *sample.draft.free(sample.leaves))), None)
+    if field is not None and field not in inputs and is_last:
+        has_answers_too = not sample.read() and sample.field(field).answers(READING)
+        sample.draft.give("value" if has_answers_too else "input", field)
+    return field is not None
+
+
+class _Candidates:
+    """The fields that may be parts. `said` has their values for this operation, and `own` those that fit best."""
+
+    def __init__(self, sample: Sample, kind: str) -> None:
+        self.sample, self.kind = sample, kind
+        self.inputs = sample.draft.having("input", "value")
+        inner = [name for name in sample.table.raw if name.rpartition(".")[0] in self.inputs]
+        names = (*sample.draft.free(sample.leaves), *inner, *self.inputs)
+        said = {name: sample.field(name).inputs({kind}) for name in names}
+        self.said = {name: values for name, values in said.items() if tuple not in types(values)}
+        self.own = [*filter(self._is_own, self.said)]
+
+    def _is_own(self, name: str) -> bool:
+        """Whether this operation has values in the field, and others have none or their input."""
+        field = self.sample.field(name)
+        if not self.said[name] or (self.kind == "transfer" and None in field.of({self.kind})):
+            return False
+        return name in self.inputs or (field.is_only_of({self.kind}) and bool not in types(self.said[name]))
+
+    def lacking(self) -> list[str]:
+        """The parts that have no field yet."""
+        return [meaning for meaning in PARTS[self.kind] if not self.sample.draft.having(meaning)]
+
+    def assignments(self) -> Choices:
+        """All ways to give the lacking parts to the fields that are left, in the order of the file."""
+        lacking, taken = self.lacking(), self.sample.draft.having(*PARTS[self.kind])
+        rest = [name for name in self.own if name not in taken][:4]
+        return [dict(zip(lacking, each, strict=True)) for each in permutations(rest, len(lacking))]
+
+
+def _own_field(candidates: _Candidates, meaning: str) -> list[str]:
+    """`old` and `new`, which only compare-and-sets have."""
+    return candidates.own
+
+
+def _shared_field(candidates: _Candidates, meaning: str) -> list[str]:
+    """`from` of a transfer, where reads have something in it too."""
+    filled = [name for name, values in candidates.said.items() if values]
+    return [name for name in filled if len({*candidates.sample.field(name).asked}) > 1]
+
+
+def _empty_field(candidates: _Candidates, meaning: str) -> list[str]:
+    """`expected`, which is always null because each cas expects a missing key."""
+    return [name for name, values in candidates.said.items() if not values and meaning == "expected"]
+
+
+NAME_RULES: Final = (_own_field, _shared_field, _empty_field)
+"""The fields among which the name of a part is looked for. The first rule that has such a name decides."""
+
+
+def _amount_is_a_number(candidates: _Candidates, choices: Choices) -> Choices:
+    """Of `alice`, `bob` and 5, only 5 can be the amount."""
+    return [each for each in choices if "amount" not in each or types(candidates.said[each["amount"]]) == {int}]
+
+
+def _cas_expects_written_values(candidates: _Candidates, choices: Choices) -> Choices:
+    """After `write 1`, a cas with 2 and 1 expects 1 and brings 2."""
+    if candidates.kind != "cas" or len(candidates.lacking()) != 2:
+        return choices
+    written, said = candidates.sample.field(*candidates.inputs).inputs(WRITING), candidates.said
+    return [each for each in choices if said[each["expected"]] & written and not said[each["new"]] & written] or choices
+
+
+ORDER_RULES: Final = (_amount_is_a_number, _cas_expects_written_values)
+"""Each rule drops ways to assign fields whose names say nothing. The ways that are left become a question."""

@@ -1,0 +1,119 @@
+"""The rules by which a field whose name says nothing may tell how operations ended."""
+
+import re
+from collections.abc import Iterator
+from typing import Final
+
+from ..vocabulary import CHANGING, known_meaning
+from .rules import any_holds
+from .sample import FEW, Field, Sample
+from .signs import types
+
+_FAILURES: Final = frozenset(("fail", "info"))
+
+
+def as_outcome(sample: Sample, field: Field) -> Iterator[str]:
+    """The meanings `error` and `outcome`, as far as the field may have them."""
+    candidate = _Candidate(sample, field)
+    if not candidate.type or sample.draft.fields.get("outcome") == () or any_holds(EXCLUDING_RULES, candidate):
+        return
+    if any_holds(ERROR_RULES, candidate):
+        yield "error"
+    if any_holds(OUTCOME_RULES, candidate):
+        yield "outcome"
+
+
+def is_surely_outcome(sample: Sample, field: Field) -> bool:
+    """Whether the field has words for failures, and one for success: a known one, or the one beside answers."""
+    said, good = field.answers(), sample.beside_answers(field)
+    if any(str(each).lower() in ("no", "false", "running", "pending", "open", "crash") for each in said):
+        return False
+    known = {each: known_meaning(each) for each in said if type(each) is str and len(each) > 1}
+    failures = {each for each, meaning in known.items() if meaning in _FAILURES}
+    has_success = "ok" in known.values() or (len(good) == 1 and good <= known.keys() - failures)
+    return bool(failures) and has_success and known.keys() == said and said.isdisjoint(sample.written())
+
+
+class _Candidate:
+    """A field without a meaning. `said` has its values for operations that ended, and `good` for answered ones."""
+
+    def __init__(self, sample: Sample, field: Field) -> None:
+        self.sample, self.field = sample, field
+        self.said = {each for each, end in zip(field.answered, sample.completed, strict=True) if end is not None}
+        self.words, self.good = self.said - {None}, sample.beside_answers(field)
+        telling = (each for each in self.words if len(str(each)) > 1 or self.said == {"Y", "N"})
+        self.known = {*map(known_meaning, telling)} - {None}
+        """The usual meanings of its words."""
+        self.type = type(next(iter(self.words))) if len(types(self.words)) == 1 else None
+        self.is_flag = self.type is bool or (self.type is str and len(self.words) == 2)
+
+
+def _named_for_something_else(candidate: _Candidate) -> bool:
+    """`note` or `region` are no outcomes. A field such as `phase` may be one if it has known words."""
+    field = candidate.field
+    is_circumstance = field.is_circumstance and not candidate.known
+    return is_circumstance or field.suggests("remark", "input", "key", "client", "value", "id")
+
+
+def _known_at_the_invocation(candidate: _Candidate) -> bool:
+    """`invoke fast=true`, `invoke fast=false`: a field that varies before the answer is no outcome."""
+    field = candidate.field
+    return bool(candidate.sample.draft.invocations) and None not in field.asked and len(field.inputs()) > 1
+
+
+def _constant(candidate: _Candidate) -> bool:
+    """`tls=true` in all records tells nothing. `timeout` in all records does."""
+    return len(candidate.said) == 1 and not (candidate.type is str and candidate.known & _FAILURES)
+
+
+def _another_field_has_the_outcomes(candidate: _Candidate) -> bool:
+    """Beside `status`, only the reason of a failure or a flag that only changes have can add something."""
+    sample, field = candidate.sample, candidate.field
+    beside = {other for each, other in zip(field.answered, sample.having("outcome").answered, strict=True) if each}
+    is_reason = None in candidate.said and ("fail" in candidate.known or beside == {False})
+    is_flag_of_changes = candidate.is_flag and field.is_only_of(CHANGING, answered=True)
+    return sample.has_outcomes() and not is_reason and not is_flag_of_changes
+
+
+EXCLUDING_RULES: Final = (
+    _named_for_something_else,
+    _known_at_the_invocation,
+    _constant,
+    _another_field_has_the_outcomes,
+)
+
+
+def _empty_beside_answers(candidate: _Candidate) -> bool:
+    """`oops=disk` on one write, and nothing, 0 or false on all reads that were answered."""
+    is_measure = candidate.type is int and len(candidate.said) > 3 and candidate.field.inputs()
+    can_be_empty = bool(candidate.said & {None, 0}) or candidate.type is bool
+    return can_be_empty and not any(candidate.good) and not is_measure
+
+
+ERROR_RULES: Final = (_empty_beside_answers,)
+
+
+def _codes(candidate: _Candidate) -> bool:
+    """200 and 503, or 1 and 0, of which one stands beside all answers."""
+    are_known = all(map(known_meaning, candidate.said)) or candidate.words == {0, 1}
+    return candidate.type is int and len(candidate.good) <= 1 and are_known
+
+
+def _few_words(candidate: _Candidate) -> bool:
+    """`fine` and `meh`, of which some never stand beside an answer. `n1` and `n2` are names."""
+    said, good = candidate.said, candidate.good
+    if candidate.type is not str or len(said) > FEW or good == said:
+        return False
+    if (None in good and not candidate.is_flag) or (None in said and not candidate.known):
+        return False
+    are_known = bool(candidate.known) and _FAILURES.isdisjoint(map(known_meaning, good))
+    are_names = len(good) > 1 or all(re.search(r"\d|^.$", str(each)) for each in candidate.words)
+    return are_known or not are_names
+
+
+def _truths(candidate: _Candidate) -> bool:
+    """`fine=false` on one write, and true beside all answers."""
+    return candidate.type is bool and False not in candidate.good
+
+
+OUTCOME_RULES: Final = (_codes, _few_words, _truths)

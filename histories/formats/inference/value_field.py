@@ -1,0 +1,92 @@
+"""The rules for a field such as `value` in records of whole operations: it may hold more than inputs."""
+
+from typing import Any, Final
+
+from ..application.operations import PARTS
+from ..vocabulary import CHANGING, COUNTING, READING, WRITING, known_meaning
+from .rules import Choices, first
+from .sample import Sample
+from .signs import is_negative, types
+
+
+def infer_value_field(sample: Sample) -> None:
+    """Decide whether the field holds the answers of changes, or keys too."""
+    field = _ValueField(sample)
+    sample.draft.choose(f"what `{field.name}` is", first(RULES, field) or [])
+
+
+class _ValueField:
+    """`said` has the values of changes in the field. `inputs` is the field that is named like an input, if any."""
+
+    def __init__(self, sample: Sample) -> None:
+        self.sample, self.values, self.inputs = sample, sample.having("value"), sample.having("input")
+        self.name, self.said = self.values.name, self.values.inputs(CHANGING)
+        self.writes_have_inputs = all(self.inputs.inputs({kind}) for kind in sample.present & WRITING)
+        self.as_it_is = {"value": self.name}
+        self.as_answer = {"output": "+".join((*sample.draft.having("output"), self.name)), "value": ""}
+
+    def holds_answers(self) -> Choices:
+        """The field has the answers. If reads answer its values and not those of `inputs`, that is a question."""
+        read = self.sample.read()
+        is_read = read & self.values.inputs(WRITING) and read.isdisjoint(self.inputs.inputs(WRITING))
+        return [self.as_answer, {"value": self.name, "input": ""}] if is_read and self.inputs else [self.as_answer]
+
+    def may_confirm(self) -> bool:
+        """Whether changes have something in the field that no read answers, and their inputs can be elsewhere."""
+        are_elsewhere = self.writes_have_inputs or ("ok" in map(known_meaning, self.said) and self.sample.free())
+        return bool(self.said and self.said.isdisjoint(self.sample.read()) and are_elsewhere)
+
+
+def _is_word(value: Any) -> bool:
+    return type(value) is bool or (type(value) is str and bool(known_meaning(value) or is_negative(value)))
+
+
+def _known_confirmations(field: _ValueField) -> Choices:
+    """`write value=OK data=5`: changes have only words for outcomes in the field."""
+    return field.holds_answers() if all(map(_is_word, field.said)) and field.may_confirm() else None
+
+
+def _texts_where_no_input_is_needed(field: _ValueField) -> Choices:
+    """`inc value=roger`: counters and locks take no texts, but for the name of a lock."""
+    present, values = field.sample.present, field.values
+    if not present <= COUNTING | READING | {"acquire", "release"} or types(values.of({"acquire"})) == {str}:
+        return None
+    has_flags = "acquire" in present and int not in types(values.inputs({"release"}))  # else numbers name locks
+    texts = field.said - {0, 1} if has_flags else field.said
+    are_words = all(type(each) is str and not each.lstrip("-").isdecimal() for each in texts)
+    return field.holds_answers() if are_words and field.may_confirm() else None
+
+
+def _inputs_have_their_own_field(field: _ValueField) -> Choices:
+    """`write arg=5 value=4`: all inputs are in `arg`, and no other field has answers."""
+    sample = field.sample
+    has_parts = PARTS.keys().isdisjoint(sample.present) or field.inputs.inputs(PARTS)
+    has_all_inputs = field.inputs and field.writes_have_inputs and has_parts
+    return field.holds_answers() if has_all_inputs and not sample.draft.having("output") else None
+
+
+def _amounts_or_sums(field: _ValueField) -> Choices:
+    """`inc value=1`, `inc value=2`: numbers up to the count of increments may be amounts or sums."""
+    sample, said = field.sample, field.said
+    are_small = types(said) == {int} and said != {1} and max(map(abs, said)) <= len(field.values.of(COUNTING))
+    is_open = sample.present <= COUNTING | READING and not sample.having("output").answers(COUNTING)
+    return [field.as_it_is, field.as_answer] if are_small and is_open else None
+
+
+def _pairs_of_key_and_value(field: _ValueField) -> Choices:
+    """`read value=["x", 5]`, where no field is the key, may be a key with its value."""
+    sample, name = field.sample, field.name
+    if field.inputs or sample.draft.having("key") or name not in sample.table.raw:
+        return None
+    are_pairs = all(type(each) is tuple and len(each) == 2 for each in field.values.inputs())
+    are_keyed = are_pairs and any(type(key) is str or value is None for key, value in field.values.inputs(READING))
+    return [field.as_it_is, {"key": f"{name}.0", "value": f"{name}.1"}] if are_keyed else None
+
+
+RULES: Final = (
+    _known_confirmations,
+    _texts_where_no_input_is_needed,
+    _inputs_have_their_own_field,
+    _amounts_or_sums,
+    _pairs_of_key_and_value,
+)
