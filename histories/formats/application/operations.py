@@ -3,9 +3,9 @@
 import re
 from collections.abc import Iterator, Sequence
 from functools import cache
-from itertools import chain
-from typing import Any, Final
+from typing import Any
 
+from ...event import NemesisEvent
 from ...history import History
 from ...operation import BY_KEY, Value
 from ...reading import Reading, word
@@ -16,117 +16,10 @@ from ..notations.lines import connect_errors
 from ..rows.moments import in_time_order
 from ..rows.numbering import combinations, in_columns
 from ..rows.table import Table, picked
-from ..vocabulary import COMPARING, CONDITIONAL, CONNECT_ERROR, FAILURE, OPERATIONS, READING, is_blank, normal
-from .conditions import conditional_names, with_tags
+from ..vocabulary import COMPARING, CONDITIONAL, CONNECT_ERROR, READING, is_blank, normal
+from .cells import Cells
 from .labels import labels_of
-from .layout import functions_of, layout_of
-
-PARTS: Final = {**dict.fromkeys(sorted(COMPARING), ("expected", "new")), "transfer": ("source", "target", "amount")}
-"""Operations with several inputs, and the meaning of each."""
-
-_ANSWERING_APART: Final = OPERATIONS.keys() - READING - {"txn"}
-"""Operations for which a `value` of the whole operation is the input, and no answer."""
-
-
-class Cells:
-    """The values with each meaning, one for each operation."""
-
-    def __init__(self, reading: Reading, table: Table) -> None:
-        self.reading, self.table, self.layout = reading, table, layout_of(reading, table)
-        self.f: list[str] = picked(functions_of(reading, table), self.layout.asked)
-        self.kinds = [reading.names.get(f, f) for f in self.f]
-        self._used = {*chain.from_iterable(reading.fields.values())}
-        self.renamed = dict(conditional_names(self)) if self.fields("ifabsent", "ifmatch", "expected") else {}
-        """The name of each operation that has a condition in a field."""
-        for row, name in self.renamed.items():
-            self.f[row] = self.kinds[row] = name
-
-    def fields(self, *meanings: str) -> list[str]:
-        """The fields with these meanings."""
-        return [field for meaning in meanings for field in self.reading.fields.get(meaning, ())]
-
-    def asked(self, *meanings: str) -> list[Any]:
-        """The values in the records of the invocations."""
-        return self._picked(self.fields(*meanings), self.layout.asked)
-
-    def answered(self, *meanings: str) -> list[Any]:
-        """The values in the records of the completions."""
-        return self._picked(self.fields(*meanings), self.layout.answered)
-
-    def _picked(self, fields: list[str], rows: Sequence[int | None]) -> list[Any]:
-        return picked(self.table.first(fields, self._used), rows) if fields else [None] * len(rows)
-
-    def marked(self, meaning: str) -> Iterator[tuple[int, Any]]:
-        """The operations that have a value with this meaning, and that value."""
-        values = self.answered(meaning) if self.fields(meaning) else ()
-        return ((row, value) for row, value in enumerate(values) if not is_blank(value))
-
-    def inputs(self) -> list[Any]:
-        """The input of each operation."""
-        found = self.asked("input", "value")
-        if self.fields("value") and not self.reading.invocations:
-            rows = zip(self.kinds, self.asked("input"), found, strict=True)
-            found = [own if kind in READING else any_ for kind, own, any_ in rows]
-        expected = self.asked("expected") if self.renamed else []
-        for row in (row for row, name in self.renamed.items() if name == "cas"):
-            found[row] = (expected[row], found[row])
-        versioned = {"put": ("input", "version")} if self.fields("versionfound") else {}
-        for f, meanings in (PARTS | versioned).items():
-            if all(map(self.fields, meanings)) and f not in self.renamed.values():
-                rows = zip(self.kinds, zip(*map(self.asked, meanings), strict=True), found, strict=True)
-                found = [parts if kind == f else whole for kind, parts, whole in rows]
-        return found
-
-    def outputs(self) -> list[Any]:
-        """The answer of each operation."""
-        found = self.answered("output", "value")
-        if self.fields("value") and not self.reading.invocations:
-            rows = zip(self.kinds, self.answered("output"), found, strict=True)
-            found = [own if kind in _ANSWERING_APART else any_ for kind, own, any_ in rows]
-        for row, swapped in self.marked("swapped"):
-            found[row] = swapped if self.kinds[row] in CONDITIONAL | {"cas"} else found[row]
-        for row, fence in self.marked("fence"):
-            found[row] = (("fence", fence),) if self.kinds[row] == "acquire" else found[row]
-        return found
-
-    def errors(self) -> list[Any]:
-        """The error of each operation, or None. Go writes an error as an empty object."""
-        raw = picked(self.table.raw.get(next(iter(self.fields("error")), ""), self.table.lines), self.layout.answered)
-        return ["error" if v == {} else error or None for error, v in zip(self.answered("error"), raw, strict=True)]
-
-    def endings(self) -> Iterator[tuple[str, list[Any]]]:
-        """Each column that says how operations ended, with its meaning. Types in Jepsen's words need no errors."""
-        types = self.answered("type") if self.reading.invocations else []
-        are_final = bool(types) and {*types} <= {"ok", "fail", "info", None}
-        if are_final and self.fields("error") and (words := self.reading.outcomes):  # unless the user names an error
-            rows = zip(self.f, types, self.errors(), strict=True)
-            types = [
-                e if e not in (None, "ok", "fail", "info") and word(e) in words.get(f, ()) else t for f, t, e in rows
-            ]
-        if types:
-            yield "type", types
-        yield from (("outcome", each) for each in self._outcome_columns())
-        if self.fields("error") and not are_final:
-            yield "error", [each if type(each) in (str, int) else each and "error" for each in self.errors()]
-        for field in self.fields("remark"):
-            yield "remark", [*map(failure_in, picked(self.table.column(field), self.layout.answered))]
-
-    def _outcome_columns(self) -> Iterator[list[Any]]:
-        """The words in each field for outcomes. An operation that never uses one of them has those of the others."""
-        fields, anywhere = self.fields("outcome"), self.answered("outcome")
-        if len(fields) == 1:
-            yield anywhere
-            return
-        for field in fields:
-            said = self._picked([field], self.layout.answered)
-            users = {f for f, each in zip(self.f, said, strict=True) if each is not None}
-            yield [own if f in users else other for f, own, other in zip(self.f, said, anywhere, strict=True)]
-
-
-def failure_in(remark: Any) -> str | None:
-    """The words of a remark that report a failure."""
-    found = re.search(FAILURE, remark) if isinstance(remark, str) else None
-    return found[0] if found else None
+from .tags import with_tags
 
 
 def operations_of(reading: Reading, table: Table) -> History:
@@ -148,56 +41,86 @@ def _kept(reading: Reading, table: Table) -> tuple[History, list[int]]:
 def _history(cells: Cells) -> tuple[History, list[int]]:
     """The history, and the place of each of its operations among the cells."""
     reading, table, layout = cells.reading, cells.table, cells.layout
-    outputs = cells.outputs()
-    outcomes = _outcomes(cells, outputs)
-    for row, version in cells.marked("versionfound"):
-        outputs[row] = (outputs[row], version) if cells.kinds[row] in READING else True
+    everyone = _clients(cells)
+    given = _operations(cells, picked(everyone, layout.asked))
+    order, coarse = layout.order, False
+    if not order:
+        order, coarse = in_time_order(given["process"], given["invoked"], given["completed"])
+    places = [number for number in order if number >= 0]
+    unconnected = [row for row, kind in enumerate(table.first(cells.fields("type"))) if kind == CONNECT_ERROR]
+    are_events = table.format == "events"
+    columns, splits = in_columns(table.source.path, given, order, picked(everyone, unconnected), not are_events)
+    warnings = [*table.source.warnings, *layout.warnings, *splits, *connect_errors(len(unconnected))]
+    initial = _initial(cells, given["key"])
+    history = History.from_columns(columns, _faults(cells), warnings, coarse=coarse, initial=initial)
+    if reading.invocations and cells.fields("value", "stated"):
+        stated = [each is not None for each in picked(cells.answered("stated", "output"), places)]
+        history = understood(history, stated, are_events or bool(cells.fields("key")), reading.names)
+    _require_pairs(cells, history)
+    return history.with_labels(labels_of(reading, table, layout, columns.process, picked(layout.asked, places))), places
+
+
+def _operations(cells: Cells, clients: Sequence[int | str]) -> dict[str, Sequence[Any]]:
+    """A list for each field of the operations, as `in_columns` takes them."""
+    table, layout = cells.table, cells.layout
+    outcomes, outputs = _results(cells)
     ends = zip(layout.invoked, layout.completed, outcomes, strict=True)
-    completed = [call if end is None and outcome == "fail" else end for call, end, outcome in ends]
-    everyone = table.joined(cells.fields("client") or cells.fields("id"))
-    everyone = [
-        each if type(each) is int and abs(each) < 2**63 else _client(each, n) for n, each in enumerate(everyone)
-    ]
-    clients = picked(everyone, layout.asked)
-    named = table.joined(cells.fields("key"))
-    both = zip(picked(named, layout.asked), picked(named, layout.answered), strict=True)
-    keys = [later if key is None else key for key, later in both]
-    if any(normal(field)[0].endswith(("url", "uri")) for field in cells.fields("key")):
-        keys = [re.sub(r"^\w+://[^/]*|/$", "", key) if isinstance(key, str) else key for key in keys]
-    stated = cells.answered("stated")
-    given: dict[str, Sequence[Any]] = {
+    return {
         "process": clients,
         "f": cells.f,
-        "key": [key if key is None or type(key) is str else key_of(key) for key in keys],
+        "key": _keys(cells),
         "input": cells.inputs(),
-        "output": [v if how == "ok" or own else None for v, how, own in zip(outputs, outcomes, stated, strict=True)],
+        "output": outputs,
         "outcome": outcomes,
         "invoked": layout.invoked,
-        "completed": completed,
+        "completed": [call if end is None and outcome == "fail" else end for call, end, outcome in ends],
         "node": [None if node is None else text_of(node) for node in cells.asked("node")],
         "error": [None if each in (None, "OK", "ok") or is_blank(each) else text_of(each) for each in cells.errors()],
         "line": picked(table.lines, layout.asked),
         "last line": picked(table.lines, layout.answered),
     }
-    order, coarse = (layout.order, False) if layout.order else in_time_order(clients, layout.invoked, completed)
-    unconnected = [row for row, kind in enumerate(table.first(cells.fields("type"))) if kind == CONNECT_ERROR]
-    are_events = table.format == "events"
-    columns, splits = in_columns(table.source.path, given, order, picked(everyone, unconnected), not are_events)
-    warnings = [*table.source.warnings, *layout.warnings, *splits, *connect_errors(len(unconnected))]
-    names, values = (table.first(cells.fields(*each)) for each in (("f", "type"), ("value", "input")))
-    nemesis = faults(((str(names[row]), values[row], time) for row, time in layout.faults), once=are_events)
-    history = History.from_columns(columns, nemesis, warnings, coarse=coarse, initial=_initial(cells, given["key"]))
-    if reading.invocations and cells.fields("value", "stated"):
-        own = [each is not None for each in picked(cells.answered("stated", "output"), (n for n in order if n >= 0))]
-        history = understood(history, own, are_events or bool(cells.fields("key")), reading.names)
-    comparing = {f for f in history.columns.functions if reading.names.get(f, f) in COMPARING}
+
+
+def _clients(cells: Cells) -> list[int | str]:
+    """The client of each record."""
+    named = cells.table.joined(cells.fields("client") or cells.fields("id"))
+    return [each if type(each) is int and abs(each) < 2**63 else _client(each, row) for row, each in enumerate(named)]
+
+
+def _keys(cells: Cells) -> list[Value]:
+    """The key of each operation. It may stand in the completion alone."""
+    named = cells.table.joined(cells.fields("key"))
+    both = zip(picked(named, cells.layout.asked), picked(named, cells.layout.answered), strict=True)
+    keys = [later if key is None else key for key, later in both]
+    if any(normal(field)[0].endswith(("url", "uri")) for field in cells.fields("key")):
+        keys = [re.sub(r"^\w+://[^/]*|/$", "", key) if isinstance(key, str) else key for key in keys]
+    return [key if key is None or type(key) is str else key_of(key) for key in keys]
+
+
+def _faults(cells: Cells) -> Iterator[NemesisEvent]:
+    names, values = (cells.table.first(cells.fields(*each)) for each in (("f", "type"), ("value", "input")))
+    lines = ((str(names[row]), values[row], time) for row, time in cells.layout.faults)
+    return faults(lines, once=cells.table.format == "events")
+
+
+def _require_pairs(cells: Cells, history: History) -> None:
+    """Raises `HistoryError` for a compare-and-set whose input is not [expected, new]."""
+    comparing = {f for f in history.columns.functions if cells.reading.names.get(f, f) in COMPARING}
     for f, value in combinations(history.columns, "f", "input") if comparing else ():
         if f in comparing and (type(value) is not tuple or len(value) != 2):
             time = next(each.invoked for each in history if (each.f, each.input) == (f, value))
-            row = layout.asked[[*zip(cells.f, layout.invoked, strict=True)].index((f, time))]
-            raise table.blame(row, f"the input of {f} is {value!r}: it must be the list [expected, new]")
-    places = [number for number in order if number >= 0]
-    return history.with_labels(labels_of(reading, table, layout, columns.process, picked(layout.asked, places))), places
+            row = cells.layout.asked[[*zip(cells.f, cells.layout.invoked, strict=True)].index((f, time))]
+            raise cells.table.blame(row, f"the input of {f} is {value!r}: it must be the list [expected, new]")
+
+
+def _results(cells: Cells) -> tuple[list[str], list[Any]]:
+    """The outcome and the output of each operation. Unless it is ok, only an output that Jepsen states is kept."""
+    outputs = cells.outputs()
+    outcomes = _outcomes(cells, outputs)
+    for row, version in cells.marked("versionfound"):
+        outputs[row] = (outputs[row], version) if cells.kinds[row] in READING else True
+    rows = zip(outputs, outcomes, cells.answered("stated"), strict=True)
+    return outcomes, [output if outcome == "ok" or stated else None for output, outcome, stated in rows]
 
 
 def _outcomes(cells: Cells, outputs: list[Any]) -> list[str]:

@@ -41,7 +41,7 @@ class Intervals:
         try:
             return [each if type(each) in (int, float, type(None)) else nanoseconds(each, 1) for each in values]
         except HistoryError:
-            return None
+            return []
 
     def interval(self, rows: Sequence[int], *, by_name: bool) -> bool:
         """Find two times, or a time and a duration, in each record. With `by_name`, the call needs a known name."""

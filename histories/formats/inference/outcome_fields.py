@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from ..application.operations import failure_in
+from ..application.cells import failure_in
 from ..field_names import BY_PART, named, suggested
 from ..vocabulary import CHANGING, READING, REFUSABLE, known_meaning
 from .rules import first

@@ -3,7 +3,7 @@
 from itertools import permutations
 from typing import Final, TypeAlias
 
-from ..application.operations import PARTS
+from ..application.cells import PARTS
 from ..field_names import named
 from ..rows.table import picked
 from ..vocabulary import READING, WRITING

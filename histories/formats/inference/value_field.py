@@ -2,7 +2,7 @@
 
 from typing import Any, Final
 
-from ..application.operations import PARTS
+from ..application.cells import PARTS
 from ..vocabulary import CHANGING, COUNTING, READING, WRITING, known_meaning
 from .rules import Choices, first
 from .sample import Sample

@@ -6,7 +6,7 @@ from typing import Any, Final
 from splitbrain.errors import HistoryError
 
 from ...reading import field_option
-from ..application.operations import PARTS
+from ..application.cells import PARTS
 from ..field_names import HARMLESS, LISTS, OFFICIAL, head
 from ..vocabulary import CHANGING, COUNTING, READING, WRITING, known_meaning
 from .glance import Glance

@@ -1,0 +1,138 @@
+"""The cells of a table by their meanings, one for each operation."""
+
+import re
+from collections.abc import Iterator, Sequence
+from itertools import chain
+from typing import Any, Final
+
+from ...reading import Reading, word
+from ..rows.table import Table, picked
+from ..vocabulary import COMPARING, CONDITIONAL, FAILURE, OPERATIONS, READING, is_blank
+from .conditions import PUTS, is_set, tag_of
+from .layout import functions_of, layout_of
+
+PARTS: Final = {**dict.fromkeys(sorted(COMPARING), ("expected", "new")), "transfer": ("source", "target", "amount")}
+"""Operations with several inputs, and the meaning of each."""
+
+_ANSWERING_APART: Final = OPERATIONS.keys() - READING - {"txn"}
+"""Operations for which a `value` of the whole operation is the input, and no answer."""
+
+
+class Cells:
+    """The values with each meaning, one for each operation."""
+
+    def __init__(self, reading: Reading, table: Table) -> None:
+        self.reading, self.table, self.layout = reading, table, layout_of(reading, table)
+        self.f: list[str] = picked(functions_of(reading, table), self.layout.asked)
+        self.kinds = [reading.names.get(f, f) for f in self.f]
+        self._used = {*chain.from_iterable(reading.fields.values())}
+        self.renamed = dict(self._conditional_names()) if self.fields("ifabsent", "ifmatch", "expected") else {}
+        """The name of each operation that has a condition in a field."""
+        for row, name in self.renamed.items():
+            self.f[row] = self.kinds[row] = name
+
+    def _conditional_names(self) -> Iterator[tuple[int, str]]:
+        """Each operation that has a condition, with its name. Raises `HistoryError` for one that no model has."""
+        is_shared = self.fields("ifabsent") == self.fields("ifmatch")  # then the tag 0 stands for a missing object
+        expected = self.asked(*["expected"] * ("cas" not in self.kinds))
+        rows = zip(self.kinds, self.asked("ifabsent"), map(tag_of, self.asked("ifmatch")), expected, strict=True)
+        flags = set()
+        for row, (kind, flag, tag, old) in enumerate(rows):
+            is_new = tag == 0 if is_shared else is_set(flag)
+            if kind in PUTS and is_new:
+                flags.add(str(tag_of(flag)).lower())
+                if len(flags) > 1:
+                    why = f"`{self.fields('ifabsent')[0]}` has the conditions {' and '.join(sorted(flags))}"
+                    raise self.table.blame(self.layout.asked[row], f"{why}: only one can mean that the key is missing")
+                yield row, "create"
+            elif tag is not None and kind in PUTS | {"delete"}:
+                yield row, "delete-if" if kind == "delete" else "put-if"
+            elif kind in PUTS and not is_blank(old):
+                yield row, "cas"
+
+    def fields(self, *meanings: str) -> list[str]:
+        """The fields with these meanings."""
+        return [field for meaning in meanings for field in self.reading.fields.get(meaning, ())]
+
+    def asked(self, *meanings: str) -> list[Any]:
+        """The values in the records of the invocations."""
+        return self._picked(self.fields(*meanings), self.layout.asked)
+
+    def answered(self, *meanings: str) -> list[Any]:
+        """The values in the records of the completions."""
+        return self._picked(self.fields(*meanings), self.layout.answered)
+
+    def _picked(self, fields: list[str], rows: Sequence[int | None]) -> list[Any]:
+        return picked(self.table.first(fields, self._used), rows) if fields else [None] * len(rows)
+
+    def marked(self, meaning: str) -> Iterator[tuple[int, Any]]:
+        """The operations that have a value with this meaning, and that value."""
+        values = self.answered(meaning) if self.fields(meaning) else ()
+        return ((row, value) for row, value in enumerate(values) if not is_blank(value))
+
+    def inputs(self) -> list[Any]:
+        """The input of each operation."""
+        found = self.asked("input", "value")
+        if self.fields("value") and not self.reading.invocations:
+            rows = zip(self.kinds, self.asked("input"), found, strict=True)
+            found = [own if kind in READING else any_ for kind, own, any_ in rows]
+        expected = self.asked("expected") if self.renamed else []
+        for row in (row for row, name in self.renamed.items() if name == "cas"):
+            found[row] = (expected[row], found[row])
+        versioned = {"put": ("input", "version")} if self.fields("versionfound") else {}
+        for f, meanings in (PARTS | versioned).items():
+            if all(map(self.fields, meanings)) and f not in self.renamed.values():
+                rows = zip(self.kinds, zip(*map(self.asked, meanings), strict=True), found, strict=True)
+                found = [parts if kind == f else whole for kind, parts, whole in rows]
+        return found
+
+    def outputs(self) -> list[Any]:
+        """The answer of each operation."""
+        found = self.answered("output", "value")
+        if self.fields("value") and not self.reading.invocations:
+            rows = zip(self.kinds, self.answered("output"), found, strict=True)
+            found = [own if kind in _ANSWERING_APART else any_ for kind, own, any_ in rows]
+        for row, swapped in self.marked("swapped"):
+            found[row] = swapped if self.kinds[row] in CONDITIONAL | {"cas"} else found[row]
+        for row, fence in self.marked("fence"):
+            found[row] = (("fence", fence),) if self.kinds[row] == "acquire" else found[row]
+        return found
+
+    def errors(self) -> list[Any]:
+        """The error of each operation, or None. Go writes an error as an empty object."""
+        raw = picked(self.table.raw.get(next(iter(self.fields("error")), ""), self.table.lines), self.layout.answered)
+        return ["error" if v == {} else error or None for error, v in zip(self.answered("error"), raw, strict=True)]
+
+    def endings(self) -> Iterator[tuple[str, list[Any]]]:
+        """Each column that says how operations ended, with its meaning. Types in Jepsen's words need no errors."""
+        types = self.answered("type") if self.reading.invocations else []
+        are_final = bool(types) and {*types} <= {"ok", "fail", "info", None}
+        if are_final and self.fields("error") and (words := self.reading.outcomes):  # unless the user names an error
+            rows = zip(self.f, types, self.errors(), strict=True)
+            types = [
+                e if e not in (None, "ok", "fail", "info") and word(e) in words.get(f, ()) else t for f, t, e in rows
+            ]
+        if types:
+            yield "type", types
+        yield from (("outcome", each) for each in self._outcome_columns())
+        if self.fields("error") and not are_final:
+            yield "error", [each if type(each) in (str, int) else each and "error" for each in self.errors()]
+        for field in self.fields("remark"):
+            yield "remark", [*map(failure_in, picked(self.table.column(field), self.layout.answered))]
+
+    def _outcome_columns(self) -> Iterator[list[Any]]:
+        """The words in each field for outcomes. An operation that never uses one of them has those of the others."""
+        fields, anywhere = self.fields("outcome"), self.answered("outcome")
+        if len(fields) == 1:
+            yield anywhere
+            return
+        for field in fields:
+            said = self._picked([field], self.layout.answered)
+            users = {f for f, each in zip(self.f, said, strict=True) if each is not None}
+            yield [own if f in users else other for f, own, other in zip(self.f, said, anywhere, strict=True)]
+
+
+def failure_in(remark: Any) -> str | None:
+    """The words of a remark that report a failure."""
+    found = re.search(FAILURE, remark) if isinstance(remark, str) else None
+    return found[0] if found else None

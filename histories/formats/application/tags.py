@@ -1,0 +1,39 @@
+"""Joins the tags that a store gives to its objects with inputs and answers.
+
+This comes last, so that all steps before see plain values.
+"""
+
+from collections.abc import Sequence
+
+from msgspec.structs import replace
+
+from ...columns import numbered
+from ...history import History
+from ...operation import Value
+from ..vocabulary import CONDITIONAL
+from .cells import Cells
+from .conditions import PUTS, tag_of
+
+
+def with_tags(history: History, cells: Cells, order: Sequence[int]) -> History:
+    """The history with its tags in inputs and answers. `order` has the place of each operation among the cells."""
+    if len(history) != len(order):
+        raise cells.table.blame(0, "some operations have no key: with tags, each one needs its key")
+    columns, conditions, tags = history.columns, cells.asked("ifmatch"), cells.answered("tag")
+    is_echo = cells.fields("tag") == cells.fields("ifmatch") and not cells.reading.invocations
+    values = [*columns.values]
+    inputs, outputs = ([values[number] for number in each] for each in (columns.input, columns.output))
+    for row, place in enumerate(order):
+        kind, tag = cells.kinds[place], tag_of(tags[place])
+        if kind in ("put-if", "delete-if") and (condition := tag_of(conditions[place])) is not None:
+            inputs[row] = condition if kind == "delete-if" else (condition, inputs[row])
+        if columns.outcome[row]:
+            continue
+        if kind in ("get", "read"):
+            is_missing = tag in (None, 0) and outputs[row] in (None, "" if tag == 0 else None)
+            outputs[row] = None if is_missing else (outputs[row], tag)
+        elif kind in PUTS | CONDITIONAL and outputs[row] is not False:
+            outputs[row] = None if is_echo or kind == "delete-if" else tag
+    numbers: dict[Value, int] = {None: 0}
+    given, answered = (numbered(each, values, numbers) for each in (inputs, outputs))
+    return history.with_columns(replace(columns, input=given, output=answered, values=values))
