@@ -40,7 +40,7 @@ def _give_flag(sample: Sample, meaning: str) -> None:
 def _holds_outcomes(sample: Sample, field: Field) -> bool:
     candidate = _Candidate(sample, field)
     if field.suggests("output"):
-        return bool(candidate.said and first(RESULT_RULES, candidate))
+        return bool(candidate.said) and first(RESULT_RULES, candidate) is True
     return first(STATUS_RULES, candidate) is not False
 
 
