@@ -87,7 +87,7 @@ def _number_one(candidate: _Candidate) -> bool | None:
 
 
 def _unknown_words(candidate: _Candidate) -> bool | None:
-    """`read result=fine value=5`: reads have few words in the field, and their answers in another one."""
+    """`read result=vacant` is an answer, unless reads have few words there, and their answers in another field."""
     if None not in candidate.known:
         return None
     are_few = types(candidate.said) == {str} and 0 < len(candidate.read) <= 3
