@@ -25,6 +25,7 @@ from splitbrain.histories.transactions.columns import (
     WRITE,
     Transactions,
 )
+from splitbrain.histories.transactions.open_reads import Impossible
 from splitbrain.histories.transactions.problems import COMMON_NAMES, NAMES, Problem
 
 from ..models.values import canonical, same
@@ -369,6 +370,8 @@ def _problem(given: Transactions, problem: Problem, t: int, step: int) -> Anomal
                 break
     elif problem == Problem.MISPLACED:
         others = (_reader(given, k, at),)
+    if isinstance(value, Impossible):
+        return Anomaly(value.anomaly, problem=problem, reader=t, key=key, value=value)
     also = COMMON_NAMES.get(problem, "")
     if problem == Problem.INTERNAL and all(
         given.kind[s] == READ for s in range(given.first[t], step) if given.key[s] == k

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
+from typing import Final
 
 from msgspec import structs
 
@@ -14,9 +15,13 @@ from ..linearizability.remaining_budget import Deadline
 from ..models.echoes import invented
 from ..signatures import Signature, Signatures
 from ..verdict import Validity, Verdict
-from .levels import LEVELS, OF_ITEMS, STRICT, in_words, level_named
+from .levels import LEVELS, OF_ITEMS, STRICT, UNCOMMITTED, in_words, level_named
 from .steps import operations_at, signatures_in, transactions_of, with_open_reads
 from .verdict import IsolationVerdict, judge
+from .visibility import TooLongError
+
+_NO_TIME: Final = "the time ran out before all scans were read"
+_UNSURE: Final = "it holds without the reads of transactions of unknown outcome, but no order was found with them"
 
 
 @dataclass(frozen=True)
@@ -44,8 +49,37 @@ class Isolation:
     def stages(self, history: History, budget: Budget) -> Iterator[Verdict]:
         """The verdict, and then the verdict with evidence."""
         clock = Deadline(budget)
+        try:
+            found, verdict = self._with_unknown_outcomes(history, clock)
+        except TooLongError:
+            yield Verdict(self.level, Validity.UNKNOWN, f"{in_words(self.level)} is unknown because {_NO_TIME}")
+            return
+        yield verdict
+        if found.levels[self.level].anomaly:
+            from .evidence import evidence_of
+
+            yield replace(verdict, evidence=evidence_of(found, self.level, history))
+
+    def _with_unknown_outcomes(self, history: History, clock: Deadline) -> tuple[IsolationVerdict, Verdict]:
+        """The verdict, for which a transaction of unknown outcome has either all of its reads and writes, or none."""
         with without_collector():
-            given = transactions_of(history)
+            given = transactions_of(history, clock.spent)
+        if not given.unsure or self.level == UNCOMMITTED:
+            return self._decided(history, given, clock)
+        from .unknown_outcomes import cases, with_seen_commits
+
+        history, given = with_seen_commits(history, given, clock.spent)
+        found, verdict = self._decided(history, given, clock)
+        for case in cases(history, given) if verdict.validity is Validity.VALID else ():
+            of_case = self._decided(case, transactions_of(case, clock.spent), clock)
+            if of_case[1].validity is Validity.VALID:
+                return of_case
+            verdict = Verdict(self.level, Validity.UNKNOWN, f"{in_words(self.level)} is unknown because {_UNSURE}")
+        return found, verdict
+
+    def _decided(self, history: History, given: Transactions, clock: Deadline) -> tuple[IsolationVerdict, Verdict]:
+        """The verdict of the graphs, or of a slower method if values were written twice."""
+        with without_collector():
             found = judge(given, (*LEVELS, self.level), self.level, clock.spent)
             verdict = verdict_of(found, self.level)
         if verdict.validity is Validity.UNKNOWN and OK in given.outcome and not found.anomalies and not clock.spent():
@@ -55,11 +89,7 @@ class Isolation:
                 opened = judge(with_open_reads(history), (*LEVELS, self.level), self.level, clock.spent)
             if opened.levels[self.level].validity is not Validity.UNKNOWN:
                 found, verdict = opened, verdict_of(opened, self.level)
-        yield verdict
-        if found.levels[self.level].anomaly:
-            from .evidence import evidence_of
-
-            yield replace(verdict, evidence=evidence_of(found, self.level, history))
+        return found, verdict
 
 
 def isolation(level: str = STRICT) -> Checker:

@@ -2,34 +2,59 @@
 
 A delete writes a value of its own. A read of an absent key may have seen the initial state or any delete, and a key
 that a predicate left out may also hold any value that fails it. If only one write explains a read, the read gets its
-value. Otherwise it is an open read, for which the checker has to choose a writer.
+value. Otherwise it is an open read, for which the checker has to choose a writer. The step `exists` is the opposite
+of an absence: it may have seen any write of a value that meets its predicate.
 """
 
 from collections import Counter, defaultdict
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from dataclasses import replace
 from itertools import count
-from typing import Any
+from typing import Any, Final
+
+from msgspec import Struct
 
 from splitbrain.errors import OperationError
 from splitbrain.histories.formats.notations.forms import key_of
 from splitbrain.histories.initial import of_keys
 from splitbrain.histories.operation import Value
-from splitbrain.histories.transactions.columns import APPEND, DELETE, FAIL, IF_EMPTY, OK, READS, SCAN, WRITES
-from splitbrain.histories.transactions.open_reads import INITIAL, Numbered, OpenRead, recorded
-from splitbrain.histories.transactions.predicates import meets
+from splitbrain.histories.transactions.columns import APPEND, DELETE, EXISTS, FAIL, IF_EMPTY, OK, READS, SCAN, WRITES
+from splitbrain.histories.transactions.open_reads import INITIAL, Impossible, Numbered, OpenRead, recorded
+from splitbrain.histories.transactions.predicates import Comparison, meets, parse
 
 from ..models.values import canonical, same, show
 from .scans import Scans, Unmatched
+from .visibility import TooLongError
+
+_NO_ROW: Final = Impossible("row nobody wrote", "found a row of", "that no write explains")
+
+
+class _Matched(Struct, frozen=True):
+    """Stands for the value of a row that was there and met these comparisons."""
+
+    comparisons: tuple[Comparison, ...] = ()
+
+
+_VAGUE: Final = (Unmatched, _Matched)
 
 
 class Expansion:
     """The `steps` of each transaction as reads and writes. `omitted` says why some are not judged in full."""
 
     def __init__(
-        self, steps: Sequence[Any], outcomes: Sequence[int], rows: Sequence[int], initial: Value, *, phantoms: bool
+        self,
+        steps: Sequence[Any],
+        outcomes: Sequence[int],
+        rows: Sequence[int],
+        initial: Value,
+        spent: Callable[[], bool],
+        *,
+        phantoms: bool,
     ) -> None:
-        """Without `phantoms`, a scan reads only the rows that it returned. Raises OperationError."""
+        """Without `phantoms`, a scan reads only the rows that it returned.
+
+        Raises OperationError, and TooLongError once `spent()`.
+        """
         self.initial, self.initial_of, self.outcomes = initial, of_keys(initial), outcomes
         self.omitted = ""
         plain = [[*_unconditional(*each)] for each in zip(steps, outcomes, rows, strict=True)]
@@ -43,14 +68,34 @@ class Expansion:
         """The keys of which a read may not identify its writer."""
         self.again = {key for key, value in self.repeated if value is not None}
         self.open: dict[tuple[Value, Hashable], OpenRead] = {}
+        self.inserted = {key for own in plain for key in _written_blindly(own)}
         scans = Scans(keys, phantoms=phantoms)
         self.steps = []
         for t, own in enumerate(plain):
+            if t % 1000 == 999 and spent():
+                raise TooLongError
             found: list[Any] = []
             for step in own:
-                found += scans.reads(step[1], step[2], rows[t]) if step[0] == SCAN else (step,)
+                if step[0] == SCAN:
+                    found += scans.reads(step[1], step[2], rows[t])
+                elif step[0] == EXISTS:
+                    found += self._existence(step[1], step[2], rows[t]) if outcomes[t] == OK else ()
+                else:
+                    found.append(step)
             self.steps.append(self._identified(t, found) if outcomes[t] == OK else found)
         self.omitted = scans.omitted or self.omitted
+
+    def _existence(self, key: Value, where: Value, operation: int) -> list[Any]:
+        """The read that says that a key had a row which met the predicate. None if the history lacks its origin."""
+        if self.initial is None and key not in self.inserted:
+            why = f"operation {operation} found a row of key {show(key)}, which nobody inserted"
+            self.omitted = self.omitted or f"{why} (give the first rows with --initial)"
+            return []
+        predicate = parse(where or "") if isinstance(where, str | None) else None
+        of_key = meets(predicate.of_key, key) if predicate else None
+        if of_key is None:
+            self.omitted = self.omitted or f"the predicate {show(where)[:80]} of operation {operation} is not judged"
+        return [("r", key, _NO_ROW if of_key is False else _Matched(predicate.of_value if predicate else ()))]
 
     def _first(self, key: Value) -> Value:
         first = self.initial if self.initial_of is None else self.initial_of.get(str(key))
@@ -91,7 +136,7 @@ class Expansion:
         doubtful = [
             at
             for at, step in enumerate(steps)
-            if (step[1] in unclear if step[2] is None else step[1] in self.again or type(step[2]) is Unmatched)
+            if (step[1] in unclear if step[2] is None else step[1] in self.again or type(step[2]) in _VAGUE)
             and step[0] in READS
             and (step[2] is None or self._is_doubtful(step))
         ]
@@ -112,16 +157,16 @@ class Expansion:
             fitting = [each for each in own[::-1] or read if self._explains(each, found)]
             value = fitting[0] if fitting else self._chosen(t, key, found)
             steps[at] = f, key, replace(value, is_internal=True) if type(value) is OpenRead and (own or read) else value
-        if self.lists and any(type(given[at][2]) is Unmatched and given[at][1] in self.lists for at in doubtful):
+        if self.lists and any(type(given[at][2]) in _VAGUE and given[at][1] in self.lists for at in doubtful):
             self.omitted = self.omitted or "predicates on lists are not judged"
-            return [new for new, old in zip(steps, given, strict=True) if type(old[2]) is not Unmatched]
+            return [new for new, old in zip(steps, given, strict=True) if type(old[2]) not in _VAGUE]
         return steps
 
     def _is_doubtful(self, read: Any) -> bool:
         _, key, found = read[:3]
         if found is None:
             return key in self.unclear
-        return type(found) is Unmatched or (key, canonical(found)) in self.repeated
+        return type(found) in _VAGUE or (key, canonical(found)) in self.repeated
 
     def _known(self, steps: Sequence[Any], places: Sequence[int], at: int) -> tuple[list[Any], list[Any]]:
         """The values that a transaction wrote to a key before this step, and those that it read before any write."""
@@ -132,12 +177,12 @@ class Expansion:
     def _explains(self, written: object, found: object) -> bool:
         """Whether a read of this write gives this result."""
         value = recorded(written)
-        if not isinstance(found, Unmatched):
+        if not isinstance(found, Unmatched | _Matched):
             return same(value, found)
         result = value is not None and meets(found.comparisons, value)
         if result is None:
             self.omitted = self.omitted or f"a predicate is not judged on the value {show(value)[:80]}"
-        return not result
+        return result is not False if type(found) is _Matched else not result
 
     def _chosen(self, t: int, key: Value, found: Any) -> Any:
         """The only write of another transaction that explains a read, or an open read if there are several."""
@@ -145,14 +190,26 @@ class Expansion:
         if read is None:
             last = {INITIAL: self._first(key)} | {w: v for w, v in self.writes[key] if self.outcomes[w] != FAIL}
             writers = {writer: value for writer, value in last.items() if self._explains(value, found)}
-            read = self.open[key, canonical(found)] = OpenRead(None if type(found) is Unmatched else found, writers)
+            read = OpenRead(None if type(found) in _VAGUE else found, writers, exists=type(found) is _Matched)
+            self.open[key, canonical(found)] = read
         if len(read.writers) - (t in read.writers) > 1:
             return read
         for writer, value in read.writers.items():
             if writer != t:
                 return value
         # The read is wrong. An aborted, intermediate or future write tells how.
-        return next((value for _, value in self.writes[key] if self._explains(value, found)), read.value)
+        unwritten = _NO_ROW if read.exists else read.value
+        return next((value for _, value in self.writes[key] if self._explains(value, found)), unwritten)
+
+
+def _written_blindly(steps: Sequence[Any]) -> Iterator[Value]:
+    """The keys that a transaction may have inserted: it wrote them without having found their rows."""
+    found = set()
+    for step in steps:
+        if step[0] == EXISTS:
+            found.add(step[1])
+        elif step[0] in (*WRITES, APPEND) and step[2] is not None and step[1] not in found:
+            yield step[1]
 
 
 def _unconditional(steps: Sequence[Any], outcome: int, row: int) -> Iterator[Any]:
@@ -173,6 +230,8 @@ def _unconditional(steps: Sequence[Any], outcome: int, row: int) -> Iterator[Any
                 raise OperationError(f"operation {row}: {f} must follow a scan, and be the only write", row)
             if outcome != OK or not rows:
                 yield "w", key, value
+        elif f == EXISTS:
+            yield step
         elif f == DELETE and value not in (None, False, True):
             raise OperationError(
                 f"operation {row}: a delete has the result {show(value)[:80]}: give true, false or null, and record "

@@ -1,6 +1,7 @@
 """Turns a scan into a read of each key in its range, of the absent ones too."""
 
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
+from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import Any, Final
 
@@ -10,6 +11,7 @@ from splitbrain.errors import AnswerError, OperationError
 from splitbrain.histories.formats.notations.forms import key_of
 from splitbrain.histories.operation import Value
 from splitbrain.histories.transactions.columns import LEFT_OUT
+from splitbrain.histories.transactions.open_reads import Impossible
 from splitbrain.histories.transactions.predicates import Comparison, Predicate, meets, parse
 
 from ..models.values import show
@@ -18,6 +20,9 @@ MOST: Final = 10_000_000
 """How many keys the scans of one history may cover together. Each takes about 200 bytes."""
 
 _FORM: Final = 'a scan is ["scan", [LOW, HIGH], ROWS], or has a predicate as in [LOW, HIGH, "value > 5"]'
+
+_TWICE: Final = Impossible("malformed scan", "got", "twice from one scan")
+_EXCLUDED: Final = Impossible("malformed scan", "got", "from a scan whose predicate excludes this row")
 
 
 class Unmatched(Struct, frozen=True):
@@ -35,8 +40,6 @@ class _Range(Struct, frozen=True):
     keys: dict[Value, None]
 
     def has(self, key: Value) -> bool:
-        if self.predicate and meets(self.predicate.of_key, key) is False:
-            return False
         return (self.low is None or _order(self.low) <= _order(key)) and (
             self.high is None or _order(key) < _order(self.high)
         )
@@ -50,25 +53,29 @@ class Scans:
         self.keys = sorted(keys, key=_order)
         self.orders = [*map(_order, self.keys)]
         self.named = {str(key): key for key in self.keys}
+        self.are_numbers = all(type(key) is int for key in self.keys)
         self.phantoms = phantoms
         self.ranges: dict[Value, _Range] = {}
         self.covered = 0
         self.omitted = ""
 
     def reads(self, bounds: Value, rows: Any, operation: int) -> list[Any]:
-        """The reads of one scan. Raises OperationError for a malformed scan, AnswerError for impossible rows."""
+        """The reads of one scan. Raises OperationError for a malformed scan, AnswerError for rows out of bounds."""
         asked = self.ranges.get(bounds) or self.ranges.setdefault(bounds, self._range(bounds, operation))
         keys, predicate = asked.keys, asked.predicate
         found = _rows(rows, operation)
+        if len(found) < len(rows or ()):
+            [(key, _)] = Counter(key for key, _ in rows).most_common(1)
+            return [("r", key_of(key), _TWICE)]
         others = []
         if not found.keys() <= keys.keys():
             found = {self._key(key, asked, operation): value for key, value in found.items()}
             others = [("r", key, value) for key, value in found.items() if key not in keys]
         absent = Unmatched(predicate.of_value) if predicate and predicate.of_value else None
-        for key, value in found.items() if absent else ():
-            if absent and meets(absent.comparisons, value) is False:
-                what = f"{show(value)} for key {show(key)}, which its predicate excludes"
-                raise AnswerError(f"operation {operation}: a scan returned {what}", operation)
+        if predicate and (absent or others):
+            for key, value in found.items():
+                if False in (meets(predicate.of_value, value), key in keys or meets(predicate.of_key, key)):
+                    return [("r", key, _EXCLUDED)]
         self.covered += len(keys)
         if self.phantoms and self.covered > MOST:
             self.omitted = self.omitted or f"absent keys are not judged once scans have covered {MOST:,} keys"
@@ -84,7 +91,10 @@ class Scans:
         keys: Sequence[Value] = ()
         if self.phantoms and self.covered <= MOST:
             begin = 0 if low is None else bisect_left(self.orders, _order(low))
-            keys = self.keys[begin : None if high is None else bisect_left(self.orders, _order(high))]
+            end = len(self.keys) if high is None else bisect_left(self.orders, _order(high))
+            if predicate and self.are_numbers:
+                begin, end = self._narrowed(begin, end, predicate.of_key)
+            keys = self.keys[begin:end]
         if predicate and predicate.of_key:
             results = [meets(predicate.of_key, key) for key in keys]
             keys = [key for key, result in zip(keys, results, strict=True) if result]
@@ -93,6 +103,17 @@ class Scans:
             why = f"the predicate {show(text)[:80]} of operation {operation} is not judged, only the rows it returned"
             self.omitted = self.omitted or why
         return _Range(low, high, predicate, dict.fromkeys(keys if predicate else ()))
+
+    def _narrowed(self, begin: int, end: int, comparisons: Sequence[Comparison]) -> tuple[int, int]:
+        """The places of the keys that the comparisons can match, so that `key = 5` does not look at every key."""
+        for each in comparisons:
+            if not each.modulus and all(type(constant) in (int, float) for constant in each.constants):
+                orders = [*map(_order, each.constants)]
+                if each.sign in ("=", ">", ">="):
+                    begin = max(begin, bisect_left(self.orders, min(orders)))
+                if each.sign in ("=", "<", "<="):
+                    end = min(end, bisect_right(self.orders, max(orders)))
+        return begin, end
 
     def _key(self, key: Value, asked: _Range, operation: int) -> Value:
         """The key of a row. An object of JSON has made a text of each number."""
@@ -109,10 +130,7 @@ def _rows(rows: Any, operation: int) -> dict[Value, Value]:
         raise AnswerError(
             f"operation {operation}: a scan returns pairs of key and value, not {show(rows)[:80]}", operation
         )
-    found = dict(rows)
-    if len(found) < len(rows):
-        raise AnswerError(f"operation {operation}: a scan returned a key twice: {show(rows)[:80]}", operation)
-    return found
+    return dict(rows)
 
 
 def _order(key: Value) -> tuple[Any, ...]:

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from splitbrain.histories.operation import Value
 from splitbrain.histories.transactions.columns import APPEND, LEFT_OUT, OK, READS, Transactions
-from splitbrain.histories.transactions.open_reads import Numbered, OpenRead, recorded
+from splitbrain.histories.transactions.open_reads import Impossible, Numbered, OpenRead, recorded
 from splitbrain.histories.transactions.problems import Problem
 
 from ..models.values import same, show
@@ -141,12 +141,17 @@ class Explanation:
         """The steps of a transaction in words, only those on these keys if any are given."""
         told = []
         for f, key, *rest in self.given.steps_of(t):
-            value = recorded(rest[0] if rest else None)
+            result: object = rest[0] if rest else None
+            value = recorded(result)
             if keys and not any(same(key, each) for each in keys):
                 continue
             if f not in READS:
                 is_delete = value is None and self.given.expanded
                 told.append(f"deleted {named(key)}" if is_delete else f"{_wrote(f)} {_value(value)} to {named(key)}")
+            elif isinstance(result, Impossible):
+                told.append(f"{result.verb} {named(key)} {result.rest}")
+            elif isinstance(result, OpenRead) and result.exists:
+                told.append(f"found a row of {named(key)}")
             elif f == LEFT_OUT:
                 told.append(f"scanned without finding {named(key)}")
             elif self.given.outcome[t] == OK:
@@ -202,8 +207,10 @@ class Explanation:
 
     def _open_read(self, t: int, key: Value) -> str:
         reads: Iterator[object] = (step[2] for step in self.given.steps_of(t) if same(step[1], key))
-        value = next(each.value for each in reads if isinstance(each, OpenRead))
-        return f"found {named(key)} absent" if value is None else f"read {show(value)}"
+        read = next(each for each in reads if isinstance(each, OpenRead))
+        if read.exists:
+            return f"found a matching row of {named(key)}"
+        return f"found {named(key)} absent" if read.value is None else f"read {show(read.value)}"
 
     def _verb(self, t: int, key: Value) -> str:
         return _wrote(next(f for f, on, *_ in self.given.steps_of(t) if f not in READS and same(on, key)))
@@ -211,6 +218,8 @@ class Explanation:
     def _problem(self) -> str:
         anomaly = self.anomaly
         reader, key, value = self.names[anomaly.reader], named(anomaly.key), _shown(anomaly.value)
+        if isinstance(anomaly.value, Impossible):
+            return f"{reader} {anomaly.value.verb} {key} {anomaly.value.rest}"
         if anomaly.name == "PMP":
             return f"a scan of {reader} did not return {key}, although another read of {reader} found it there"
         if anomaly.problem == Problem.UNWRITTEN and anomaly.value == NULL:

@@ -14,8 +14,10 @@ from splitbrain.histories.operation import Operation, Value
 from splitbrain.histories.transactions.columns import (
     APPEND,
     DELETE,
+    EXISTS,
     FAIL,
     IF_EMPTY,
+    INFO,
     LIST,
     OK,
     READS,
@@ -67,21 +69,21 @@ class _Steps(Shape):
         return are_steps(value)
 
 
-def transactions_of(history: History) -> Transactions:
+def transactions_of(history: History, spent: Callable[[], bool] = lambda: False) -> Transactions:
     """The transactions of a history in columns; other operations are left out.
 
-    Raises HistoryError for a transaction that is not a list of steps.
+    Raises HistoryError for a transaction that is not a list of steps, and TooLongError once `spent()`.
     """
     known = vars(history).get("transactions")  # of a file, in which they were read at once
-    return known if isinstance(known, Transactions) else _assembled(history, phantoms=True)
+    return known if isinstance(known, Transactions) else _assembled(history, spent, phantoms=True)
 
 
 def with_open_reads(history: History) -> Transactions:
     """The same, with an open read for each read of a value that was written twice to a register."""
-    return _assembled(history, phantoms=True, expanded=True)
+    return _assembled(history, lambda: False, phantoms=True, expanded=True)
 
 
-def _assembled(history: History, *, phantoms: bool, expanded: bool = False) -> Transactions:
+def _assembled(history: History, spent: Callable[[], bool], *, phantoms: bool, expanded: bool = False) -> Transactions:
     from splitbrain.histories.transactions.assembly import Assembly  # every check loads this module
 
     columns = history.columns
@@ -91,7 +93,7 @@ def _assembled(history: History, *, phantoms: bool, expanded: bool = False) -> T
         rows = [
             row for row, f in enumerate(columns.f) if f in txn or are_steps(columns.values[columns.input[row]])
         ] or rows
-    read = _Reader(columns, rows, history.initial, phantoms=phantoms, expanded=expanded)
+    read = _Reader(columns, rows, history.initial, spent, phantoms=phantoms, expanded=expanded)
     assembly = Assembly(read.registers)
     calls, returns = _by_times(columns) if history.coarse else (columns.call, columns.return_)
     for row in rows:
@@ -104,8 +106,10 @@ def _assembled(history: History, *, phantoms: bool, expanded: bool = False) -> T
     if not history.is_whole:  # the operations of a part keep their numbers
         rows = [each.index for each in history.at(rows)]
     given = assembly.transactions(read.steps.__getitem__, rows)
-    items = partial(_assembled, history, phantoms=False) if phantoms and SCAN in read.kinds else None
-    return replace(given, omitted=read.omitted, coarse=history.coarse, expanded=read.expanded, items=items)
+    items = partial(_assembled, history, lambda: False, phantoms=False) if phantoms and SCAN in read.kinds else None
+    return replace(
+        given, omitted=read.omitted, coarse=history.coarse, expanded=read.expanded, items=items, unsure=read.unsure
+    )
 
 
 def operations_at(history: History, rows: Iterable[int]) -> tuple[Operation, ...]:
@@ -182,7 +186,14 @@ class _Reader:
     """Finds the steps of each transaction: as it answered, or as it was asked if it gave no answer."""
 
     def __init__(
-        self, columns: Columns, rows: Sequence[int], initial: Value, *, phantoms: bool, expanded: bool
+        self,
+        columns: Columns,
+        rows: Sequence[int],
+        initial: Value,
+        spent: Callable[[], bool],
+        *,
+        phantoms: bool,
+        expanded: bool,
     ) -> None:
         self.columns, self.initial = columns, None if initial == () else initial
         self.initial_of = of_keys(initial)
@@ -192,12 +203,13 @@ class _Reader:
         self.omitted = ""
         self.steps: list[Any] = [*map(self._recorded, rows)]
         self.kinds = {step[0] for steps in self.steps for step in steps}
-        self.expanded = expanded or not self.kinds.isdisjoint((DELETE, SCAN, IF_EMPTY))
+        self.expanded = expanded or not self.kinds.isdisjoint((DELETE, SCAN, EXISTS, IF_EMPTY))
+        self.unsure = [t for t, row in enumerate(rows) if columns.outcome[row] == INFO and self._has_read(t, row)]
         if self.expanded:
             from .expansion import Expansion
 
             outcomes = [columns.outcome[row] for row in rows]
-            expansion = Expansion(self.steps, outcomes, rows, self.initial, phantoms=phantoms)
+            expansion = Expansion(self.steps, outcomes, rows, self.initial, spent, phantoms=phantoms)
             self.steps, self.omitted = expansion.steps, self.omitted or expansion.omitted
         if self.initial is not None:
             self.steps = [*map(self._from_empty, self.steps)]
@@ -207,6 +219,11 @@ class _Reader:
         self.opaque: dict[Hashable, str] = {}
         """Lists whose elements do not identify a writer, each with the reason. All their steps are left out."""
         self._classify(rows)
+
+    def _has_read(self, t: int, row: int) -> bool:
+        """Whether the history says what a transaction of unknown outcome has read if it committed."""
+        answer = self.columns.values[self.columns.output[row]]
+        return are_steps(answer) or any(step[0] == IF_EMPTY for step in self.steps[t])
 
     def _classify(self, rows: Sequence[int]) -> None:
         kinds: dict[Hashable, bool] = {}

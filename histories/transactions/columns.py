@@ -34,6 +34,7 @@ WRITES: Final = frozenset(("w", "write"))
 APPEND: Final = "append"
 DELETE: Final = "delete"
 SCAN: Final = "scan"
+EXISTS: Final = "exists"
 IF_EMPTY: Final = "w-if-empty"
 """What recorders call them."""
 
@@ -66,7 +67,8 @@ class Transactions(Struct, frozen=True, dict=True):
     `revisions` has the versions that the database reported, by key and place. `omitted` says why some steps are missing
     from the columns; then no level can be shown to hold. If `coarse`, equal times count as concurrent. If `expanded`,
     `steps_of` has writes in place of deletes, and a read for each key that a scan covers. If there are scans, `items()`
-    gives the same transactions with reads of only the rows that they returned.
+    gives the same transactions with reads of only the rows that they returned. `unsure` has the transactions of unknown
+    outcome whose reads are known. The columns lack these reads, which count only if the transaction committed.
     """
 
     process: "array[int]"
@@ -94,6 +96,7 @@ class Transactions(Struct, frozen=True, dict=True):
     expanded: bool = False
     open: "Sequence[tuple[int, int, OpenRead]]" = ()
     items: "Callable[[], Transactions] | None" = None
+    unsure: Sequence[int] = ()
 
     def __len__(self) -> int:
         return len(self.process)

@@ -29,6 +29,16 @@ class OpenRead:
     """The transactions whose last write of the key explains the read, each with that write. INITIAL may be one."""
     is_internal: bool = False
     """Whether the read contradicts a write or another read of its own transaction."""
+    exists: bool = False
+    """Whether the read found a row without showing its value, as an update does."""
+
+
+class Impossible(Struct, frozen=True):
+    """Stands for a result that no write explains. A sentence has it as "T1 `verb` key 5 `rest`"."""
+
+    anomaly: str
+    verb: str
+    rest: str
 
 
 def recorded(value: object) -> Value:

@@ -3,10 +3,10 @@
 from typing import Final
 
 from ..operation import Value
-from .columns import APPEND, DELETE, IF_EMPTY, READS, SCAN, WRITES
+from .columns import APPEND, DELETE, EXISTS, IF_EMPTY, READS, SCAN, WRITES
 
 _NAMES: Final = {
-    **{f: f for f in (*READS, *WRITES, APPEND, DELETE, SCAN, IF_EMPTY)},
+    **{f: f for f in (*READS, *WRITES, APPEND, DELETE, SCAN, EXISTS, IF_EMPTY)},
     "insert": "w",
     **dict.fromkeys(("d", "del"), DELETE),
     "range": SCAN,
@@ -14,7 +14,7 @@ _NAMES: Final = {
 STEPS: Final = {f"{colon}{name}": f for name, f in _NAMES.items() for colon in ("", ":")}
 """The names of steps. Keywords of EDN may keep their colon in JSON."""
 
-QUERIES: Final = READS | {SCAN}
+QUERIES: Final = READS | {SCAN, EXISTS}
 """The steps that change nothing."""
 
 

@@ -1,0 +1,69 @@
+"""Transactions of unknown outcome whose reads are known. These reads count exactly if the transaction committed.
+
+A log of statements has the reads of a transaction whose commit timed out. And `w-if-empty` tells what its scan found
+if its write is seen: nothing.
+"""
+
+from collections.abc import Callable, Collection, Iterator
+from itertools import chain, combinations, islice
+from typing import Any, Final
+
+from msgspec.structs import replace
+
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
+from splitbrain.histories.transactions.columns import IF_EMPTY, SCAN, Transactions
+from splitbrain.histories.transactions.step_lists import STEPS
+
+from .kernel import dependencies
+from .steps import transactions_of
+
+CASES: Final = 16
+"""How many combinations of outcomes are tried at most."""
+
+
+def with_seen_commits(history: History, given: Transactions, spent: Callable[[], bool]) -> tuple[History, Transactions]:
+    """The history and its transactions, in which each unsure transaction is ok if some read needs its write."""
+    while True:
+        happened = dependencies(given).happened
+        seen = {given.rows[t] for t in given.unsure if happened[t]}
+        if not seen:
+            return history, given
+        history = _settled(history, committed=seen)
+        given = transactions_of(history, spent)
+
+
+def cases(history: History, given: Transactions) -> Iterator[History]:
+    """The history with definite outcomes for the unsure transactions that are one of several explanations of a read.
+
+    There is no case if there is no such transaction, because an unsure one that nobody needs may have failed.
+    """
+    explaining = {writer for read in {read for _, _, read in given.open} for writer in read.writers}
+    unsure = [given.rows[t] for t in given.unsure if t in explaining or given.omitted]
+    sizes = (0, len(unsure), *range(1, len(unsure))) if unsure else ()
+    for committed in islice(chain.from_iterable(combinations(unsure, size) for size in sizes), CASES):
+        yield _settled(history, committed={*committed}, failed={*unsure}.difference(committed))
+
+
+def _settled(history: History, committed: Collection[int], failed: Collection[int] = ()) -> History:
+    """The history with outcomes for the operations of these numbers. They return after all other events."""
+    last = max(max(each.call, each.return_ or 0) for each in history)
+    time = history.span[1]
+    operations = []
+    for each in history:
+        if each.index in committed:
+            last += 1
+            steps = each.output or _known_steps(each)
+            operations.append(replace(each, outcome="ok", input=steps, output=steps, return_=last, completed=time))
+        else:
+            operations.append(replace(each, outcome="fail", output=None) if each.index in failed else each)
+    return history.with_operations(operations)
+
+
+def _known_steps(operation: Operation) -> tuple[Any, ...]:
+    """The steps of a transaction with `w-if-empty` that has written: its last scan, without rows, and the write."""
+    steps: Any = operation.input
+    at = next(at for at, step in enumerate(steps) if STEPS[step[0]] == IF_EMPTY)
+    scan = next(step for step in reversed(steps[:at]) if STEPS[step[0]] == SCAN)
+    bounds = scan[1:3] if len(scan) == 4 else scan[1]
+    return (SCAN, bounds, ()), steps[at]
