@@ -79,7 +79,13 @@ def printable_json(text: str) -> str:
     return "".join(c if c.isprintable() and c.isascii() else dumps(c)[1:-1] for c in text)
 
 
-_ASKED = {"read": "read {1}", "scan": "scan {1}", "delete": "delete {1}", "w-if-empty": "if empty write {2} to {1}"}
+_ASKED = {
+    "read": "read {1}",
+    "exists": "find {1}",
+    "scan": "scan {1}",
+    "delete": "delete {1}",
+    "w-if-empty": "if empty write {2} to {1}",
+}
 """The words for a step of a transaction, given its name, its key and its value."""
 
 

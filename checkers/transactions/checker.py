@@ -15,7 +15,7 @@ from ..linearizability.remaining_budget import Deadline
 from ..models.echoes import invented
 from ..signatures import Signature, Signatures
 from ..verdict import Validity, Verdict
-from .levels import LEVELS, OF_ITEMS, STRICT, UNCOMMITTED, in_words, level_named
+from .levels import LEVELS, OF_ITEMS, STRICT, UNCOMMITTED, in_words, level_named, weaker
 from .steps import operations_at, signatures_in, transactions_of, with_open_reads
 from .verdict import IsolationVerdict, judge
 from .visibility import TooLongError
@@ -108,7 +108,7 @@ def verdict_of(found: IsolationVerdict, level: str) -> Verdict:
             reason += f", and so does {in_words(found.strongest)}"
         if found.weakest_violated:
             reason += f"; {found.levels[found.weakest_violated].clause}, but is not required"
-    elif validity is Validity.UNKNOWN or level in OF_ITEMS:
+    elif validity is Validity.UNKNOWN or level in OF_ITEMS or found.weakest_violated not in (level, *weaker(level)):
         reason = own.clause + (f"; {in_words(found.strongest)} holds" if found.strongest else "")
     if not count:
         validity, reason = Validity.UNKNOWN, "no transaction was ok"

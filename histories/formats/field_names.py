@@ -122,6 +122,22 @@ TAGS: Final = words("etag tag generation version versionid revision modrevision 
 LISTS: Final = words("args arguments params parameters argv")
 """Names of lists with all arguments of an operation."""
 
+OF_STATEMENTS: Final = {
+    "txn": words("txn txnid tx txid trx trxid xid xact xactid transaction transactionid"),
+    "f": words("sql statement stmt query"),
+    "low": words("low lo from lower startkey fromkey min"),
+    "high": words("high hi to upper endkey tokey max"),
+    "where": words("where predicate filter"),
+    "table": SPACES,
+    "rows": words("rows rowcount affected rowsaffected affectedrows numrows nrows updatecount"),
+    "input": words("bindings binds bind bindvars"),
+}
+OF_SQL: Final = {"rows": words("count changes"), "outcome": words("tag commandtag statusmessage")}
+"""By meaning, further names in logs of statements, and those that have this meaning only beside SQL."""
+
+QUALIFIERS: Final = words("limit offset ifmatch ifnonematch condition")
+"""Fields that change what a statement does, in a way that no step of a transaction has."""
+
 LONGEST_GROUP: Final = 50
 """If more operations share a value on average, it marks a phase of a test or a session, and no transaction."""
 

@@ -104,6 +104,37 @@ UNMET: Final = (
 )
 """The part of an answer which says that the condition of a write did not hold."""
 
+BOUNDARIES: Final = {
+    "begin": words("begin start starttransaction begintransaction begintxn txnbegin starttxn begintx"),
+    "commit": words("commit committransaction committxn txncommit committx"),
+    "rollback": words("rollback abort aborttransaction aborttxn txnabort aborttx rollbacktxn rollbacktx"),
+}
+SCANNING: Final = words("scan range getrange")
+"""Names of the statements that begin and end a transaction, and of those that read a range of keys."""
+
+REFUSED: Final = (
+    r"(?i)serializ|deadlock|conflict|duplicate (?:key|entry)|violat|abort|roll(?:ed)?[ _]?back|\bnot[ _]?committed"
+)
+UNSURE: Final = r"(?i)time[d _-]*out|connection|unknown|indeterminate|ambiguous|^info$"
+DUPLICATE: Final = r"(?i)duplicate|unique.?(?:constraint|violation)|already.?exists|\b(?:1062|23505)\b"
+"""The parts of a database's error which say that it did nothing, that nobody knows, and that a key has a row."""
+
+_REACHES: Final = {
+    "transaction": r"deadlock found|record has changed since last read|^\W*(?:error )?(?:1213|1020)\b",
+    "until the end": r"could not serialize|deadlock detected|violates \w+(?:[ -]\w+)? constraint|transaction is aborted"
+    r"|canceling statement due to|could not obtain lock|SerializationFailure|UniqueViolation|DeadlockDetected"
+    r"|InFailedSqlTransaction|LockNotAvailable|^\W*(?:error:? |sqlstate:? )?(?:40001|40P01|25P02|23505|55P03)\b",
+    "statement": r"duplicate entry|lock wait timeout exceeded|constraint failed|database (?:table )?is locked"
+    r"|SQLITE_BUSY|^\W*(?:error )?1062\b",
+}
+"""Errors of MariaDB that end a transaction, those of PostgreSQL, and the others of MariaDB and of SQLite."""
+
+_COUNT: Final = (
+    r"(?i)(?:insert \d+|update|delete|select) (\d+)|(?:query ok, )?\(?(\d+) rows?(?:\(s\))?"
+    r"(?: affected| in set| selected| returned| updated| deleted| inserted)?\)?\.?(?: \([\d.]+ sec\))?"
+    r"|(?:empty set|\(?no rows(?: selected| returned)?\)?)(?: \([\d.]+ sec\))?"
+)
+
 _GENERIC: Final = words(
     "op operation kv key value val object item entry record row data register all status code result"
 )
@@ -161,6 +192,22 @@ def known_meaning(value: object) -> str | None:
     shorter = [each for each in shorter if each not in ("no", "n")]  # `no value` is no refusal
     found = filter(None, map(_MEANINGS.get, (name, *shorter, *(stems(head[1]) if head else ()))))
     return next(found, "info" if re.search(FAILURE, f"{value}, {' '.join(parts_of(value))}") else None)
+
+
+@lru_cache(4096)
+def reach_of(error: str) -> str | None:
+    """What a database's error undoes; None if the message is not known.
+
+    That is the `statement`, or the `transaction`. PostgreSQL also refuses all statements `until the end` of it.
+    """
+    return next((reach for reach, form in _REACHES.items() if re.search(form, error, re.IGNORECASE)), None)
+
+
+@lru_cache(4096)
+def count_in(text: str) -> int | None:
+    """The number of rows in an answer such as `UPDATE 2`, `(0 rows)` or `Empty set`; None for any other text."""
+    found = re.fullmatch(_COUNT, text.strip())
+    return int(found[1] or found[2] or 0) if found else None
 
 
 def is_blank(value: object) -> bool:

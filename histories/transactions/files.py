@@ -30,9 +30,9 @@ def read(name: str, data: bytes, options: Options) -> History | None:
     if not options and (reader := reader_of_sessions(name, begin)):
         return reader(name, data)
     if _may_have_statements(begin) or ("fields", "txn") in options:
-        from . import statements
+        from .statements.reader import read as read_statements
 
-        if (history := statements.read(name, data, options)) is not None:
+        if (history := read_statements(name, data, options)) is not None:
             return history
     if b":insert" in begin and re.search(rb":value\s+\[\d+,?\s+\[(?:nil,?\s+\d+|\d+,?\s+nil)]]", begin):
         from .adya_inserts import as_transactions
@@ -62,10 +62,11 @@ def reader_of_sessions(name: str, begin: bytes) -> Callable[[str, bytes], Histor
 
 
 def _may_have_statements(begin: bytes) -> bool:
-    """Whether a text has a word for the ends of a transaction or for its id, and is not in our own format."""
+    """Whether a text has SQL, or a word for the ends of a transaction or for its id, and is not in our own format."""
     text = begin.lower().replace(b":f :txn", b"").replace(b'"f":"txn"', b"").replace(b'"f": "txn"', b"")
     words = (b"begin", b"commit", b"rollback", b"abort", b"tx", b"trx", b"xid", b"xact", b"transaction")
-    return any(map(text.__contains__, words)) and not text.startswith(b'{"format":"splitbrain"')
+    sql = (b"select ", b"insert into", b"update ", b"delete from")
+    return any(map(text.__contains__, words + sql)) and not text.startswith(b'{"format":"splitbrain"')
 
 
 def _may_have_transactions(begin: bytes) -> bool:

@@ -88,10 +88,16 @@ def parse(text: str) -> Predicate | None:
 
 def constants_in(text: str) -> tuple[Value, ...]:
     """The literals of SQL in a text."""
-    return tuple(map(_constant, re.findall(LITERAL, text, re.IGNORECASE)))
+    return tuple(map(constant_of, re.findall(LITERAL, text, re.IGNORECASE)))
 
 
-def _constant(literal: str) -> Value:
+def literal_of(value: Value) -> str:
+    """The literal of SQL for a number, a truth or a text."""
+    return "'" + value.replace("'", "''") + "'" if isinstance(value, str) else str(value).lower()
+
+
+def constant_of(literal: str) -> Value:
+    """The value of a literal of SQL."""
     if literal.startswith("'"):
         return literal[1:-1].replace("''", "'")
     if literal.isalpha():

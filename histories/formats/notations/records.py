@@ -43,10 +43,11 @@ class Records(Source):
     """
 
     def __iter__(self) -> Iterator[Record]:
-        self.warnings.clear()
-        return map(without_variants, _unfolded(self._records()))
+        return map(without_variants, _unfolded(self.as_written()))
 
-    def _records(self) -> Iterator[Record]:
+    def as_written(self) -> Iterator[Record]:
+        """The records as the file has them. No text in a field is taken for further fields or records."""
+        self.warnings.clear()
         is_log = re.search(rb"\n[#/`A-Za-z][^{}\"\n]*\n", self.data) is not None
         with suppress(*UNDECODABLE):
             is_strict = b"NaN" not in self.data and b"Infinity" not in self.data  # only Python's decoder has these

@@ -25,6 +25,8 @@ _LEAST: Final = 3
 
 _BOXES: Final = str.maketrans("│┆║─═┌┬┐├┼┤└┴┘╞╪╡", "|||--++++++++++++")
 _BOXED: Final = re.compile(r"(?m)^\s*[│║┌├╞─═]")
+_KEPT: Final = 1 << 16
+"""Of how many different cells the values are kept, because most cells come again."""
 _LONGEST_CELL: Final = 2**31 - 1
 _COMMENT: Final = re.compile(r'\s*"?(?:#|//|--|%|;)')
 _FOOTER: Final = re.compile(r"```|\(?\d+ rows?\b")
@@ -39,7 +41,7 @@ def header_of(text: str) -> tuple[str, int] | None:
     beginning = [*islice(_lines(text), 20)]
     lines = {number: line for number, line in enumerate(beginning) if line.strip() and not _COMMENT.match(line)}
     bare = [re.sub(r'"[^"]*"|\[[^][]*\]|\{[^{}]*\}', "", line) for line in lines.values()]
-    for delimiter in sorted(",\t;|", key=lambda each: -max((line.count(each) for line in bare), default=0)):
+    for delimiter in sorted(",\t;|", key=lambda each: _frequency(each, bare), reverse=True):
         for number, line in lines.items():
             if len(cells := [cell.strip() for cell in line.split(delimiter) if cell.strip()]) >= _LEAST:
                 counts = [each.count(delimiter) for each in beginning]
@@ -47,6 +49,15 @@ def header_of(text: str) -> tuple[str, int] | None:
     names = {normal(cell)[0] for cell in next(iter(lines.values()), "").split()}
     is_header = len(names) >= _LEAST and all(names & words(NAMES[meaning]) for meaning in ("f", "client"))
     return (" ", min(lines)) if is_header else None
+
+
+def _frequency(delimiter: str, lines: list[str]) -> tuple[int, int]:
+    """In how many lines a delimiter makes enough cells, and how often it is in one line at most.
+
+    A delimiter is in every line. The commas of `values (1, 10), (2, 20)` are many, but only in some lines.
+    """
+    counts = [line.count(delimiter) for line in lines]
+    return sum(count >= _LEAST - 1 for count in counts), max(counts, default=0)
 
 
 def rows(source: Source, text: str) -> Iterator[Record]:
@@ -67,28 +78,58 @@ def rows(source: Source, text: str) -> Iterator[Record]:
         if delimiter == lines[first][0] == " " and len("".join(lines[first + 1 :][:1]).split()) > sum(map(bool, names)):
             names = ["", *filter(None, names)]  # above the numbers of the rows, as pandas prints them
         has_inner, source.number = any("." in name for name in names), first + 1 + reader.line_num
-        names = _distinct(names, delimiter)
+        names, typed = _distinct(names, delimiter), _Cells(delimiter)
         for row in reader:
             if source.number < first + reader.line_num:  # a quotation mark that lacks its partner takes in other rows
                 next(csv.reader(lines[source.number - 1 : first + reader.line_num], reader.dialect, strict=True))
             cells = [*map(str.strip, row)]
-            if any(cells) and {*cells} <= {"", "..", "...", "…", "·"}:
-                raise source.blame("rows are missing here: save the whole table, as with to_csv")
-            is_short = 0 < len(row) < len(names)
-            if is_short and row[0].startswith("#") and not any(each[:1].isdecimal() for each in cells[1:]):
+            is_usual = len(row) == len(names) and delimiter != " " and any(map(str.isalnum, cells)) and row != header
+            if not is_usual and _is_comment(row, len(names)):
                 comments.append(source.number)
-            elif "".join(cells).strip("-:+") and row != header and not (is_short and _FOOTER.match(row[0])):
-                if any(cells[len(names) :]) or (delimiter == " " and sum(map(bool, row)) < len(names)):
-                    raise source.blame(
-                        f"{len(row)} cells, but the header names {len(names)}: quote what has a {delimiter!r}"
-                    )
-                record = {name: cell_of(cell, delimiter) for name, cell in zip(names, cells, strict=False) if name}
-                source.note_spellings(zip(names, cells, strict=False), record)
+            elif is_usual or (row != header and _has_record(source, row, len(names), delimiter)):
+                record = dict(zip(names, map(typed.__getitem__, cells), strict=False))
+                record.pop("", None)
+                if not typed.spelled.isdisjoint(cells):
+                    source.note_spellings(zip(names, cells, strict=False), record)
                 yield nested(record) if has_inner else record
             source.number = first + 1 + reader.line_num
     except csv.Error as error:
         raise source.blame(f"no table: {error}: close each quotation mark in this row") from None
     source.warnings += left_out(comments)
+
+
+class _Cells(dict[str, Any]):
+    """The values of the texts in a table's cells. `spelled` has the texts of fractions, truths and null."""
+
+    def __init__(self, delimiter: str) -> None:
+        self.delimiter = delimiter
+        self.spelled: set[str] = set()
+
+    def __missing__(self, text: str) -> Any:
+        value = cell_of(text, self.delimiter)
+        if isinstance(value, list | dict):  # no two records share one
+            return value
+        if text and not text.isdecimal() and not isinstance(value, str):
+            self.spelled.add(text)
+        if len(self) < _KEPT:
+            self[text] = value
+        return value
+
+
+def _is_comment(row: list[str], width: int) -> bool:
+    return 0 < len(row) < width and row[0].startswith("#") and not any(each.strip()[:1].isdecimal() for each in row[1:])
+
+
+def _has_record(source: Source, row: list[str], width: int, delimiter: str) -> bool:
+    """Whether a row is neither empty, nor a rule, nor a footer. Raises `HistoryError` if it does not fit the header."""
+    cells = [*map(str.strip, row)]
+    if any(cells) and {*cells} <= {"", "..", "...", "…", "·"}:
+        raise source.blame("rows are missing here: save the whole table, as with to_csv")
+    if not "".join(cells).strip("-:+") or (len(row) < width and _FOOTER.match(row[0])):
+        return False
+    if any(cells[width:]) or (delimiter == " " and sum(map(bool, row)) < width):
+        raise source.blame(f"{len(row)} cells, but the header names {width}: quote what has a {delimiter!r}")
+    return True
 
 
 def _lines(text: str) -> Iterator[str]:
@@ -148,10 +189,13 @@ def value_of(cell: str, delimiter: str = ",") -> Any:
 def _value_of(cell: str, delimiter: str) -> Any:
     if cell in NOTHING:
         return None
-    if ROUNDED.fullmatch(cell) or re.fullmatch(r"[0-9]+[eE][0-9]+", cell):  # an id: programs write `1e+20`
+    if cell[0].isalpha() and len(cell) > len("false") and not cell[-1].isspace():
         return cell
-    if re.fullmatch(r"[0-9]{1,3}(?:,[0-9]{3}){2,}", cell):
-        return int(cell.replace(",", ""))
+    if cell[0].isdecimal():
+        if ROUNDED.fullmatch(cell) or re.fullmatch(r"[0-9]+[eE][0-9]+", cell):  # an id: programs write `1e+20`
+            return cell
+        if re.fullmatch(r"[0-9]{1,3}(?:,[0-9]{3}){2,}", cell):
+            return int(cell.replace(",", ""))
     if delimiter == ";" and re.fullmatch(r"[+-]?[0-9]+,[0-9]+", cell):
         cell = cell.replace(",", ".")
     with suppress(*UNDECODABLE):

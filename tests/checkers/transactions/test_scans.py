@@ -180,9 +180,7 @@ def test_too_many_scanned_keys_are_named_and_no_pass(monkeypatch: pytest.MonkeyP
     ("steps", "error", "words"),
     [
         ([("scan", (0, 10), ((10, 1),))], AnswerError, "outside of its range"),
-        ([("scan", (0, 10), ((1, 1), (1, 1)))], AnswerError, "a key twice"),
         ([("scan", (0, 10), (1, 2))], AnswerError, "pairs of key and value"),
-        ([("scan", (0, 10, "value > 5"), ((1, 1),))], AnswerError, "its predicate excludes"),
         ([("scan", 3, ())], OperationError, "a scan is"),
         ([("w-if-empty", 1, 1)], OperationError, "must follow a scan"),
         ([EMPTY, ("w-if-empty", 1, 1), ("w", 2, 1)], OperationError, "the only write"),
@@ -191,6 +189,35 @@ def test_too_many_scanned_keys_are_named_and_no_pass(monkeypatch: pytest.MonkeyP
 def test_bad_steps_are_refused(steps: Any, error: type[Exception], words: str) -> None:
     with pytest.raises(error, match=words):
         check(serial(steps), level="serializable")
+
+
+@pytest.mark.parametrize(
+    ("bounds", "rows", "words"),
+    [
+        ((0, 10), ((1, 1), (1, 1)), "got key 1 twice from one scan"),
+        ((0, 10, "value > 5"), ((1, 1),), "got key 1 from a scan whose predicate excludes this row"),
+        ((None, None, "key > 5"), ((1, 1),), "got key 1 from a scan whose predicate excludes this row"),
+    ],
+)
+@pytest.mark.parametrize("level", ["read-uncommitted", "adya-repeatable-read", "strict-serializable"])
+def test_rows_that_no_scan_can_return_are_a_violation(bounds: Any, rows: Any, words: str, level: str) -> None:
+    assert words in check(serial([("w", 1, 1)], [("scan", bounds, rows)]), level=level).explain()
+
+
+def test_a_row_that_exists_was_written_and_meets_its_predicate() -> None:
+    writes = [("w", 1, 5)], [("w", 1, 6)]
+    assert check(serial(*writes, [("exists", 1, "value > 5")])).validity == "valid"
+    assert check(serial(*writes, [("exists", 1, "value < 6")])).validity == "invalid"
+    assert "found a row of key 1 that no write explains" in check(serial(*writes, [("exists", 1, "v > 6")])).explain()
+    assert check(serial(*writes, [("delete", 1, None)], [("exists", 1, None)])).validity == "invalid"
+    assert "--initial" in check(serial([("exists", 1, None), ("w", 1, 5)])).reason
+
+
+@pytest.mark.parametrize(("seen", "validity"), [(((1, 1),), "valid"), (((1, 1), (2, 1)), "invalid")])
+def test_a_conditional_write_that_is_seen_has_found_its_range_empty(seen: Any, validity: str) -> None:
+    first, second = ((EMPTY, ("w-if-empty", key, 1)) for key in (1, 2))
+    txns = [Txn(0, "ok", first, 0, 2), Txn(1, "info", second, 1, NEVER), Txn(2, "ok", (("scan", (0, 10), seen),), 3, 4)]
+    assert check(history_of(txns)).validity == validity
 
 
 @pytest.mark.parametrize("name", ["history.jsonl", "history.edn"])

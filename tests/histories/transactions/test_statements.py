@@ -72,7 +72,10 @@ def test_ids_may_cross_sessions_or_count_in_each(rows: str, sizes: list[int], lo
         ("", "Deadlock found", "fail"),
         ("", "connection aborted", "info"),
         ("", "disk on fire", "info"),
-        ("duplicate key", "", "info"),
+        ("duplicate key value violates unique constraint", "", "fail"),
+        ("Duplicate entry '1' for key 'PRIMARY'", "", "ok"),
+        ("", "database is locked", "fail"),
+        ("", "not_committed", "fail"),
     ],
 )
 def test_errors_decide_the_outcome(write: str, commit: str, outcome: str, loaded: Any) -> None:
@@ -118,7 +121,8 @@ def test_scans_counts_of_rows_and_tables(loaded: Any) -> None:
         'txn,op,key,value,low,high,where,rows | 1,scan,,,0,5,value > 1,"{""2"": 3}" | 1,update,4,1,,,,0 | '
         "1,delete,2,,,,,1"
     )
-    assert history[0].output == (("scan", (0, 5, "value > 1"), (("2", 3),)), ("r", 4, None), ("delete", 2, None))
+    scan = "scan", (0, 5, "value > 1"), (("2", 3),)
+    assert history[0].output == (scan, ("r", 4, None), ("exists", 2, None), ("delete", 2, None))
     assert check(loaded("session,txn,op,table,key,value | 1,1,write,a,1,5 | 1,1,read,b,1,")).validity == "valid"
 
 
@@ -134,7 +138,8 @@ def test_sql_with_names_of_its_own(loaded: Any) -> None:
         )
     )
     scan = "scan", (None, None, "value > 0"), (("it's", 1),)
-    assert summary(history) == [("ok", (("w", "it's", 1), ("w", "b", -2), ("r", "b", -2), scan, ("r", "c", None)))]
+    inserts = ("r", "it's", None), ("w", "it's", 1), ("r", "b", None), ("w", "b", -2)
+    assert summary(history) == [("ok", (*inserts, ("r", "b", -2), scan, ("r", "c", None)))]
     assert check(history).validity == "valid"
 
 
@@ -144,7 +149,6 @@ def test_sql_with_names_of_its_own(loaded: Any) -> None:
         ("session,op,key,value | 1,begin,, | 1,write,x,1 | 1,savepoint,a,", ":4: 'savepoint' is no statement"),
         ("op,key,value | begin,, | write,x,1 | begin,,", ":4: a transaction begins inside another one"),
         ("session,op,key,value,limit | 1,begin,,, | 1,read,x,1,5", "--fields none=limit"),
-        ("session,op,key,value,status | 1,begin,,,ok | 1,write,x,1,zork", ":3: the outcome 'zork' is not known"),
         ("session,op,id,value | 1,begin,, | 1,read,x,1", ":3: this read has no key"),
         ("zork,op,key,value | 1,write,x,1 | 2,commit,,", "no field says whose a statement is"),
         ("session,op,key,zork | 1,begin,, | 1,read,x,1", "no field has the results of reads"),

@@ -1,0 +1,180 @@
+"""Reads the answer to a statement: its outcome, the number of rows that it changed, and its result.
+
+Drivers put these in any field. `UPDATE 1` may be a status or a result, and an error may stand in place of the rows.
+An unknown word is a question, and is never taken for a success.
+"""
+
+import re
+from collections.abc import Collection, Sequence
+from contextlib import suppress
+from typing import Any, Final
+
+import msgspec
+from msgspec import Struct
+
+from ...formats.inference.draft import Draft
+from ...formats.inference.signs import is_negative
+from ...formats.notations.forms import value_of
+from ...formats.vocabulary import REFUSED, UNSURE, count_in, is_blank, known_meaning, reach_of
+from ...operation import Outcome
+from ...reading import ALL, word
+from ..columns import SCAN
+from .statement import COMMIT, ENDS, READ, STEPS, Statement
+
+WORDS: Final = 4
+"""How many unknown words get a question each. All further ones share one question."""
+
+
+class Answer(Struct, gc=False):
+    """The number of rows and the result of a statement; None where the log has none."""
+
+    count: int | None = None
+    result: Any = None
+    is_tag: bool = False
+    """Whether the count is from a tag of PostgreSQL, such as `UPDATE 0`."""
+
+
+class Answers:
+    """The answers in a log. A text that was `written` is a value, even if it is a word such as `timeout`."""
+
+    def __init__(self, draft: Draft, statements: Sequence[Statement], written: Collection[Any]) -> None:
+        self.draft, self.written = draft, written
+        self.errors, self.counts = draft.having("error"), draft.having("rows")
+        self.outcomes, self.outputs = draft.having("outcome", "type"), draft.having("output")
+        self.results = draft.having("value", "output")
+        commits = (each.response for each in statements if each.kind == COMMIT and each.response)
+        self.codes = {code for record in commits for f in self.results if type(code := record.get(f)) is int}
+        """The numbers that commits answered."""
+        self.has_texts = str in map(type, written)
+        self.meanings: dict[tuple[Any, ...], str] = {}
+        self.asked: set[str] = set()
+
+    def read(self, statement: Statement, *, has_input: bool = False) -> Answer:
+        """The answer. This also sets the outcome and the error of the statement.
+
+        With `has_input`, the field for values has what the statement wrote, and no result.
+        """
+        record, kind, answer = statement.response, statement.kind, Answer()
+        if record is None:
+            statement.outcome = "info"
+            return answer
+        said = [("error", value) for field in self.errors if (value := record.get(field))]
+        said += [("outcome", value) for field in self.outcomes if (value := record.get(field)) is not None]
+        for field in self.outputs if has_input else self.results:
+            if (value := record.get(field)) is not None and not (has_input and value in self._inputs(statement)):
+                self._take(decoded(value), kind, answer, said)
+        for field in self.counts:
+            if type(value := record.get(field)) is int:
+                answer.count = value if value >= 0 else answer.count  # drivers give -1 where they do not count
+            elif value is not None:
+                self._take(decoded(value), kind, answer, said)
+        if said:
+            self._conclude(statement, answer, said)
+        return answer
+
+    def _inputs(self, statement: Statement) -> list[Any]:
+        return [statement.request.get(field) for field in self.draft.having("input", "value")]
+
+    def _take(self, value: Any, kind: str, answer: Answer, said: list[tuple[str, Any]]) -> None:
+        """Note one cell as the result, as a count, or as a word about the outcome."""
+        if isinstance(value, list | tuple | dict):
+            answer.result = value if value or answer.result is None else answer.result
+        elif kind in (READ, SCAN) and answer.result is None:
+            meaning = self._meaning("read", kind, value) if type(value) in (str, bool) or value == -1 else "value"
+            if meaning == "value":
+                answer.result = value
+            else:
+                said.append(("read", value))
+        elif type(value) is int and kind != COMMIT:
+            answer.count = value if value >= 0 else answer.count
+        else:
+            said.append(("result", value))
+
+    def _conclude(self, statement: Statement, answer: Answer, said: Sequence[tuple[str, Any]]) -> None:
+        """Find the outcome and the count in the words. A refusal counts unless another word leaves it open."""
+        troubles: dict[str, str] = {}
+        for place, value in said:
+            meaning = self._meaning(place, statement.kind, value_of(value))
+            if meaning in ("fail", "info"):
+                is_open = meaning == "info" and re.search(UNSURE, str(value))
+                troubles[str(value)] = "open" if is_open else meaning
+            elif meaning == "absent":
+                answer.count = 0
+            elif isinstance(value, str) and (count := count_in(value)) is not None:
+                answer.count, answer.is_tag = count, value.isupper()
+        if troubles:
+            outcome: Outcome = "fail" if "fail" in troubles.values() and "open" not in troubles.values() else "info"
+            statement.outcome, statement.error = outcome, ": ".join(troubles)
+
+    def _meaning(self, place: str, kind: str, value: Any) -> str:
+        """The meaning of a word in an `error`, an `outcome`, a `result`, or in place of what a `read` found."""
+        key = place, kind, type(value), value
+        if key not in self.meanings:
+            self.meanings[key] = self._decided(place, kind, value)
+        return self.meanings[key]
+
+    def _decided(self, place: str, kind: str, value: Any) -> str:
+        f, said = "read" if kind in (READ, SCAN) else "write" if kind in STEPS else kind, word(value)
+        if given := self.draft.given_meaning(f, said):
+            self.draft.outcomes.setdefault(f, {})[said] = given
+            return given
+        meanings = self._of_read(kind, value) if place == "read" else self._of_word(place, kind, value)
+        if len(meanings) == 1:
+            return meanings[0]
+        if said not in self.asked and len(self.asked) >= WORDS:
+            if place == "error":  # free text, which never says that nothing was done
+                return meanings[0]
+            return self.draft.given_meaning(f, ALL) or self.draft.meaning(ALL, meanings, f)
+        self.asked.add(said)
+        return self.draft.meaning(said, meanings, "" if isinstance(value, str) else f)
+
+    def _of_read(self, kind: str, value: Any) -> Sequence[str]:
+        """The meanings that a word may have where the rows or the value of a read should be."""
+        if value in self.written or (isinstance(value, str) and re.fullmatch(r"-?[\d.]+", value)):
+            return ("value",)
+        if not isinstance(value, str):
+            return ("value",) if value is True else ("value", "null")
+        known = _known(value, kind)
+        if known in ("fail", "info", "absent", "null") or count_in(value) is not None:
+            return (known or "ok",)
+        if known == "ok" or is_negative(value):
+            return ("null", "info", "value")
+        return ("value",) if self.has_texts and kind == READ else ("value", "null")
+
+    def _of_word(self, place: str, kind: str, value: Any) -> Sequence[str]:
+        """The meanings that an error, an outcome, or the result of a change or of a commit may have."""
+        if kind not in (*STEPS, COMMIT):  # whatever a begin or a rollback answers, the statements around it tell more
+            return ("ok",)
+        if type(value) is int and not 100 <= value < 600 and place != "error" and not reach_of(str(value)):
+            is_usual = self.codes == {value} and abs(value) <= 1 if place == "result" else False
+            return ("ok",) if is_usual or (value == 0 and 1 not in self.codes) else ("info", "ok", "fail")
+        if value is False:
+            return ("absent",) if kind == "delete" and place == "result" else ("info", "fail")
+        known = _known(value, kind)
+        if known == "absent" and kind in ENDS:
+            return ("info", "fail")
+        if known is not None and not (value is True and place == "error"):
+            return (known,)
+        return ("info", "fail") if place == "error" or is_negative(value) else ("info", "ok", "fail")
+
+
+def _known(value: Any, kind: str) -> str | None:
+    """The usual meaning of a word, also of the messages of databases."""
+    text = str(value)
+    if is_blank(value):
+        return "null"
+    if isinstance(value, str) and (count := count_in(text)) is not None:
+        return "ok" if count or kind not in (READ, SCAN) else "null"
+    if reach_of(text):
+        return "fail"
+    if re.search(REFUSED, text):
+        return "info" if re.search(UNSURE, text) else "fail"
+    return known_meaning(value)
+
+
+def decoded(cell: Any) -> Any:
+    """The value in a cell that may hold JSON."""
+    if type(cell) is str and cell[:1] in ("[", "{"):
+        with suppress(msgspec.DecodeError, RecursionError):
+            return msgspec.json.decode(cell)
+    return cell

@@ -1,0 +1,103 @@
+"""The records of a log of statements, with flat fields."""
+
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from itertools import chain, islice
+from typing import Any
+
+from msgspec import Struct
+
+from splitbrain.errors import HistoryError
+
+from ...formats.detect import is_edn
+from ...formats.field_names import LISTS, OF_STATEMENTS, stem, suggested
+from ...formats.notations import edn
+from ...formats.notations.forms import value_of
+from ...formats.notations.lines import Record
+from ...formats.notations.records import BEGINNING, SIZE, Records, beginning, fields_of
+from ...formats.notations.variants import without_variants
+from . import sql
+from .statement import STEPS
+
+
+class Log(Struct, frozen=True):
+    """The records of a file, and the line on which each begins. `names` are those of all fields."""
+
+    path: str
+    records: Sequence[Record]
+    lines: Sequence[int]
+    names: Sequence[str]
+    warnings: Sequence[str] = ()
+
+    def values(self, field: str) -> list[Any]:
+        """The values in a field, without null."""
+        return [value for record in self.records if (value := record.get(field)) is not None]
+
+
+def first_records(data: bytes) -> Log:
+    """The beginning of a log. It has no records if the file is something else."""
+    text = data[:SIZE].decode(errors="ignore").encode()
+    records: list[Record] = []
+    with suppress(HistoryError, RecursionError):
+        records.extend(islice(_as_written(Records("", text)), BEGINNING))
+    if not is_edn(data) and not _has_sql(records):
+        records = beginning(data)
+    with suppress(HistoryError, RecursionError):
+        return _log("", records, range(len(records)), ())
+    return Log("", (), (), ())
+
+
+def whole(path: str, data: bytes, first: Log) -> Log:
+    """All records of the log that begins with these. Raises HistoryError."""
+    source = Records(path, data)
+    is_plain = is_edn(data) or _has_sql(first.records)  # the general reader would take `id = 1` for a field
+    records, lines = [], []
+    for record in _as_written(source) if is_plain else source:
+        records.append(record)
+        lines.append(source.number)
+    return _log(path, records, lines, source.warnings)
+
+
+def _log(path: str, records: Sequence[Record], lines: Sequence[int], warnings: Sequence[str]) -> Log:
+    flat = [_flat(record) if dict in map(type, record.values()) else record for record in records]
+    names = [name for name in dict.fromkeys(chain.from_iterable(flat)) if isinstance(name, str)]
+    return Log(path, flat, lines, names, warnings)
+
+
+def _has_sql(records: Iterable[Record]) -> bool:
+    texts = (value for record in records for _, value in fields_of(record) if isinstance(value, str))
+    return any(sql.kind_of(text) in STEPS for text in texts)
+
+
+def _as_written(source: Records) -> Iterator[Record]:
+    return _maps_of_edn(source) if is_edn(source.data) else source.as_written()
+
+
+def _maps_of_edn(source: Records) -> Iterator[Record]:
+    """The maps in a text of EDN. Their numbers stand in for those of lines."""
+    forms = edn.read(source.path, 1, source.text())
+    maps = (each for form in forms for each in (form if isinstance(form, list | tuple) else (form,)))
+    for source.number, form in enumerate(maps, 1):
+        if not isinstance(form, dict):
+            raise source.blame("a statement is a map with fields")
+        yield {str(name): value for name, value in _as_json(form).items()}
+
+
+def _as_json(form: Any) -> Any:
+    if isinstance(form, dict):
+        return {value_of(name): _as_json(value) for name, value in form.items()}
+    return [*map(_as_json, form)] if isinstance(form, list | tuple) else value_of(form)
+
+
+def _flat(record: Record) -> Record:
+    """The record with a field for each inner one, such as `result.rowCount`. Rows and parameters stay whole."""
+    inner = {name: value for name, value in record.items() if type(value) is dict and not _is_data(str(name), value)}
+    others = {name: value for name, value in record.items() if name not in inner}
+    return others | dict(fields_of(without_variants(inner)))
+
+
+def _is_data(name: str, value: Record) -> bool:
+    is_named = stem(name) in LISTS | OF_STATEMENTS["rows"] | OF_STATEMENTS["input"]
+    is_answer = not suggested(name).keys().isdisjoint(("value", "output"))
+    has_fields = any(stem(str(each)) in OF_STATEMENTS["rows"] or "error" in suggested(str(each)) for each in value)
+    return (is_named or is_answer) and not has_fields

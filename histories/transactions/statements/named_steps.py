@@ -1,0 +1,155 @@
+"""Converts statements with a name, such as `read` or `scan`, and with fields for key and value, to steps."""
+
+import re
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from splitbrain.errors import HistoryError
+
+from ...formats.inference.draft import Draft
+from ...formats.notations.forms import value_of
+from ...formats.vocabulary import DUPLICATE, operation, stems
+from ...operation import Value
+from ...reading import ALL
+from ..columns import APPEND, DELETE, EXISTS, SCAN
+from .answers import Answer, Answers, decoded
+from .questions import COUNTS_UNCHANGED
+from .statement import READ, STEPS, WRITE, Blame, Statement
+from .table import as_number
+
+
+def add_steps(statements: Sequence[Statement], draft: Draft, path: str) -> None:
+    """Give each statement its outcome and its steps. Raises HistoryError for one that does not show what was done."""
+    reader = _Reader(statements, draft)
+    with Blame(path) as blame:
+        for blame.statement in statements:
+            reader.read(blame.statement)
+    _decode_numbers(statements, reader.written, draft)
+
+
+class _Reader:
+    def __init__(self, statements: Sequence[Statement], draft: Draft) -> None:
+        self.draft = draft
+        self.written = {self._key_and_value(each)[1] for each in statements if each.kind in (WRITE, APPEND)}
+        self.answers = Answers(draft, statements, self.written)
+        self.has_tables = len({self._cell(each, "table") for each in statements} - {None}) > 1
+        deletes = (each.response or {} for each in statements if each.kind == DELETE)
+        self.deletes_tell = any(record.get(field) is False for record in deletes for field in self.answers.results)
+        """Whether a delete that answers true has found its row, since others answer false."""
+
+    def read(self, statement: Statement) -> None:
+        """Set the outcome and the steps of a statement."""
+        answer = self.answers.read(statement, has_input=statement.kind in (WRITE, APPEND))
+        if statement.kind not in STEPS:
+            return
+        is_query = statement.kind in (READ, SCAN)
+        steps = [self._query(statement, answer)] if is_query else [*self._change(statement, answer)]
+        if self.has_tables:
+            if any(f == SCAN for f, _, _ in steps):
+                raise HistoryError("scans are read for one table: make the table a part of keys and bounds")
+            table = self._cell(statement, "table")
+            steps = [(f, (table, key), value) for f, key, value in steps]
+            statement.duplicate = None if statement.duplicate is None else (table, statement.duplicate)
+        statement.steps = tuple(steps)
+
+    def _cell(self, statement: Statement, *meanings: str) -> Any:
+        """The first value in the fields with these meanings."""
+        for field in self.draft.having(*meanings):
+            for record in (statement.request, statement.response or {}):
+                if record.get(field) is not None:
+                    return value_of(record[field])
+        return None
+
+    def _key_and_value(self, statement: Statement) -> tuple[Value, Value]:
+        """The key and the input. Without a field for keys they may be a pair, as Jepsen has it."""
+        value = self._cell(statement, "input", "value")
+        if not self.draft.having("key") and isinstance(value, tuple) and len(value) == 2:
+            return value[0], value[1]
+        return self._cell(statement, "key"), value
+
+    def _key(self, statement: Statement) -> Value:
+        key = self._key_and_value(statement)[0]
+        if key is None:
+            raise HistoryError(f"this {statement.text} has no key: name the field of keys with --fields key=FIELD")
+        if self._cell(statement, "where"):
+            advice = "record a scan, and a step for each row that it changed"
+            raise HistoryError(f"this {statement.text} has a predicate: {advice}")
+        return key
+
+    def _query(self, statement: Statement, answer: Answer) -> Any:
+        if not self.draft.having("output", "value", "rows"):
+            raise HistoryError("no field has the results of reads: name it with --fields output=FIELD")
+        result = None if self._cell(statement, "found") is False else value_of(answer.result)
+        if answer.count and result is None:
+            raise HistoryError("this read found rows, but no field has them: name it with --fields output=FIELD")
+        has_range = any(self._cell(statement, meaning) is not None for meaning in ("low", "high", "where"))
+        if statement.kind == SCAN or (has_range and self._cell(statement, "key") is None):
+            return SCAN, self._bounds(statement), result or ()
+        key = self._key(statement)
+        is_pair = not self.draft.having("key") and isinstance(result, tuple) and len(result) == 2 and result[0] == key
+        return READ, key, result[1] if is_pair and isinstance(result, tuple) else result
+
+    def _bounds(self, statement: Statement) -> Value:
+        key, where = value_of(decoded(self._cell(statement, "key"))), self._cell(statement, "where")
+        low, high = self._cell(statement, "low"), self._cell(statement, "high")
+        if not isinstance(key, tuple) and key is not None and not self.draft.having("high"):
+            raise HistoryError("a scan has [LOW, HIGH] as its key, or the fields low and high")
+        if self._cell(statement, "input") is not None:
+            raise HistoryError("this scan has arguments: record its bounds in the fields low and high")
+        bounds = key if isinstance(key, tuple) else (key if low is None else low, high)
+        return (*bounds, where) if where else bounds
+
+    def _change(self, statement: Statement, answer: Answer) -> Iterator[Any]:
+        """The steps of a write, an append or a delete. Its count says whether it found a row."""
+        kind, key = statement.kind, self._key(statement)
+        if kind != DELETE and not self.draft.having("input", "value"):
+            raise HistoryError("no field has the values of writes: name it with --fields input=FIELD")
+        value = None if kind == DELETE else self._key_and_value(statement)[1]
+        count = answer.count if statement.outcome == "ok" else None
+        needs_row = kind == DELETE or "update" in stems(statement.text)
+        if kind == WRITE and self._needs_absence(statement.text):
+            is_duplicate = statement.outcome == "fail" and re.search(DUPLICATE, statement.error or "")
+            statement.duplicate = key if is_duplicate else None
+            yield (EXISTS if count == 0 else READ), key, None
+        elif needs_row and count == 0:
+            is_absent = kind == DELETE or COUNTS_UNCHANGED.ask(self.draft)
+            yield from [(READ, key, None)] if is_absent else ()
+        elif needs_row and (count or (kind == DELETE and self.deletes_tell)):
+            yield EXISTS, key, None
+        elif count == 0 and self._cell(statement, "rows") == 0:
+            yield (EXISTS if operation(statement.text) == "insert" else READ), key, None
+        elif count == 0:  # the answer 0 of a plain write is a code
+            count = None
+        if kind == DELETE and answer.result:
+            raise HistoryError("this delete has a result: record the value that it returned as a read before it")
+        if count != 0:
+            yield kind, key, value
+
+    def _needs_absence(self, name: str) -> bool:
+        """Whether a write of this name succeeds only if there is no row. An `insert` of a map replaces the row."""
+        meant = operation(self.draft.options.get(("f", name), name))
+        if meant == "insert":
+            choices = {"it replaces a row": {("f", name): "write"}, "it needs a new key": {("f", name): "create"}}
+            self.draft.ask(f"what `{name}` does if its key has a row", choices)
+        return meant == "create"
+
+
+def _decode_numbers(statements: Sequence[Statement], written: set[Value], draft: Draft) -> None:
+    """Ask whether a read of "10" has seen the write of 10, or the other way round."""
+    by_number = {as_number(value): value for value in written}
+
+    def as_written(value: Value) -> Value:
+        return value if value is None or value in written else by_number.get(as_number(value), value)
+
+    def decoded_step(f: str, key: Value, found: Any) -> Any:
+        if f == SCAN and isinstance(found, tuple) and all(isinstance(row, tuple) and len(row) == 2 for row in found):
+            return f, key, tuple((each, as_written(value)) for each, value in found)
+        if f == READ and isinstance(found, tuple) and found not in written:
+            return f, key, tuple(map(as_written, found))
+        return f, key, as_written(found) if f == READ else found
+
+    steps = [tuple(decoded_step(*step) for step in each.steps) for each in statements]
+    if steps != [each.steps for each in statements]:
+        meaning = draft.given_meaning("read", ALL) or draft.meaning(ALL, ("decoded", "value"), "read")
+        for statement, own in zip(statements, steps, strict=True) if meaning == "decoded" else ():
+            statement.steps = own

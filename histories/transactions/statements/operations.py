@@ -1,0 +1,118 @@
+"""Makes the operations of a history from the transactions of a log."""
+
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from msgspec import Struct
+
+from ...formats.inference.draft import Draft
+from ...formats.rows.moments import in_time_order
+from ...operation import Operation, Outcome, Value
+from ..columns import EXISTS
+from ..session_files import request_of
+from ..step_lists import QUERIES
+from .questions import UNCOMMITTED_READS
+from .sessions import Transaction
+from .statement import Statement
+from .uncommitted import reads_of
+
+
+class _Part(Struct, frozen=True, gc=False):
+    """The steps of one operation, and the statements that they are from."""
+
+    statements: Sequence[Statement]
+    steps: tuple[Any, ...]
+    outcome: Outcome
+    is_apart: bool = False
+    """Whether it stands outside of the order of its session, because it overlaps with another part."""
+
+    @property
+    def call(self) -> int:
+        return self.statements[0].call or 0
+
+    @property
+    def end(self) -> int | None:
+        return None if self.outcome == "info" else max(self.call, *[each.return_ or 0 for each in self.statements])
+
+
+def operations_of(transactions: Sequence[Transaction], draft: Draft) -> tuple[list[Operation], list[tuple[int, str]]]:
+    """The operations in the order of their calls, and the name of the session or transaction of each process."""
+    parts = [part for transaction in transactions for part in _parts(transaction, draft)]
+    calls, ends = [each.call for each in parts], [each.end for each in parts]
+    processes, names = _processes(parts, ends)
+    if parts and parts[0].statements[0].call is not None:
+        events, _ = in_time_order(processes, calls, ends)
+    else:
+        events = [event for place in range(len(parts)) for event in (place, ~place)]
+    position = {event: place for place, event in enumerate(events)}
+    operations = []
+    for index, at in enumerate(event for event in events if event >= 0):
+        part = parts[at]
+        has_reads = part.outcome == "info" and any(step[0] in QUERIES for step in part.steps)
+        operation = Operation(
+            index=index,
+            process=processes[at],
+            f="txn",
+            input=request_of(part.steps),
+            output=part.steps if part.outcome == "ok" or has_reads else None,
+            outcome=part.outcome,
+            call=position[at],
+            return_=None if ends[at] is None else position[~at],
+            invoked=calls[at],
+            completed=ends[at],
+            error=next((each.error for each in part.statements if each.error is not None), None),
+        )
+        operations.append(operation)
+    return operations, names
+
+
+def _parts(transaction: Transaction, draft: Draft) -> Iterator[_Part]:
+    """The operation of a transaction. If the reads of statements that did not commit count, these follow it."""
+    statements, outcome = transaction.statements, transaction.outcome
+    steps = tuple(step for each in statements for step in _steps(each, outcome))
+    done = [] if outcome == "ok" else [step for each in statements if each.outcome == "ok" for step in each.steps]
+    reads = reads_of(done) if done else ()
+    duplicates = [each for each in statements if each.duplicate is not None]
+    if not (reads or duplicates) or not UNCOMMITTED_READS.ask(draft):
+        yield _Part(statements, steps, outcome)
+        return
+    if outcome == "ok":  # a refused insert has found a row
+        steps = tuple(step for each in statements for step in _duplicate(each) or _steps(each, outcome))
+    yield _Part(statements, steps, outcome, is_apart=outcome == "fail")
+    if reads:
+        yield _Part(statements, reads, "ok", is_apart=outcome == "info")
+    if outcome != "ok":
+        written = {step[1] for step in done if step[0] not in QUERIES}
+        yield from (_Part((e,), _duplicate(e), "ok", is_apart=True) for e in duplicates if e.duplicate not in written)
+
+
+def _steps(statement: Statement, outcome: Outcome) -> Sequence[Any]:
+    """The steps of a statement in a transaction with this outcome. A read without an answer has none."""
+    if statement.outcome == "ok":
+        return statement.steps
+    changes = [step for step in statement.steps if step[0] not in QUERIES]
+    if statement.outcome == "info":
+        return statement.steps if changes else ()
+    return changes if outcome == "fail" else ()
+
+
+def _duplicate(statement: Statement) -> tuple[Any, ...]:
+    return () if statement.duplicate is None else ((EXISTS, statement.duplicate, None),)
+
+
+def _processes(parts: Sequence[_Part], ends: Sequence[int | None]) -> tuple[list[int], list[tuple[int, str]]]:
+    """The process of each part. A session gets a new one after an unknown outcome, and if its parts overlap."""
+    processes: list[int] = []
+    clients: list[Value] = []
+    last: dict[Value, tuple[int, int | None]] = {}
+    for part, end in zip(parts, ends, strict=True):
+        first = part.statements[0]
+        is_in_session = first.session is not None and not part.is_apart
+        process, free = last.get(first.session, (0, None)) if is_in_session else (0, None)
+        if free is None or part.call < free:
+            process = len(clients)
+            clients.append(first.txn if first.session is None else first.session)
+        if is_in_session:
+            last[first.session] = process, end
+        processes.append(process)
+    return processes, [(process, str(name)) for process, name in enumerate(clients) if name is not None]

@@ -1,0 +1,73 @@
+"""The questions that only logs of statements raise. The user answers one with `--answers NAME=true` or `NAME=false`."""
+
+from typing import Final
+
+from msgspec import Struct
+
+from ...formats.inference.draft import Draft
+
+
+class YesOrNo(Struct, frozen=True):
+    """A question with its two answers in words. A log is first read with the `usual` one."""
+
+    name: str
+    subject: str
+    yes: str
+    no: str
+    usual: bool
+
+    def given(self, draft: Draft) -> bool | None:
+        """The answer of the user, if there is one."""
+        said = draft.options.get(("answers", self.name))
+        if said not in ("true", "false"):
+            return None
+        draft.used.add(self.name)
+        draft.outcomes.setdefault("", {})[self.name] = said
+        return said == "true"
+
+    def ask(self, draft: Draft) -> bool:
+        """The answer of the user. Without one it is the usual answer, and the draft notes the question."""
+        if (given := self.given(draft)) is not None:
+            return given
+        choices = [(self.yes, "true"), (self.no, "false")]
+        ordered = choices if self.usual else choices[::-1]
+        draft.ask(self.subject, {label: {("answers", self.name): answer} for label, answer in ordered})
+        return self.usual
+
+
+UNCOMMITTED_READS: Final = YesOrNo(
+    "uncommitted-reads",
+    "whether the reads of statements that did not commit count",
+    yes="they count",
+    no="only committed reads count",
+    usual=False,
+)
+ERRORS_ABORT: Final = YesOrNo(
+    "errors-abort",
+    "whether a failed statement ends its transaction",
+    yes="it does, as in PostgreSQL",
+    no="only the statement fails, as in MariaDB",
+    usual=False,
+)
+AUTOCOMMIT: Final = YesOrNo(
+    "autocommit",
+    "whether statements without a `begin` commit by themselves",
+    yes="each commits by itself",
+    no="they wait for the next commit",
+    usual=True,
+)
+COUNTS_UNCHANGED: Final = YesOrNo(
+    "counts-unchanged",
+    "whether an update counts a row that had the new value already",
+    yes="it does, as in PostgreSQL",
+    no="it does not, as in MariaDB",
+    usual=True,
+)
+ROWS_FOUND: Final = YesOrNo(
+    "rows-found",
+    "whether each change without a count found its row",
+    yes="each one did",
+    no="that is not known",
+    usual=False,
+)
+ALL: Final = (UNCOMMITTED_READS, ERRORS_ABORT, AUTOCOMMIT, COUNTS_UNCHANGED, ROWS_FOUND)

@@ -1,0 +1,87 @@
+"""Reads a log of statements from end to end."""
+
+from functools import partial
+from typing import Final
+
+from splitbrain.errors import HistoryError
+from splitbrain.support.garbage_collection import without_collector
+
+from ...formats.inference.draft import Draft
+from ...formats.vocabulary import operation
+from ...history import History
+from ...labels import Labels
+from ...reading import NO_OPTIONS, Options
+from . import fields, named_steps, questions, sql_steps, uncounted
+from .calls import first_field, statements_of
+from .log import Log, first_records, whole
+from .operations import operations_of
+from .sessions import transactions_of
+from .statement import BEGIN, COMMIT, ENDS, STEPS
+
+_NO_ENDS: Final = "the file has no commits, so each transaction counts as committed at its last statement"
+_NO_TIMES: Final = "the file lacks the starts or ends of statements, so real time orders only those of one session"
+
+
+def read(name: str, data: bytes, options: Options) -> History | None:
+    """The transactions in a log of statements; None if the file is something else. Raises HistoryError."""
+    first = first_records(data)
+    draft = fields.draft_of(first, options)
+    f = first_field(draft, "f")
+    kinds = {fields.kind_of(record.get(f), options) for record in first.records}
+    is_sure = not kinds.isdisjoint((BEGIN, *ENDS)) or fields.is_sql(first, draft) or draft.is_given("txn")
+    if kinds.isdisjoint(STEPS) or not (is_sure or draft.having("txn")):
+        return None
+    with without_collector():
+        log = whole(name, data, first)
+        if is_sure:
+            return _history(log, options)
+        try:
+            return _history(log, options) if _has_groups(log, draft) else None
+        except HistoryError:
+            return None  # other operations, of which the general reader asks whether the field groups them
+
+
+def _has_groups(log: Log, draft: Draft) -> bool:
+    """Whether some id of a transaction belongs to several statements."""
+    statements, _ = statements_of(log, fields.draft_of(log, draft.options))
+    ids = [(each.session, each.txn) for each in statements if each.txn is not None]
+    return len({*ids}) < len(ids)
+
+
+def _history(log: Log, options: Options, more: Options = NO_OPTIONS) -> History:
+    """The history in the records. `more` options win against the others."""
+    options = {**options, **more}
+    with without_collector():
+        draft = _draft(log, options)
+        statements, unit = statements_of(log, draft)
+        warnings = [*log.warnings, *fields.account_for_others(log, draft, statements)]
+        statements.sort(key=lambda each: each.call or 0)
+        add_steps = sql_steps.add_steps if fields.is_sql(log, draft) else named_steps.add_steps
+        add_steps(statements, draft, log.path)
+        transactions = transactions_of(statements, draft, log.path)
+        uncounted.settle(transactions, draft, log.path)
+        operations, clients = operations_of(transactions, draft)
+    is_timed = statements[0].call is not None
+    if draft.having("txn") and not any(each.kind in (BEGIN, COMMIT) for each in statements):
+        warnings.append(_NO_ENDS)
+    if not is_timed:
+        warnings.append(_NO_TIMES)
+    reading = draft.reading()
+    labels = Labels("numbers" if is_timed else "none", unit, 0, tuple(clients))
+    empty = History(warnings=(*warnings, *map(str, reading.questions)), coarse=True, labels=labels)
+    history = empty.with_operations(operations).with_source(reading=reading)
+    return history.with_reader(partial(_history, log, options)) if reading.questions else history
+
+
+def _draft(log: Log, options: Options) -> Draft:
+    """The reading of the fields, with the options that hold whether or not the log raises their question."""
+    draft = fields.draft_of(log, options)
+    given = [field for meaning, names in draft.fields.items() if meaning != "none" for field in names]
+    if missing := [field for field in given if field not in log.names]:
+        raise HistoryError(f"no record has the field {missing[0]}: correct --fields", log.path)
+    for question in questions.ALL:
+        question.given(draft)
+    if renamed := {name: meant for (flag, name), meant in options.items() if flag == "f"}:
+        names = {name for name in log.values(first_field(draft, "f")) if isinstance(name, str)}
+        draft.names = {name: operation(meant) for name, meant in renamed.items() if name in names}
+    return draft

@@ -1,0 +1,177 @@
+"""Groups statements into transactions: by `begin`, `commit` and `rollback` in each session, or by an id."""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from msgspec import Struct
+
+from splitbrain.errors import HistoryError
+
+from ...formats.inference.draft import Draft
+from ...formats.vocabulary import reach_of
+from ...operation import Outcome, Value
+from ..step_lists import QUERIES
+from .questions import AUTOCOMMIT, ERRORS_ABORT
+from .statement import AUTOCOMMIT_OFF, AUTOCOMMIT_ON, BEGIN, COMMIT, ENDS, ROLLBACK, STEPS, Statement
+
+_REACHES: Final = ("statement", None, "until the end", "transaction")
+"""How far an error may reach (see `reach_of`), the shortest first."""
+
+_Owner = tuple[Value, Value]
+"""A session and the id of a transaction. Either may be None."""
+
+
+class Transaction(Struct, frozen=True, gc=False):
+    """The statements of one transaction, and whether it committed."""
+
+    statements: Sequence[Statement]
+    outcome: Outcome
+
+
+def transactions_of(statements: Sequence[Statement], draft: Draft, path: str) -> list[Transaction]:
+    """The transactions that these statements form, in the order of their calls. Raises HistoryError."""
+    found = _Sessions(statements, draft, path).transactions()
+    return sorted(found, key=lambda each: (each.statements[0].call or 0, each.statements[0].line))
+
+
+class _Sessions:
+    """Follows the sessions through a log. `running` has their open transactions, `loose` their other statements."""
+
+    def __init__(self, statements: Sequence[Statement], draft: Draft, path: str) -> None:
+        self.statements, self.draft, self.path = statements, draft, path
+        kinds = {each.kind for each in statements}
+        self.has_begins, self.has_commits = BEGIN in kinds, COMMIT in kinds
+        self.has_ids = any(each.txn is not None for each in statements)
+        ends = Counter((each.txn, each.kind == BEGIN) for each in statements if each.kind in (BEGIN, *ENDS))
+        self.are_ids_global = self.has_commits and max(ends.values()) == 1  # else each session may count by itself
+        self.retried = _retried_commits(statements)
+        self.running: dict[_Owner, list[Statement]] = {}
+        self.loose: dict[Value, list[Statement]] = {}
+        self.autocommit: dict[Value, bool] = {}
+        """The sessions that have set `autocommit`."""
+
+    def transactions(self) -> Iterator[Transaction]:
+        for each in self.statements:
+            if each.kind in (AUTOCOMMIT_ON, AUTOCOMMIT_OFF):
+                yield from self._without_begin(self.loose.pop(each.session, []))
+                self.autocommit[each.session] = each.kind == AUTOCOMMIT_ON
+            elif each.kind in STEPS or each.kind == BEGIN or each.kind in ENDS:
+                yield from self._after(each)
+        for group in self.running.values():
+            yield from self._split(group)
+        for group in self.loose.values():
+            yield from self._without_begin(group)
+
+    def _after(self, statement: Statement) -> Iterator[Transaction]:
+        """The transactions that are complete after this statement."""
+        owner, session = self._owner(statement), statement.session
+        if statement.kind == BEGIN:
+            if owner == (None, None) and owner in self.running:
+                advice = "name the field of the session or transaction with --fields client=FIELD or txn=FIELD"
+                raise HistoryError(f"a transaction begins inside another one: {advice}", self.path, statement.line)
+            if owner in self.running:
+                yield from self._split(self.running.pop(owner))
+            if session in self.loose:
+                yield from self._without_begin(self.loose.pop(session))
+        is_last = statement.kind in ENDS and id(statement) not in self.retried
+        if owner in self.running or statement.kind == BEGIN or statement.txn is not None:
+            self.running.setdefault(owner, []).append(statement)
+            if is_last:
+                yield from self._split(self.running.pop(owner))
+        elif self.has_ids:
+            yield from _alone([statement])
+        else:
+            self.loose.setdefault(session, []).append(statement)
+            if is_last:
+                yield from self._without_begin(self.loose.pop(session))
+
+    def _owner(self, statement: Statement) -> _Owner:
+        """The transaction of a statement. Its begin and its end may lack the id that its other statements have."""
+        session, running = statement.session, self.running
+        owner = None if self.are_ids_global and statement.txn is not None else session, statement.txn
+        if owner in running or not self.has_ids:
+            return owner
+        if statement.txn is not None and statement.kind != BEGIN and (session, None) in running:
+            running[owner] = running.pop((session, None))
+        elif statement.txn is None and statement.kind in ENDS:
+            return next((key for key in reversed(running) if running[key][-1].session == session), owner)
+        return owner
+
+    def _without_begin(self, group: Sequence[Statement]) -> Iterator[Transaction]:
+        """The transactions in statements that no `begin` precedes. They are one, unless each commits by itself."""
+        if any(each.kind in STEPS for each in group):
+            yield from _alone(group) if self._commit_by_themselves(group) else self._split(group)
+
+    def _commit_by_themselves(self, group: Sequence[Statement]) -> bool:
+        if (said := self.autocommit.get(group[0].session, AUTOCOMMIT.given(self.draft))) is not None:
+            return said
+        if group[-1].kind not in ENDS:
+            return self.has_begins or not self.has_commits
+        if not self.has_begins:
+            return False
+        done = [each for each in group if each.kind in STEPS and each.outcome != "fail"]
+        is_same = not done or (len(done) == 1 and (group[-1].kind, group[-1].outcome) == (COMMIT, "ok"))
+        return is_same or AUTOCOMMIT.ask(self.draft)
+
+    def _split(self, group: Sequence[Statement]) -> Iterator[Transaction]:
+        """The transaction of these statements. If an error has ended it, the statements after that form others."""
+        reach: list[str | None] = []
+        for place, each in enumerate(group):
+            if each.outcome == "fail" or (each.outcome == "info" and each.error and not _writes(each)):
+                reach.append(reach_of(each.error or ""))
+            elif reach and each.kind != ROLLBACK:
+                if self._has_ended(max(reach, key=_REACHES.index), each):
+                    yield Transaction(group[:place], "fail")
+                    yield from self._without_begin(group[place:])
+                    return
+                reach.clear()
+        is_aborted = "transaction" in reach or "until the end" in reach
+        yield Transaction(group, "fail" if is_aborted else self._outcome(group))
+
+    def _has_ended(self, reach: str | None, following: Statement) -> bool:
+        """Whether an error has ended its transaction, although the following statement did not fail."""
+        if reach == "statement":
+            return False
+        if reach == "transaction" or (reach == "until the end" and following.kind == COMMIT):
+            return True  # PostgreSQL answers such a commit without an error
+        return ERRORS_ABORT.ask(self.draft)
+
+    def _outcome(self, group: Sequence[Statement]) -> Outcome:
+        last, needs_end = group[-1], self.has_begins or self.has_commits
+        if last.kind == ROLLBACK or (last.outcome == "fail" and (last.kind == COMMIT or not needs_end)):
+            return "fail"
+        unsure = [each for each in group if each.outcome == "info" and each.kind != BEGIN]
+        unsure_writes = [each for each in unsure if _writes(each)]
+        if (
+            unsure_writes
+            and last.kind == COMMIT
+            and sum(each.outcome != "fail" and _writes(each) for each in group) > 1
+        ):
+            advice = "roll back after such an error, or say what it means with --answers"
+            why = f"nobody knows whether this write is part of the commit that follows: {advice}"
+            raise HistoryError(why, self.path, unsure_writes[0].line)
+        is_open = unsure_writes or last.outcome == "info" or (needs_end and last.kind != COMMIT)
+        return "info" if is_open else "ok"
+
+
+def _alone(group: Sequence[Statement]) -> Iterator[Transaction]:
+    return (Transaction((each,), each.outcome) for each in group if each.kind in STEPS)
+
+
+def _writes(statement: Statement) -> bool:
+    return any(step[0] not in QUERIES for step in statement.steps)
+
+
+def _retried_commits(statements: Sequence[Statement]) -> set[int]:
+    """The identities of the failed commits that their session follows with another commit, as SQLite allows."""
+    retried = set()
+    failed: dict[Value, Statement] = {}
+    for each in statements:
+        before = failed.pop(each.session, None) if failed else None
+        if each.kind == COMMIT:
+            if before is not None and before.txn == each.txn:
+                retried.add(id(before))
+            if each.outcome == "fail":
+                failed[each.session] = each
+    return retried

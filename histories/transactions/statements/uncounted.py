@@ -1,0 +1,99 @@
+"""Decides whether an update or a delete found its row, if the log lacks the number of rows that it changed."""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
+from math import inf
+from typing import Any
+
+from splitbrain.errors import HistoryError
+
+from ...formats.inference.draft import Draft
+from ...operation import Value
+from ..columns import DELETE, EXISTS, SCAN
+from .questions import ROWS_FOUND
+from .sessions import Transaction
+from .statement import READ, WRITE, Statement
+
+
+def settle(transactions: Sequence[Transaction], draft: Draft, path: str) -> None:
+    """Remove the write from each such change that found no row. Raises HistoryError if the log does not show it."""
+    uncounted = [(each, statement) for each in transactions for statement in each.statements if statement.is_uncounted]
+    if not uncounted or ROWS_FOUND.given(draft):
+        return
+    rows = _Rows(transactions)
+    for transaction, statement in uncounted:
+        found = rows.was_found(statement, transaction)
+        if found is None and transaction.outcome != "fail":
+            advice = f"record the number of rows, or say --answers {ROWS_FOUND.name}=true if each change found its row"
+            raise HistoryError(
+                f"this change has no count, and its row may have been missing: {advice}", path, statement.line
+            )
+        if found is False:
+            statement.steps = ()
+
+
+class _Rows:
+    """The evidence in a log about when each row was there."""
+
+    def __init__(self, transactions: Sequence[Transaction]) -> None:
+        self.writes: Counter[tuple[Value, Value]] = Counter()
+        self.seen: set[tuple[Value, Value]] = set()
+        self.inserted: dict[Value, float] = {}
+        """The time at which the first insert of each key was committed. It is infinite if none was."""
+        self.deletes: dict[Value, list[Statement]] = defaultdict(list)
+        for transaction in transactions:
+            for statement in transaction.statements:
+                if statement.outcome != "fail":
+                    self._note(statement, transaction)
+        self.keys_seen = {key for key, _ in self.seen}
+
+    def _note(self, statement: Statement, transaction: Transaction) -> None:
+        is_insert = statement.kind == WRITE and any(step[0] == READ and step[2] is None for step in statement.steps)
+        for f, key, value in statement.steps:
+            if f == WRITE:
+                self.writes[key, value] += 1
+            if f == WRITE and is_insert:
+                end = _end(transaction.statements[-1]) if transaction.outcome == "ok" else inf
+                self.inserted[key] = min(self.inserted.get(key, inf), end)
+            elif f == DELETE and transaction.outcome != "fail":
+                self.deletes[key].append(statement)
+            elif f == SCAN:
+                self.seen.update(value)
+            elif f == READ and value is not None:
+                self.seen.add((key, value))
+
+    def was_found(self, statement: Statement, transaction: Transaction) -> bool | None:
+        """Whether a change of one key found its row; None if the log does not show it."""
+        [(f, key, value)] = statement.steps
+        if f == WRITE and (key, value) in self.seen and self.writes[key, value] == 1:
+            return True
+        if known := [*_presence(key, transaction, statement)]:
+            return known[-1]
+        others = (each for each in self.deletes[key] if each is not statement)
+        if any(_begin(each) <= _end(statement) for each in others):
+            return None
+        if key not in self.inserted:  # then a row that somebody has read was there at first
+            return True if key in self.keys_seen else None
+        return True if self.inserted[key] < _begin(transaction.statements[0]) else None
+
+
+def _presence(key: Value, transaction: Transaction, until: Statement) -> Iterator[bool]:
+    """Whether the row was there, for each earlier step of the transaction that shows it."""
+    for statement in transaction.statements:
+        if statement is until:
+            return
+        steps: Any = statement.steps if statement.outcome == "ok" else ()
+        for f, on, value in steps:
+            if f == SCAN and key in dict(value):
+                yield True
+            elif f != SCAN and on == key:
+                yield f == EXISTS or value is not None
+
+
+def _begin(statement: Statement) -> float:
+    """The call of a statement. Without times, its line stands in for the call and for the return."""
+    return statement.line if statement.call is None else statement.call
+
+
+def _end(statement: Statement) -> float:
+    return statement.line if statement.call is None else inf if statement.return_ is None else statement.return_
