@@ -4,17 +4,16 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 
 from splitbrain.checkers.stats import ERRORS
-from splitbrain.checkers.verdict import Verdict
 from splitbrain.histories.history import History
 from splitbrain.nemesis.effects import inert
 from splitbrain.nemesis.fault import Effect, Fault
 from splitbrain.reports.clients import client_names, renamed
 from splitbrain.reports.fault_phase import PARTS, served
-from splitbrain.reports.record import Crash, Finding, Grade, Liveness, RunRecord
+from splitbrain.reports.record import Crash, Grade, RunRecord
 from splitbrain.systems.system import Deployment, System
 
 from ..definition.test import Test
-from ..judging.grades import beyond, grade_broken, grade_history
+from ..judging.grades import Observed, beyond, grade_of
 from ..judging.live_check import Watch
 from ..judging.stages import Verdicts
 from .driver import Played
@@ -33,22 +32,19 @@ def record_of(
 ) -> RunRecord:
     """All that reports say of a run, once its history was judged; `interrupted` says what ended it before its time."""
     summary, effects = played.summary, played.effects
-    grade, sentence = grade_run(
-        played.history,
-        judged.verdicts,
-        summary.findings,
-        summary.liveness,
-        played.faults,
-        effects,
-        watch.stopped if watch else "",
-        summary.crashes,
-        summary.healed_at,
-    )
+    objection = objection_to(played.history, played.faults, effects, summary.healed_at)
+    if objection is None and summary.healed_at is not None:
+        objection = measured.objection
+    observed = Observed(summary.findings, summary.liveness, summary.crashes, objection)
+    grade, sentence = grade_of(played.history, judged.verdicts, observed)
+    if watch and watch.stopped:
+        sentence = f"{sentence}; {watch.stopped}"
     if grade == "valid" and summary.healed_at is not None:
-        grade, sentence = measured.objection or (grade, _passed(sentence, measured))
+        sentence = _passed(sentence, measured)
     if grade not in ("invalid", "crashed") and ERRORS not in sentence:
         sentence += measured.errors
-    if objection := played.world.objection:
+    if played.world.objection:
+        objection = played.world.objection
         if grade in ("valid", "vacuous", "inert") and not interrupted:
             grade, sentence = objection
         else:
@@ -75,45 +71,27 @@ def record_of(
         waited=summary.waited,
         started_at=summary.started_at,
         tested=measured.tested,
+        objection=objection,
     )
 
 
-def grade_run(
-    history: History,
-    verdicts: Sequence[Verdict],
-    findings: Sequence[Finding],
-    liveness: Liveness,
-    plan: Sequence[Fault],
-    effects: Sequence[Effect],
-    stopped: str = "",
-    crashes: Sequence[Crash] = (),
-    healed_at: int | None = None,
-) -> tuple[Grade, str]:
-    """The grade of a whole run, and the sentence that says why: crashed, invalid, else the first reason not to pass it.
+def objection_to(
+    history: History, plan: Sequence[Fault], effects: Sequence[Effect], healed_at: int | None = None
+) -> tuple[Grade, str] | None:
+    """The grade of a run whose faults had no effect, or left clients hardly served; None for any other run.
 
-    `stopped` says what ended it before its time, if anything did, `healed_at` when all faults were over (nanoseconds).
-    A run in which hardly anything succeeded before that is vacuous: nobody knows what the system does under faults.
+    `healed_at` is when all faults were over (nanoseconds). Further objections are in measurement.py.
     """
-    if stopped:
-        grade, sentence = grade_run(history, verdicts, findings, liveness, plan, effects, crashes=crashes)
-        return grade, f"{sentence}; {stopped}"
-    broken = grade_broken(verdicts, findings, liveness, crashes)
-    if broken is not None:
-        return broken
-    grade, sentence = grade_history(history, verdicts)
-    if grade == "valid" and inert(plan, effects):
+    if inert(plan, effects):
         planned = "1 fault was planned, and it" if len(plan) == 1 else f"{len(plan)} faults were planned, and not one"
         return "inert", f"{planned} had {'no' if len(plan) == 1 else 'an'} effect"
-    if grade != "valid" or healed_at is None:
-        return grade, sentence
     under_faults = served(history, effects, healed_at)
-    if under_faults is not None and under_faults.hardly:
-        amid = sum(under_faults.succeeded)
-        return "vacuous", (
-            f"hardly anything succeeded under faults: {amid:,} of {sum(under_faults.invoked):,} operations, "
-            f"in {under_faults.parts} of {PARTS} equal slices of that time"
-        )
-    return grade, sentence
+    if under_faults is None or not under_faults.hardly:
+        return None
+    return "vacuous", (
+        f"hardly anything succeeded under faults: {sum(under_faults.succeeded):,} of {sum(under_faults.invoked):,} "
+        f"operations, in {under_faults.parts} of {PARTS} equal slices of that time"
+    )
 
 
 def warnings_of(test: Test, system: System, played: Played, watch: Watch | None, watched: bool) -> tuple[str, ...]:

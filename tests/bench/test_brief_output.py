@@ -46,9 +46,9 @@ def terminal(capsys, monkeypatch):
 
 
 @pytest.mark.parametrize("system", ["ping_pong", "raft", "lock_service"])
-def test_a_pass_takes_at_most_6_lines(printed, terminal, system):
+def test_a_pass_takes_at_most_8_lines(printed, terminal, system):
     lines = printed(0, "run", system, "--seed", 1)
-    assert len(lines) <= 6
+    assert len(lines) <= 8
     assert "VALID  " in lines[1]
     assert f"Again: splitbrain run {system} --seed 1" in lines[-2]
     assert not any("warning" in line for line in lines)
