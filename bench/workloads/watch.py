@@ -15,8 +15,8 @@ from ..definition.workload import Calls, Workload, key_names
 
 RECENT: Final = 30
 """Compactions aim at one of this many latest revisions. Watchers go back twice as far, so they meet compactions."""
-CATCH_UP: Final = 20 * SECOND
-"""How long a stream may be silent in the end while changes are missing."""
+CATCH_UP: Final = 60 * SECOND
+"""How long a stream may be silent in the end while changes are missing: as long as any database may take to recover."""
 POLL: Final = 10 * MILLISECOND
 
 

@@ -17,8 +17,6 @@ DEFAULTS: Mapping[str, int] = MappingProxyType(
     {"time": 30 * SECOND, "operations": 1_000_000, "rate": 300, "timeout": 2 * SECOND, "clients": 6, "keys": 5}
 )
 """Of a test: faults must last as long as a database takes to notice them, with enough asked meanwhile."""
-PATIENCE = 5.0
-"""Seconds that servers have to become equal once nothing is asked any more."""
 SOON = 0.5
 """Seconds for each step of finding out whether a server takes writes, before the next server is asked."""
 MINORITY = Tolerance(kill=one_or_minority, pause=one_or_minority, cut=True, power=everyone)
@@ -119,19 +117,21 @@ def writable(site: Site, takes_writes: Callable[[Site], bool]) -> Site:
 
 
 def unequal(sites: Sequence[Site], state: Callable[[Site], object]) -> str:
-    """In which way the servers have not become equal within `PATIENCE`, in a sentence; "" if they are.
+    """In which way the servers have not become equal within the sites' timeout, in a sentence; "" if they are.
 
     `state` asks a server for all that must be equal. Raises OSError if one cannot be reached.
     """
-    end = time.monotonic() + PATIENCE
+    patience = sites[0].timeout
+    end = time.monotonic() + patience
     while True:
+        is_late = time.monotonic() > end  # before the servers are asked, because one of them may answer slowly
         states = {site.name: state(site) for site in sites}
         groups: dict[object, list[str]] = {}
         for name, found in states.items():
             groups.setdefault(found, []).append(name)
         if len(groups) == 1:
             return ""
-        if time.monotonic() > end:
+        if is_late:
             sides = " | ".join(" ".join(names) for names in groups.values())
-            return f"after {PATIENCE:g} s without operations servers still hold different data: {sides}"
+            return f"after {patience:g} s without operations servers still hold different data: {sides}"
         time.sleep(0.1)

@@ -10,14 +10,16 @@ from ..database import Refused
 
 
 @contextmanager
-def transaction(ask: Callable[[str], object], failed: type[Exception], words: Callable[..., str]) -> Iterator[None]:
+def transaction(
+    ask: Callable[[str], object], failed: type[Exception], words: Callable[..., str], begin: str = "begin"
+) -> Iterator[None]:
     """Run the block between `begin` and `commit`. `ask` sends a statement, and `failed` is the driver's error.
 
     Before the commit such an error becomes Refused, because the transaction has certainly not happened. If the
     connection is broken, the error stays as it is, so that the bench makes another connection.
     """
     try:
-        ask("begin")
+        ask(begin)
         yield
     except (failed, Refused) as error:
         try:

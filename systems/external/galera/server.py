@@ -14,9 +14,9 @@ FLUSH = "innodb_flush_log_at_trx_commit"
 ACCOUNTS, BALANCE = 6, 10
 """The accounts of the bank and what each holds at first, as the workload expects it."""
 TABLES = (
-    "create table if not exists {tables}registers (name varchar(64) primary key, value text)",
-    "create table if not exists {tables}elements (element bigint primary key)",
-    "create table if not exists {tables}accounts (number int primary key, balance int not null)",
+    "create table if not exists {tables}registers (name varchar(64) primary key, value text) engine = innodb",
+    "create table if not exists {tables}elements (element bigint primary key) engine = innodb",
+    "create table if not exists {tables}accounts (number int primary key, balance int not null) engine = innodb",
     "insert ignore into {tables}accounts values " + ", ".join(f"({number}, {BALANCE})" for number in range(ACCOUNTS)),
 )
 TIMES = "evs.keepalive_period=PT0.5S;evs.suspect_timeout=PT2S;evs.inactive_timeout=PT4S;evs.install_timeout=PT4S"

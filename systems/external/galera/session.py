@@ -1,5 +1,6 @@
 """Opens sessions with MariaDB through PyMySQL, which neither repeats a statement nor connects again."""
 
+from collections.abc import Iterator
 from contextlib import closing
 from typing import Any, Final
 
@@ -11,11 +12,11 @@ from ..drivers import os_errors
 
 PORT, GROUP = 3306, 4567
 ISOLATION: Final = {
-    "repeatable_read": "",
-    "snapshot": "set session innodb_snapshot_isolation = on",
-    "read_committed": "set session transaction isolation level read committed",
+    "repeatable_read": "repeatable read",
+    "snapshot": "repeatable read",
+    "read_committed": "read committed",
 }
-"""The statement that selects each value of the option `isolation`. Repeatable read is the server's default."""
+"""The level for each value of the option `isolation`. `snapshot` also sets `innodb_snapshot_isolation`."""
 
 Rows = tuple[tuple[Any, ...], ...]
 
@@ -30,9 +31,8 @@ class Session:
             self._driver = _connect(site, site.timeout if strict else None)
             self._cursor = self._driver.cursor()
             with closed_on_error(self):
-                self.ask(f"set session wsrep_sync_wait = {site.options.get('wsrep_sync_wait', '7')}")
-                if statement := ISOLATION[site.options.get("isolation", "repeatable_read")]:
-                    self.ask(statement)
+                for setting in _settings(site):
+                    self.ask(f"set session {setting}")
 
     def close(self) -> None:
         if self._driver.open:
@@ -48,6 +48,16 @@ def query(site: Site, statement: str) -> Rows:
     """The rows of a statement, in a session of its own. Raises OSError without an answer."""
     with closing(Session(site)) as opened, os_errors(pymysql.Error):
         return opened.ask(statement)
+
+
+def _settings(site: Site) -> Iterator[str]:
+    """The settings on which the verdict depends. A server that already runs may have any defaults."""
+    isolation = site.options.get("isolation", "repeatable_read")
+    yield f"transaction isolation level {ISOLATION[isolation]}"
+    yield f"wsrep_sync_wait = {site.options.get('wsrep_sync_wait', '7')}"
+    yield "completion_type = no_chain"  # or a commit begins a transaction, in which later writes stay uncommitted
+    if isolation == "snapshot":
+        yield "innodb_snapshot_isolation = on"
 
 
 def _connect(site: Site, timeout: float | None, *, plain: bool = False) -> Any:

@@ -1,5 +1,7 @@
 """NATS JetStream: a key-value bucket with three replicas."""
 
+from splitbrain.support.units import SECOND
+
 from ..declare import external
 from ..drivers import DRIVER
 from ..watches.watcher import with_watches
@@ -14,6 +16,7 @@ unwatched = external(
     "without sync=always a power failure loses acknowledged writes",
     workloads=("register", "set"),
     options={"reads": ("leader", "direct"), "sync": ("default", "always"), **DRIVER},
+    liveness=60 * SECOND,  # a former leader may need half a minute to catch up
     defaults={"rate": 200},
 )
 """The system without the workload `watch`, which a running cluster must not get."""

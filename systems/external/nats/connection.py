@@ -88,7 +88,7 @@ class Bucket(Session):
         found: list[int] = []
         while True:
             page = {"subjects_filter": f"{self._subjects}element.>", "offset": len(found)}
-            answer = await self.api(f"STREAM.INFO.{self.stream}", page)
+            answer = await self.stream_info(self.stream, page)
             subjects = answer["state"].get("subjects") or {}
             found += (int(subject.rpartition(".")[2]) for subject in subjects)
             if not subjects or len(found) >= answer.get("total", 0):

@@ -77,6 +77,13 @@ class Session:
             APIError.from_error(answer["error"])  # it raises the error
         return answer
 
+    async def stream_info(self, stream: str, body: dict[str, Any]) -> dict[str, Any]:
+        """The leader's answer about a stream. Raises Refused if a replica without a leader gives its old state."""
+        answer = await self.api(f"STREAM.INFO.{stream}", body)
+        if "cluster" in answer and not answer["cluster"].get("leader"):
+            raise Refused("the stream has no leader")
+        return answer
+
     async def _connect(self, site: Site, strict: bool) -> None:
         async def failed(error: Exception) -> None:
             """Without this the driver logs each error, and tries its first connection for two minutes."""

@@ -43,9 +43,9 @@ class Stream(Session):
         """A consumer skips purged messages silently, so the stream's state is requested at a gap."""
         for change in self._consume(start):
             if change[0] > start:
-                state = self.run(self.streams.stream_info(STREAM)).state
-                if state.last_seq >= change[0]:  # or the answer is that of a server that lags behind
-                    yield state.first_seq if state.first_seq > start else change
+                state = self.run(self.stream_info(STREAM, {}))["state"]
+                if state["last_seq"] >= change[0]:  # or the answer is that of a server that lags behind
+                    yield state["first_seq"] if state["first_seq"] > start else change
                 return
             yield change
             start = change[0] + 1

@@ -35,6 +35,7 @@ class Client:
         self.close = opened.close
         self._ask = opened.cursor().execute
         level = ISOLATION[site.options.get("isolation", "serializable")]
+        self._begin = f"begin isolation level {level}"  # a pooler may lose the session's default too
         with closed_on_error(opened), os_errors(psycopg.Error):
             self._ask(f"set default_transaction_isolation = '{level}'")
 
@@ -101,7 +102,7 @@ class Client:
                 self._ask(f"update {accounts} set balance = %s where number = %s", (balance, account))
 
     def _transaction(self) -> AbstractContextManager[None]:
-        return transaction(self._ask, psycopg.Error, _words)
+        return transaction(self._ask, psycopg.Error, _words, self._begin)
 
 
 def _words(error: psycopg.Error) -> str:

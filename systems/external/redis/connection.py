@@ -85,18 +85,25 @@ class Client:
         return answer
 
     def _ask(self, command: str, *arguments: object, **named: object) -> Any:
-        """Ask the primary. It has not done what it answers with an error; then another primary is looked for."""
+        """Ask the primary. It has not done what it answers with an error; then another primary is looked for.
+
+        If the driver has repeated the command, the error is only that of the last attempt.
+        """
         if self._deposed:
             try:
                 self._link, self._deposed = self._find(self._site), False
             except OSError as error:
                 raise Refused(f"no connection: {error}") from None
+        pool = self._link.connection_pool
+        pool.commands_sent = 0
         try:
             return getattr(self._link, command)(*arguments, **named)
         except (ResponseError, BusyLoadingError) as error:  # redis-py counts the second among broken connections
             if not self.reconnects:
                 self._link.close()
                 self._deposed = True
+            if pool.commands_sent > 1:
+                raise Unknown(f"{words(error)} (after a retry)") from None
             raise Refused(words(error)) from None
         except RedisError as error:
             raise Unknown(words(error)) from None

@@ -38,13 +38,21 @@ def following(sentinels: list[Site], name: str, sentinel_login: dict[str, Any], 
 
 
 def _through(site: Site, driver: Link) -> Link:
-    """The driver, with its sockets from the site, which knows the user's TLS and the way to remote hosts."""
+    """The driver, with its sockets from the site, which knows the user's TLS and the way to remote hosts.
+
+    Its pool counts `commands_sent`, which shows whether the driver has repeated one.
+    """
 
     def connect(self: Any) -> socket:
         end = replace(server_at(site, self.host, self.port), timeout=self.socket_connect_timeout).connect()
         end.settimeout(self.socket_timeout)
         return end
 
+    def send_command(self: Any, *words: object, **named: object) -> None:
+        pool.commands_sent += 1
+        usual.send_command(self, *words, **named)
+
     pool = driver.connection_pool
-    pool.connection_class = type("Connection", (pool.connection_class,), {"_connect": connect})
+    usual, pool.commands_sent = pool.connection_class, 0
+    pool.connection_class = type("Connection", (usual,), {"_connect": connect, "send_command": send_command})
     return driver

@@ -3,7 +3,7 @@
 import hashlib
 import json
 from collections.abc import Callable, Mapping
-from functools import partial
+from functools import cached_property, partial
 from typing import Any, Final, TypeAlias
 
 from botocore.exceptions import BotoCoreError, ClientError, ConnectTimeoutError, EndpointConnectionError
@@ -20,6 +20,8 @@ Answer: TypeAlias = Mapping[str, Any]
 
 ELEMENTS: Final = "elements/"
 """The folder of the set. Reading the set lists it."""
+MISSING: Final = "never-written"
+"""The name of an object that does not exist."""
 UNMET: Final = ("PreconditionFailed", "NoSuchKey")
 """The answers to a conditional write whose condition does not hold."""
 NOT_DONE: Final = ("ConditionalRequestConflict", "AccessDenied", "NoSuchBucket", "NotImplemented")
@@ -114,17 +116,33 @@ class Client:
         return False if answer is None else _tag(answer) or None
 
     def _delete(self, key: str, **condition: str) -> Value:
-        return False if self._change(self._link.delete_object, key, condition) is None else None
+        if self._change(self._link.delete_object, key, condition) is None:
+            return False
+        if condition and self._deletes_missing_objects:
+            raise Unknown("deleted or missing: this store answers 204 to both")
+        return None
+
+    @cached_property
+    def _deletes_missing_objects(self) -> bool:
+        """Whether a conditional delete of a missing object succeeds, as in Ceph. Ordinary buckets of AWS answer 404."""
+        any_tag = hashlib.md5(usedforsecurity=False).hexdigest()
+        try:
+            answer = self._change(self._link.delete_object, self._prefix + MISSING, {"IfMatch": f'"{any_tag}"'})
+        except Refused as error:  # It is asked after a delete, which may have happened.
+            raise Unknown(str(error)) from None
+        return answer is not None
 
     def _change(self, send: Callable[..., Answer], key: str, condition: Mapping[str, str]) -> Answer | None:
         """The answer to the request; None if the condition does not hold."""
         try:
             return send(Bucket=self._bucket, Key=key, **condition)
         except (BotoCoreError, ClientError) as error:
+            if isinstance(error, ClientError) and error.response["ResponseMetadata"].get("RetryAttempts"):
+                raise Unknown(f"{reason(error)} (after a retry)") from None  # an earlier attempt may have been applied
             if condition and code(error) in UNMET:
                 return None
             unsent = isinstance(error, EndpointConnectionError | ConnectTimeoutError)
-            certain = self._strict and (unsent or code(error) in NOT_DONE)  # else an earlier attempt may have arrived
+            certain = code(error) in NOT_DONE or (unsent and self._strict)  # else an earlier attempt may have arrived
             raise (Refused if certain else Unknown)(reason(error)) from None
 
 

@@ -66,3 +66,19 @@ def test_a_missing_stream_is_not_read_as_a_missing_key(site: Site) -> None:
             bucket.invoke(op("read"))
         with pytest.raises(Refused):
             bucket.invoke(op("write", 1))
+
+
+def test_the_set_is_not_read_from_a_replica_without_a_leader(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A replica that is cut off answers too, with what it has and without the name of a leader."""
+    read = Invocation(operation=2, process=0, f="read", time=0)
+    with closing(Bucket(site)) as bucket:
+        bucket.invoke(op("add", 7))
+        assert bucket.invoke(read) == (7,)
+        api = bucket.api
+
+        async def without_leader(method: str, body: dict[str, object]) -> dict[str, object]:
+            return await api(method, body) | {"cluster": {"name": "bench"}}
+
+        monkeypatch.setattr(bucket, "api", without_leader)
+        with pytest.raises(Refused, match="no leader"):
+            bucket.invoke(read)

@@ -5,6 +5,7 @@ import subprocess
 from collections.abc import Callable, Iterator
 from contextlib import closing, suppress
 from dataclasses import replace
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -182,6 +183,22 @@ def site(installed: Callable[[str], dict[str, str]], tmp_path: Path) -> Iterator
 def test_a_strict_driver_sends_a_command_once(site: Site) -> None:
     with closing(Client(site, link)) as asked, pytest.raises(Unknown):
         asked.invoke(op("cas", (None, 1)))
+
+
+@pytest.mark.servers
+def test_an_error_after_a_retry_is_no_refusal(site: Site) -> None:
+    def refusing_later(host: str, port: int, timeout: float) -> socket.socket:
+        """The server takes no more writes once the driver connects again."""
+        if ask_once(site, PORT, "exists", "x"):
+            ask_once(site, PORT, "config_set", "min-replicas-to-write", 1)
+        return site.dial(host, port, timeout)
+
+    with closing(Client(replace(site, dial=refusing_later), lambda site: link(site, strict=False))) as asked:
+        with pytest.raises(Unknown, match="after a retry"):
+            asked.invoke(op("cas", (None, 1)))
+        assert asked.invoke(op("read")) == 1
+        with pytest.raises(Refused):
+            asked.invoke(op("write", 2))
 
 
 @pytest.mark.servers

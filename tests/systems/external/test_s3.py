@@ -38,9 +38,12 @@ class Handler(BaseHTTPRequestHandler):
 
 
 class Store(ThreadingHTTPServer):
-    """`salt` makes tags that are no MD5 of the content. Writes are carried out and then answered with `failure`."""
+    """`salt` makes tags that are no MD5 of the content. Writes are carried out and then answered with `failure`.
 
-    salt, conditions, failure = b"", True, None
+    With `like_ceph`, a conditional delete of a missing object succeeds.
+    """
+
+    salt, conditions, failure, like_ceph = b"", True, None, False
 
     def __init__(self):
         super().__init__(("127.0.0.1", 0), Handler)
@@ -63,6 +66,8 @@ class Store(ThreadingHTTPServer):
         if method == "GET":
             return (200, self.objects[key]) if key in self.objects else error(404, "NoSuchKey")
         tag = self.tag(self.objects[key]) if key in self.objects else None
+        if method == "DELETE" and self.like_ceph and tag is None:
+            return 204, b""
         if self.conditions and (headers.get("If-Match", tag) != tag or ("If-None-Match" in headers and tag)):
             return error(412, "PreconditionFailed")
         if method == "DELETE":
@@ -151,6 +156,25 @@ def test_a_write_is_sent_once(store, failure, outcome):
     with pytest.raises(outcome, match=failure[1]):
         invoke(f"s3://{store.place}/shop", "write", 1)
     assert len(store.requests) == 1
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("f", "value"), [("create", 1), ("cas", (None, 1))])
+def test_a_condition_that_fails_after_a_retry_says_nothing(store, f, value):
+    store.failure = error(500, "InternalError")
+    with pytest.raises(Unknown, match=r"PreconditionFailed.*after a retry"):
+        invoke(f"s3://{store.place}/shop", f, value, driver="defaults")
+    assert store.objects == {"run/x": b"1"}
+    assert invoke(f"s3://{store.place}/shop", f, value, driver="defaults") is False
+
+
+def test_a_conditional_delete_says_nothing_in_a_store_where_it_succeeds_for_a_missing_object(store):
+    store.like_ceph, url = True, f"s3://{store.place}/shop"
+    with pytest.raises(Unknown, match="deleted or missing"):
+        invoke(url, "delete-if", "tag")
+    invoke(url, "create", 1)
+    assert invoke(url, "delete-if", "other") is False
+    assert invoke(url, "delete") is None
 
 
 def test_the_set_has_only_the_elements_of_its_run(store):

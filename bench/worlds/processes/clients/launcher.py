@@ -179,7 +179,8 @@ class Caller:
         first = sites[0][0] if isinstance(sites[0], list) else sites[0]
         packed = [[*map(worker.packed, each)] if isinstance(each, list) else worker.packed(each) for each in sites]
         self._worker = self._worker or self._start()
-        seconds = first.timeout + GRACE
+        compares = isinstance(sites[0], list)  # It may wait a whole timeout for the servers, and then ask them.
+        seconds = (2 if compares else 1) * first.timeout + GRACE
         try:
             self._worker.line.send(Call(function, packed))
             if not self._worker.line.poll(seconds):
