@@ -57,11 +57,11 @@ class WarmUp:
 
 
 def warm_up(test: Test, system: System, workload: Workload, calls: Calls, promised: int | None) -> WarmUp | None:
-    """The warm-up of a run; None unless the bench has started a database and draws the requests.
+    """The warm-up of a run; None unless the system is a database and the bench draws the requests.
 
     `promised` is the time within which the system serves each client (nanoseconds), if it promises that.
     """
-    if system.database is None or system.cluster is not None or test.requests or workload.script:
+    if system.database is None or test.requests or workload.script:
         return None
     stated = 0
     if system.database.starts_within != Database.starts_within:

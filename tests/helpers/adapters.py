@@ -160,6 +160,33 @@ def draws(test, random):
 tickets = Workload("tickets", "numbers, each one more than the last", draws, (linearizable(TICKETS),))
 
 
+class Lazy(Plain):
+    """Its clients connect for each operation. It listens at 9001, and at its own port only after `late` seconds."""
+
+    late = 3600
+
+    def commands(self, site):
+        first = f"import socket, time; other = socket.create_server(('{site.address}', 9001)); time.sleep({self.late})"
+        return [[sys.executable, "-S", "-c", f"{first}\n{SERVER}", site.address, self.told(site), "0"]]
+
+    def told(self, site):
+        return "9002"
+
+    def connect(self, site):
+        self.site = site
+        return self
+
+    def invoke(self, op):
+        return Client(self.site).invoke(op)
+
+
+class LazyAndSlow(Lazy):
+    late = 25
+
+    def told(self, site):
+        return site.port
+
+
 class Crashing(Broken):
     def invoke(self, op):
         os.kill(os.getpid(), 9)

@@ -28,6 +28,24 @@ def reaches(address: str, found: str) -> bool:
     return at.is_unspecified or ip_address(address) in (at, getattr(at, "ipv4_mapped", None))  # as Java has them
 
 
+def port_of(found: str) -> int | None:
+    """The port of a place at which a process listens; None for a local socket."""
+    return int(found.rpartition(":")[2]) if _HOST.match(found) else None
+
+
+def instead_of(address: str, port: int, found: Iterable[str]) -> str:
+    """Where a server listens that is not at this address and port: `9001, not at 8001`.
+
+    "" if it is there, or has no port at all. Addresses are named only if they are wrong.
+    """
+    places = [each for each in found if port_of(each) is not None]
+    if not places or any(port_of(each) == port and reaches(address, each) for each in places):
+        return ""
+    if all(reaches(address, each) for each in places):
+        return f"{' and '.join(dict.fromkeys(str(port_of(each)) for each in places))}, not at {port}"
+    return f"{' and '.join(places)}, not at {address}:{port}"
+
+
 _HOST: Final = re.compile(r"\[?([\d.]+|[\da-f:.]+)\]?:\d+$")
 
 

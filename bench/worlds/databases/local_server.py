@@ -51,7 +51,8 @@ class LocalServer(Server):
         if self._pids:  # the version before an upgrade has had its time to shut down
             self.end_processes()
         prefix = (*(self.interceptor.prefix if self.interceptor else ()), *self._prefix)
-        commands = [[*prefix, *command] for command in commands_of(self.database, self.site)]
+        self.commands = commands_of(self.database, self.site)
+        commands = [[*prefix, *command] for command in self.commands]
         shims = [shim.environment() for shim in (self.clock, self.disk) if shim is not None]
         environment = together(self.database.environment(self.site), *shims)
         self._pids = self._processes.start(commands, environment, self.site.directory)

@@ -1,7 +1,7 @@
 """A server of a database whose processes run under the tracer, in virtual time."""
 
 import shutil
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
@@ -49,7 +49,6 @@ class TracedServer(Server):
         self._simulation = simulation
         self._relay = relay
         self._caller = caller
-        self._commands: Sequence[Sequence[str]] = ()
         self._durable: Snapshot | None = None
 
     def prepare(self) -> None:
@@ -61,8 +60,8 @@ class TracedServer(Server):
 
     def start_processes(self) -> None:
         self.end_processes()  # the version before an upgrade has had its time to shut down
-        self._commands, environment = self._call(adapter_calls.commands)
-        self.machine.start(self._commands, str(self.site.directory), self.log, environment)
+        self.commands, environment = self._call(adapter_calls.commands)
+        self.machine.start(self.commands, str(self.site.directory), self.log, environment)
         self.machine.wake()
 
     def shut_down_processes(self) -> None:
@@ -86,7 +85,7 @@ class TracedServer(Server):
         return self.machine.listens_at()
 
     def hints(self) -> list[str]:
-        return [*filter(None, [misplaced(self._commands, self._directory), *self._simulation.remarks])]
+        return [*filter(None, [misplaced(self.commands, self._directory), *self._simulation.remarks])]
 
     def drift(self, gain: int) -> None:
         self.machine.drift(gain)

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from splitbrain.bench.worlds.databases.listening import listening, reaches
+from splitbrain.bench.worlds.databases.listening import instead_of, listening, reaches
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="reads the kernel's tables")
@@ -23,3 +23,16 @@ def test_addresses_are_readable_though_a_library_has_replaced_what_writes_them(
 def test_who_listens_elsewhere_is_not_reached() -> None:
     found = ["127.0.0.1:80", "0.0.0.0:80", "198.18.0.1:80", "[::]:80", "[::ffff:c612:1]:80", "[::1]:80", "/run/a:80"]
     assert [reaches("198.18.0.1", each) for each in found] == [False, True, True, True, True, False, True]
+
+
+@pytest.mark.parametrize(
+    ("found", "said"),
+    [
+        (["0.0.0.0:9001", "[::]:9001", "/run/socket"], "9001, not at 8001"),
+        (["127.0.0.1:8001"], "127.0.0.1:8001, not at 198.18.0.1:8001"),
+        (["198.18.0.1:9001", "[::]:8001"], ""),
+        (["/run/socket"], ""),
+    ],
+)
+def test_a_server_at_the_wrong_place_is_described(found: list[str], said: str) -> None:
+    assert instead_of("198.18.0.1", 8001, found) == said

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import adapters
 import pytest
+from traced import needs_tracer
 
 from splitbrain import ContractError, Database, Group, Test, UsageError, external, load, run
 from splitbrain.bench.definition.network_names import CARRIED
@@ -154,3 +155,12 @@ def test_members_change_only_where_the_adapter_has_the_methods():
     for more in ({}, {"beyond_tolerance": True}):
         with pytest.raises(UsageError, match="faults: members "):
             run(of("Plain", faults="members", **more))
+
+
+@pytest.mark.slow
+@needs_tracer
+def test_a_server_at_another_port_is_refused_and_one_that_opens_its_port_late_is_not():
+    options = {"seed": 1, "faults": "none", "operations": 20, "clients": 2, "world": "simulated"}
+    with pytest.raises(ContractError, match="n1 listens at 9001, not at 7000"):
+        run("adapters:of_Lazy", **options)
+    assert run("adapters:of_LazyAndSlow", **options)
