@@ -21,7 +21,7 @@ def markdown(name: str, tally: Tally) -> str:
     lines = [f"## {_cell(name)}: {counted(tally)}", "", _row(head), _row(alignment)]
     lines += [_row(row) for row in rows]
     for system, tested in sorted(tally.by_system.items()):
-        lines += ["", _cell(system) + ": " + "; ".join(map(_cell, tested_sentence(tested).split("; ")))]
+        lines += ["", _cell(system) + ": " + _escaped(printable(tested_sentence(tested)))]
     for system, branches in tally.coverage.items():
         lines += ["", f"Coverage of {_cell(system)}: {branches.sentence}"]
     for group in tally.sorted():
@@ -36,5 +36,10 @@ def _row(cells: Sequence[str]) -> str:
 
 
 def _cell(text: str) -> str:
+    """Text that a user or a system has chosen, shortened if it is long."""
+    return _escaped(plain(text))
+
+
+def _escaped(text: str) -> str:
     """The text so that nothing in it is taken for Markdown."""
-    return re.sub(f"({LINKED})|{MARKUP}", lambda found: f"`{found[1]}`" if found[1] else f"\\{found[0]}", plain(text))
+    return re.sub(f"({LINKED})|{MARKUP}", lambda found: f"`{found[1]}`" if found[1] else f"\\{found[0]}", text)

@@ -315,7 +315,8 @@ class Inquiry:
 
 def all_needed(effects: Sequence[Effect], clock: TimeFormat) -> str:
     """The note on the faults of a run from which no fault can be removed."""
-    names = [f"{each.family} {each.detail} ({clock.between(each.started, each.stopped)})" for each in effects]
+    in_order = sorted(effects, key=lambda each: inf if each.started is None else each.started)
+    names = [f"{each.family} {each.detail} ({clock.between(each.started, each.stopped)})" for each in in_order]
     if not names:
         return "No fault is needed for this failure."
     if len(names) == 1:

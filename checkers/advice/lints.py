@@ -53,7 +53,7 @@ def timeouts_that_failed(columns: Columns) -> Iterator[str]:
     doubtful = _doubtful(columns)
     if not doubtful:
         return
-    reads = {each for each in distinct(columns.f) if columns.values[each] in READS}
+    reads = _reads(columns)
     ends = zip(columns.outcome, columns.error, columns.f, strict=True)
     found = [
         row for row, (outcome, error, f) in enumerate(ends) if outcome == FAIL and error in doubtful and f not in reads
@@ -66,18 +66,26 @@ def timeouts_that_failed(columns: Columns) -> Iterator[str]:
         )
 
 
+def _reads(columns: Columns) -> set[int]:
+    return {each for each in distinct(columns.f) if columns.values[each] in READS}
+
+
 def _doubtful(columns: Columns) -> set[int]:
     said = {each: str(columns.values[each] or "") for each in distinct(columns.error)}
     return {each for each, text in said.items() if re.search(DOUBTFUL, text) and not text.startswith(NOTHING_SENT)}
 
 
 def failures_at_the_deadline(columns: Columns) -> Iterator[str]:
-    """Other failures that took the same, long time have run into a deadline, whatever their error says."""
-    doubtful = _doubtful(columns)
-    rows = zip(columns.outcome, columns.error, columns.invoked, columns.completed, strict=True)
+    """Other failures that took the same, long time have run into a deadline, whatever their error says.
+
+    Of a read it does not matter.
+    """
+    doubtful, reads = _doubtful(columns), _reads(columns)
+    rows = zip(columns.f, columns.outcome, columns.error, columns.invoked, columns.completed, strict=True)
     took: dict[int, list[int]] = {OK: [], FAIL: []}
-    for outcome, error, invoked, completed in rows if FAIL in columns.outcomes else ():
-        if outcome in took and error not in doubtful and completed != NO_TIME:
+    for f, outcome, error, invoked, completed in rows if FAIL in columns.outcomes else ():
+        is_harmless = outcome == FAIL and f in reads
+        if outcome in took and error not in doubtful and completed != NO_TIME and not is_harmless:
             took[outcome].append(completed - invoked)
     longest = max(took[FAIL], default=0)
     at_the_end = sum(duration >= ALIKE * longest for duration in took[FAIL])

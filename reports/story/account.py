@@ -232,7 +232,7 @@ class Account:
         turns = trace.turns(last.node, operation.key, it)
         has_known = bool(turns) and turns[0].step.position <= last.position
         if has_known and (back := went_back(trace, self._fates, operation, it, culprit, last)):
-            yield back
+            yield from back
         elif all(step.node != last.node for step in trace.route(operation)[-1 if trace.has_programs else 0 :]):
             senders = trace.senders(last.node, operation.key, it, last.position)
             # A server may also have a value from a message in a format that cannot be read here.

@@ -41,6 +41,7 @@ class Narrator:
         self._check = check
         self._changes: dict[int, list[Change]] = {}
         self._words = _words(violation) - {"the", "and", "not", "has", "for", *trace.servers}
+        self._clients = {step.node for step in trace.steps if step.kind == "invoke"}
         keys = {step.subject.key for step in trace.steps if isinstance(step.subject, Invocation)}
         words = set(re.findall(r"[\w/-]+", violation))
         self._keys = (words & keys) | set(re.findall(r'"([a-z]\w*)"', violation)) - set(trace.servers)
@@ -90,6 +91,8 @@ class Narrator:
         if step.kind in ("kill", "drop"):
             return self._loss(step, payload(step.subject, 60) or noun(step.subject))
         found = [each for each in self.changes(step) if each.after != step.role and not self._is_routine(each)]
+        if step.kind == "start" and self.trace.has_programs:
+            found = self._bearing(found)
         changes = [briefly(each) for each in [*filter(self.is_named, found)] or found][:2]
         answers = any(dst not in self.trace.servers for dst, _ in step.sends)
         if answers and _stored(step) and not step.synced and not self.trace.has_programs:
@@ -142,6 +145,16 @@ class Narrator:
         disk = file_phrases(step, FULL // 2) if self.trace.has_programs else _disk(step)
         parts = (*self._new_role(step), *said, *disk, *self._sends(step), *_raises(step))
         return "; ".join((f"{self._who(step)} {first}", *parts, *(["completes its operation"] * step.answers)))
+
+    def _bearing(self, lost: Sequence[Change]) -> list[Change]:
+        """What a service has lost in a restart, as far as that may bear on the answer.
+
+        That is its data on the violation's keys. If it has lost none, it may be other state, such as a vote. Every
+        restart forgets the connections, so what a service keeps by the name of a peer is left out.
+        """
+        on_keys = [each for each in lost if self.is_named(each) or any(_has_key(each, key) for key in self._keys)]
+        peers = {*self.trace.servers, *self._clients}
+        return on_keys or [each for each in lost if peers.isdisjoint(each.path) and each.before is not None]
 
     def _is_routine(self, change: Change) -> bool:
         is_elsewhere = any(isinstance(each, str) and each in self._other_keys for each in change.path[1:])
@@ -196,6 +209,10 @@ def variable(change: Change) -> Variable:
 def is_nested(change: Change) -> bool:
     """Whether the change is in a nested node, such as the consensus layer under a store."""
     return bool(change.path) and "/" in str(change.path[0])
+
+
+def _has_key(change: Change, key: str) -> bool:
+    return key in change.path or f'"{key}"' in describe(change.before)
 
 
 def _is_name(text: str) -> bool:

@@ -30,7 +30,15 @@ NOUNS: Final[dict[type, str]] = {
     WindowUpdate: "room to send more",
 }
 
-_DONE: Final = {"write": "written", "create": "created", "rename": "renamed", "remove": "removed"}
+_DONE: Final = {
+    "write": "written",
+    "truncate": "truncated",
+    "create": "created",
+    "rename": "renamed",
+    "remove": "removed",
+}
+_OF_DATA: Final = ("write", "truncate")
+"""The operations that a sync of the file makes durable. The others need a sync of the directory."""
 
 
 def is_packet(message: object) -> bool:
@@ -65,12 +73,12 @@ def file_phrases(step: Step, limit: int) -> Iterator[str]:
     """What a program did to its files in a step, and which of that it has synced."""
     done = [(change.file, change.after) for change in step.changes if change.file is not None]
     for file, data in [each for each in done if each[0].action != "create"][-3:]:
-        is_data = file.action == "write"
+        is_data = file.action in _OF_DATA
         synced = "and syncs it" if is_data else "and syncs the directory"
         unsynced = "but does not sync it yet" if is_data else "but does not sync the directory yet"
         what = content(data, limit) if data else "nothing"
         yield f"{file.action}s {_object(file, what)} {synced if file in step.syncs else unsynced}"
-    earlier = (each for each in step.syncs if each.action == "write" and all(each != file for file, _ in done))
+    earlier = (each for each in step.syncs if each.action in _OF_DATA and all(each != file for file, _ in done))
     yield from (f"syncs `{plain(name)}`" for name in dict.fromkeys(each.name for each in earlier))
 
 
@@ -82,10 +90,15 @@ def unsynced(node: str, lost: Sequence[Change], what: str = "") -> str:
     if file.syncing:
         but = "but its sync was not finished"
     else:
-        but = "but not synced it" if file.action == "write" else "but not synced the directory"
+        but = "but not synced it" if file.action in _OF_DATA else "but not synced the directory"
     return f"{node} had {done} {but} when it was killed"
 
 
+def done_to_file(file: FileWrite) -> str:
+    """The operation without its data: truncates `log` (store.py:16)."""
+    return f"{file.action}s {_object(file, '')}"
+
+
 def _object(file: FileWrite, data: str) -> str:
-    before = {"write": f"{data} to ", "rename": f"`{plain(file.source)}` to "}.get(file.action, "")
+    before = {"write": f"{data} to ".lstrip(), "rename": f"`{plain(file.source)}` to "}.get(file.action, "")
     return f"{before}`{plain(file.name)}`{file.line and f' ({file.line})'}"

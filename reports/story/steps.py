@@ -54,11 +54,13 @@ class FileWrite:
     `source` is the former name of a renamed file. `syncing` says that the program has asked for a sync that covers it.
     """
 
-    action: Literal["write", "create", "rename", "remove"]
+    action: Literal["write", "truncate", "create", "rename", "remove"]
     name: str
     line: str = ""
     source: str = ""
     syncing: bool = False
+    erased: bytes = b""
+    """The data that it has cut off, or all that the file had which it has overwritten, replaced or removed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,6 +112,8 @@ class Step:
     """The exceptions that arose in that code, caught or not, each with its line."""
     uncaught: str = ""
     """The first of them that has ended a task or a callback, with the name of the function that it has ended."""
+    files: Mapping[str, bytes] | None = None
+    """For the kill of a program, the content of each file that is left."""
 
 
 @dataclass(frozen=True, slots=True)

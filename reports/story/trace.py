@@ -204,7 +204,7 @@ class Trace:
         """Whether values can be seen in the messages between servers. In a binary format they cannot."""
         sent = (message for step in self.steps if step.node in self.servers for _, message in step.sends)
         payloads = (data for message in sent if isinstance(data := getattr(message, "data", None), bytes))
-        return not any(re.search(rb"[\x00-\x08\x0e-\x1f\x80]", data) for data in payloads)
+        return all(map(is_text, payloads))
 
     def reply(self, fate: Step) -> Step | None:
         """Where the answer to a message came, or was lost, that was delivered in the step; None if there was none."""
@@ -354,6 +354,9 @@ class Trace:
                     }
                 if says:
                     places[place] = True
+            if step.files is not None and all(map(is_text, step.files.values())):  # Later writes may have erased it.
+                has_it = any(file_tells(content, key, value) for content in step.files.values())
+                places = {(True, ("files",)): True} if has_it else {}
             if knew != any(places.values()):
                 knew = not knew
                 yield Turn(step, knew)
@@ -421,6 +424,18 @@ def tells_of(thing: object, key: Value, value: Value) -> bool:
     if any(is_place_of(part, key) for part in parts) and any(mentions(part, value, NEAR) for part in parts):
         return True
     return any(tells_of(part, key, value) for part in parts)
+
+
+def is_text(content: bytes) -> bool:
+    """Whether values can be seen in the content of a file or a message. In a binary format they cannot."""
+    return not re.search(rb"[\x00-\x08\x0e-\x1f\x80]", content)
+
+
+def file_tells(content: object, key: Value, value: object) -> bool:
+    """Whether a line of a text file says that the key has the value."""
+    if not isinstance(content, bytes) or not is_text(content):
+        return False
+    return any(tells_of(line, key, cast(Value, value)) for line in content.splitlines())
 
 
 @lru_cache(maxsize=1024)

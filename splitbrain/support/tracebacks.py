@@ -10,7 +10,10 @@ from types import FrameType
 _PACKAGE = str(Path(__file__).parents[1])
 _BENCH = str(Path(_PACKAGE, "bench"))
 _SYSTEMS = str(Path(_PACKAGE, "systems"))
-_CONTRACT = ("node.py", "system.py", "storage.py", "codec.py", "random_streams.py", "database.py", "services")
+_CONTRACT = (
+    "node.py", "system.py", "storage.py", "file_log.py", "file_tree.py", "codec.py", "random_streams.py", "database.py",
+    "services",
+)  # fmt: skip
 """The parts of `systems/` that belong to the bench, and to no system."""
 _MISTAKES = (
     AttributeError, NameError, UnboundLocalError, TypeError, KeyError, IndexError, ZeroDivisionError, AssertionError,

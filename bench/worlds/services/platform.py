@@ -8,7 +8,6 @@ from types import FrameType
 from typing import Any, Final
 
 from splitbrain.histories.event import Invocation
-from splitbrain.reports.story.steps import FileWrite
 from splitbrain.support.tracebacks import file_of, is_own
 from splitbrain.systems.file_tree import GONE, Names
 from splitbrain.systems.node import Context, Message, Node
@@ -97,10 +96,10 @@ class ServicePlatform:
             files.lines = files.lines or WriteLines()
             files.lines.at_line(line, files.open.values())
 
-    def file_write(self, node: Node, key: str) -> FileWrite | None:
+    def line_of_write(self, node: Node, key: str) -> str:
         assert isinstance(node, Service)
         files = node.machine.files
-        return None if files is None or files.lines is None else files.lines.writes.get(key)
+        return "" if files is None or files.lines is None else files.lines.writes.get(key, "")
 
     def waits(self, node: Node) -> Sequence[str]:
         assert isinstance(node, Service)

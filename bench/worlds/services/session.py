@@ -42,10 +42,13 @@ Ready = Callable[[Site], Awaitable[object]]
 async def unready(ready: Ready, kind: type[Session], site: Site) -> str:
     """The reason why a server is not ready, "" if it is ready. `kind` lists the exceptions that mean "not yet"."""
     expected: tuple[type[Exception], ...] = (Refused, Unknown, *UNKNOWN, *_unknown(kind))
+    limit = asyncio.timeout(site.timeout)
     try:
-        async with asyncio.timeout(site.timeout):
+        async with limit:
             answer = await ready(site)
     except expected as error:
+        if limit.expired():
+            return f"`ready` did not return within {site.timeout:g} s, and was cancelled; let it ask once, and not wait"
         return f"`ready` raised {error!r}"
     except Exception as error:
         hint = "; if that means that the server is not ready yet, catch it and return False"

@@ -4,7 +4,7 @@ This takes time and memory, so a run is observed only when it is repeated to be 
 the run, and the event log has the same hash.
 """
 
-from collections import defaultdict
+from collections import ChainMap, defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
@@ -22,6 +22,7 @@ from splitbrain.systems.node import Message, Node
 
 from ..nodes.host import ANSWER, SEND, SET, Handler, Host
 from .changes import changed, emptied, frozen
+from .file_history import FileHistory
 from .line_tracer import Followed, LineTracer
 from .loop import MESSAGE
 from .programs import Programs
@@ -41,6 +42,7 @@ class Observation(msgspec.Struct, frozen=True, gc=False):
     after_sync: tuple[str, ...] = ()
     syncs: tuple[FileWrite, ...] = ()
     code: Followed = Followed()
+    files: Mapping[str, bytes] | None = None
 
 
 NOTHING: Final = Observation()
@@ -65,6 +67,7 @@ class ObservedSimulator(Simulator):
         """The memory and the disk of each node after its last handler; None if that was outside of the windows."""
         self._files: defaultdict[str, dict[object, FileWrite]] = defaultdict(dict)
         """For each program, the file operations behind the keys of its storage."""
+        self._histories: defaultdict[str, FileHistory] = defaultdict(FileHistory)
         self._begun: dict[str, int] = {}
         """The positions of events whose handlers go on after they have let something go, by node."""
 
@@ -85,8 +88,9 @@ class ObservedSimulator(Simulator):
         super().kill(name, family)
         left = emptied(memory)
         self._known[name] = (left, dict(host.disk.visible))
-        lost = self._with_files(name, changed((), disk, dict(host.disk.visible), stored=True))
-        self.observations[len(self._log) - 1] = Observation(changes=(*changed((), memory, left), *lost))
+        lost = [*self._with_files(name, disk, changed((), disk, dict(host.disk.visible), stored=True))]
+        changes = (*changed((), memory, left), *lost)
+        self.observations[len(self._log) - 1] = Observation(changes=changes, files=self._files_left(host))
 
     def let_go(self, host: Host) -> None:
         position = self._begun.setdefault(host.name, len(self._log) - 1)
@@ -171,18 +175,33 @@ class ObservedSimulator(Simulator):
         in_memory, stored = changed((), known[0], memory), tuple(changed((), known[1], disk, stored=True))
         if self._programs is None:
             return (*in_memory, *stored)
-        for change in stored:
-            if file := self._programs.file_write(host.node, str(change.path[0])):
-                self._files[host.name][change.path[0]] = file
+        history = self._histories[host.name]
+        history.read(disk)
+        for key in (change.path[0] for change in stored if change.path[0] in history.operations):
+            line = self._programs.line_of_write(host.node, str(key))
+            self._files[host.name][key] = replace(history.operations[key], line=line)
         # The objects of libraries are left out of a program's memory, which leaves blanks in their places.
         filled = (each for each in in_memory if each.added or _filled(each.before) != _filled(each.after))
-        return (*filled, *self._with_files(host.name, iter(stored)))
+        return (*filled, *self._with_files(host.name, disk, iter(stored)))
 
-    def _with_files(self, name: str, stored: Iterator[Change]) -> Iterator[Change]:
+    def _with_files(self, name: str, disk: Mapping[str, object], stored: Iterator[Change]) -> Iterator[Change]:
+        """The changes of a disk. Those of a program have their file operations, also if no step was seen to do them."""
         if self._programs is None:
             return stored
-        files = self._files[name]
-        return (replace(each, file=files.get(each.path[0], FileWrite("write", "a file"))) for each in stored)
+        self._histories[name].read(disk)
+        files = ChainMap(self._files[name], self._histories[name].operations)
+        return (replace(each, file=files[each.path[0]]) for each in stored if each.path[0] in files)
+
+    def _files_left(self, host: Host) -> Mapping[str, bytes] | None:
+        """The files that a program finds after the kill that has just hit it."""
+        if self._programs is None:
+            return None
+        history = self._histories[host.name] = FileHistory()
+        history.read(host.disk.visible)
+        self._files[host.name] = {
+            key: file for key, file in self._files[host.name].items() if key in history.operations
+        }
+        return history.files
 
     def _synced_files(self, host: Host) -> Iterator[FileWrite]:
         files = self._files[host.name]
@@ -252,6 +271,7 @@ def steps_of(records: Sequence[Record], observations: Mapping[int, Observation])
                 calls=seen.code.calls,
                 errors=seen.code.errors,
                 uncaught=seen.code.uncaught,
+                files=seen.files,
             )
         )
     return tuple(steps)

@@ -3,7 +3,6 @@
 from collections.abc import Sequence
 from typing import Protocol, runtime_checkable
 
-from splitbrain.reports.story.steps import FileWrite
 from splitbrain.systems.node import Node
 
 
@@ -19,8 +18,8 @@ class Programs(Protocol):
         """Note that the node is about to run this line. It is "" when the program's own code is left."""
         ...
 
-    def file_write(self, node: Node, key: str) -> FileWrite | None:
-        """The file operation that a key in the node's storage stands for; None if it was not followed."""
+    def line_of_write(self, node: Node, key: str) -> str:
+        """The line of the file operation that a key in the node's storage stands for; "" if it was not followed."""
         ...
 
     def waits(self, node: Node) -> Sequence[str]:

@@ -10,11 +10,11 @@ from collections.abc import Callable, Collection
 from os import fstat, lstat, stat  # these, not what answers to nodes
 from pathlib import Path
 from stat import S_ISDIR
-from typing import Any, cast
+from typing import Any
 
 from splitbrain.support.units import SECOND
 from splitbrain.systems.file_log import FileLog
-from splitbrain.systems.file_tree import DIRECTORY, GONE, LINK, ROOT, Entry, Names
+from splitbrain.systems.file_tree import DIRECTORY, GONE, LINK, ROOT, Entry
 from splitbrain.systems.node import Storage
 
 from .machine import outside
@@ -237,7 +237,7 @@ class Files:
     def _noted(self, key: str, number: int) -> None:
         """The log has a new change of this file or directory."""
         if self.lines is not None:
-            self.lines.noted(key, cast(Names | bytes, self._storage.get(key)), number, self._tree)
+            self.lines.noted(key, number)
 
     def _new(self, inode: int) -> int:
         """The number of a new file."""
