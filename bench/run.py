@@ -48,6 +48,7 @@ from .judging.grades import CHECK_INTERRUPTED
 from .judging.guarded_checker import Guarded
 from .judging.live_check import Watch
 from .judging.stages import Verdicts, judging
+from .judging.stopped_run import without_later_reads
 from .keeper import Keeper, write_finished
 from .worlds.kind import Setting
 from .worlds.loops import own_loop
@@ -350,6 +351,8 @@ class _Analysis:
         begun = monotonic()
         for judged, interrupted in _stages(played, prepared.workload, budget):
             with PRESSES.held():
+                if driven.watch is not None and driven.watch.stopped:
+                    judged = without_later_reads(judged)
                 record = record_of(prepared.test, played, measured, judged, interrupted, driven.warnings, driven.watch)
                 if self._recording is not None:
                     record = msgspec.structs.replace(record, command=self._recording.command)

@@ -15,6 +15,10 @@ MEANINGS: Final[Mapping[str, tuple[str, str]]] = {
         "An acknowledged change is gone: the last read misses it, or the object goes on from the state before it.",
         "an answer before the change is on disk or on a majority, followed by a kill or a change of leader",
     ),
+    "stale read or lost write": (
+        "A read misses an acknowledged change. The run was stopped before later reads could show whether it is gone.",
+        "a cache or a replica that lags behind, or an answer before the change is on disk or on a majority",
+    ),
     "value nobody wrote": (
         "A value was found that no operation of the history writes.",
         "an answer to another request, torn or corrupted data, a value that comes back as another type, "

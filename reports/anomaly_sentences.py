@@ -222,6 +222,7 @@ SENTENCES: Final[dict[str, tuple[Finder, ...]]] = {
     "went back": (objects.went_back,),
     "two owners": (objects.held_by_two,),
     "lost write": (_overwritten, _seen_replaced, _lost_append),
+    "stale read or lost write": (_overwritten, _seen_replaced, _lost_append),
     "two successful compare-and-sets of one value": (_swapped_twice,),
     "duplicate append": (_appended_twice,),
     "money appeared": (_another_total,),

@@ -147,5 +147,5 @@ def _group(group: Group) -> Iterator[Line]:
     if any(group.options):
         yield Line(f"  with {plain(options_of(group))}", "dim")
     if example.sentence:
-        yield Line(f"  seed {example.seed}: {plain(example.sentence)}")
+        yield Line(f"  seed {example.seed}: {plain(example.sentence, 1_000)}")
     yield Line(f"  {example.command}", "command")

@@ -97,6 +97,8 @@ def deploy(system: System, test: Test) -> Deployment:
         if deployment.platform is None:
             raise UsageError("--task-order is for asyncio services in the simulated world: leave it out")
         deployment.platform.fix_task_order()
+    if deployment.platform is not None and ":" in test.workload:
+        deployment.platform.know_reads(catalogue.workload(test.workload).changes_nothing)
     chosen = {name: value for name, value in test.options if name in deployment.client_options}
     return replace(deployment, client=partial(deployment.client, **chosen)) if chosen else deployment
 

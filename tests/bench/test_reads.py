@@ -52,3 +52,11 @@ def test_a_counter_that_loses_answers_is_correct_although_its_operation_is_named
     result = run("adapters:of_Tickets", workload="adapters:tickets", **options)
     assert result, result.record.sentence
     assert {each.outcome for each in result.history.operations} == {"ok", "info"}
+
+
+def test_a_simulated_service_asks_the_workload_too():
+    def outcomes(workload):
+        history = run("erasing_services:silent", workload=workload, seed=1, faults="none", operations=10).history
+        return {each.outcome for each in history.operations if each.f == "get"}
+
+    assert (outcomes("adapters:tickets"), outcomes("splitbrain.bench.workloads.kv:WORKLOAD")) == ({"info"}, {"fail"})

@@ -3,6 +3,7 @@
 import msgspec
 import pytest
 
+from splitbrain import Fault, Request
 from splitbrain.bench.definition.test import Test, run_id
 from splitbrain.bench.driving.replay_command import command
 from splitbrain.bench.run import run
@@ -59,3 +60,13 @@ def test_the_run_has_a_name_and_a_command_of_its_own() -> None:
 def test_a_workload_that_is_only_judged_when_it_is_over_is_refused() -> None:
     with pytest.raises(UsageError, match="a run cannot stop at a violation that only shows when it is over: echo"):
         run(Test(system="ping_pong", workload="ping", seed=1, stop_on_violation=True))
+
+
+def test_one_read_does_not_show_that_a_write_is_lost() -> None:
+    requests = [Request("write", "x", 41, at="100ms"), Request("read", "x", at="1s"), Request("read", "x", at="1.1s")]
+    kill = Fault(family="kill", at="300ms", lasts="100ms")
+    test = Test("erasing_services:misreading", seed=1, clients=1, requests=requests, schedule=[kill])
+    whole, stopped = run(test), run(msgspec.structs.replace(test, stop_on_violation=True))
+    assert whole.verdicts[0].evidence[0].anomaly == "lost write"
+    assert "stale read or lost write on key" in stopped.record.sentence
+    assert "c0 read x = null" in stopped.explain()

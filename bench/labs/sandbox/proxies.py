@@ -1,7 +1,7 @@
 """The simulator's side of the sandbox: nodes that pass each event to a confined process, and check its reply."""
 
 import socket
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from time import monotonic
 from typing import Any, Final
@@ -53,6 +53,9 @@ class Sandbox:
         pass
 
     def fix_task_order(self) -> None:
+        pass
+
+    def know_reads(self, is_read: Callable[[Invocation], bool]) -> None:
         pass
 
     def kind_of_write(self, key: str, value: object) -> str:

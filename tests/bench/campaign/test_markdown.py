@@ -5,6 +5,7 @@ from markdown_it import MarkdownIt
 
 from splitbrain.bench.campaign.markdown import markdown
 from splitbrain.bench.campaign.tally import Tally
+from splitbrain.reports.tested import Tested
 
 
 @pytest.mark.parametrize(
@@ -23,3 +24,11 @@ def test_markup_and_mentions_are_inactive(text: str, code: list[str]) -> None:
     assert {token.type for token in heading} <= {"text", "code_inline"}
     assert "".join(token.content for token in heading).startswith(f"{text}: ")
     assert [token.content for token in heading if token.type == "code_inline"] == code
+
+
+def test_own_sentences_are_not_cut(monkeypatch: pytest.MonkeyPatch) -> None:
+    sentence = ", ".join(["68 messages.duplicate"] * 15)
+    monkeypatch.setattr("splitbrain.bench.campaign.markdown.tested_sentence", lambda tested: sentence)
+    tally = Tally(keep=1)
+    tally.by_system["raft"] = Tested()
+    assert sentence in markdown("nightly", tally)

@@ -87,3 +87,9 @@ def test_refused_writes_that_were_found() -> None:
     assert text.startswith("1 operation failed, yet what it would have written was found (first: operation 0)")
     again: list[Step] = [*steps, (2, "write", 1, None, "info", 4, 5)]
     assert not any("failed, yet" in text for text in lints(build(again)))
+
+
+def test_reads_may_fail_at_a_deadline() -> None:
+    ends: list[Step] = [(each, "read", None, None, "fail", 10 * each, 100_000 + 10 * each) for each in range(3)]
+    answered: list[Step] = [(9, "read", None, None, "ok", 200_000 + 2 * each, 200_001 + 2 * each) for each in range(5)]
+    assert lints(build([*ends, *answered])) == ()

@@ -122,7 +122,8 @@ SERVERS = {
         $AS {mariadb-install-db} $how --skip-test-db
         echo "create database shop;\ngrant all on shop.* to app identified by '$PASSWORD' require ssl;" >init
         $AS {mariadbd} $how --bind-address=$HOST --port=$PORT --socket=s --init-file=$PWD/init \
-            --ssl-ca=$PWD/cert --ssl-cert=$PWD/cert --ssl-key=$PWD/key""",
+            --ssl-ca=$PWD/cert --ssl-cert=$PWD/cert --ssl-key=$PWD/key \
+            --transaction-isolation=READ-UNCOMMITTED --completion-type=CHAIN --default-storage-engine=MyISAM""",
         lambda site: galera.query(site, "show tables from shop"),
     ),
     "zookeeper": Server(
@@ -239,3 +240,21 @@ def test_a_run_leaves_neither_data_nor_the_password(kind: str, process: Processe
         process.pause()  # the bench itself watches servers, so a driver must not wait for ever
         with pytest.raises((OSError, Unknown), match=r"(?i)time|heartbeat"):
             list(statuses)
+
+
+@pytest.mark.parametrize("kind", ["mariadb"])
+def test_the_defaults_of_a_server_do_not_decide_the_verdict(kind: str, process: Processes) -> None:
+    """The server reads uncommitted data, chains transactions, and makes tables that have none."""
+    url = SERVERS[kind].url.format(f"{quote(PASSWORD, safe='')}@{HOST}:{PORT}") + "?ca=cert&cert=cert&key=key"
+    (site,) = sites_of(cluster_of(url), "team", 30.0, {})
+
+    def answers() -> bool:
+        with suppress(OSError):
+            return bool(galera.query(site, "select 1"))
+        return False
+
+    until(answers)
+    options = {"isolation": "snapshot"}
+    test = Test(url, workload="append", options=options, seed=1, faults="none", operations=600, rate=1000, keys=2)
+    record = run(test).record
+    assert record.grade == "valid", record.sentence
