@@ -15,7 +15,7 @@ class Probes:
 
     A session may wait for ever on a dead connection, while the system would serve a new one. So with a `timeout`, a try
     has only until half of the bound is over, and each later try has this timeout. A thread for which `is_stranded` is
-    true may miss its probes, because its own server is gone.
+    true gives up at its first failure, because its own server is gone.
     """
 
     PAUSE = 50 * MILLISECOND
@@ -79,6 +79,9 @@ class Probes:
         if update.completion.outcome == "ok":
             del self._left[thread][0]
             self._tried.pop(thread, None)
+        elif self._is_stranded(thread):
+            self.stranded.add(thread)
+            self._left[thread].clear()
         else:
             refused = update.completion.outcome == "fail" and update.completion.error
             self._refused[thread] = f": {refused}" if refused else ""
@@ -102,10 +105,6 @@ class Probes:
     def _give_up(self, thread: int) -> None:
         del self._left[thread][0]
         tried = self._tried.pop(thread)
-        if self._is_stranded(thread):
-            self.stranded.add(thread)
-            self._left[thread].clear()
-            return
         self.since = tried if self.since is None else self.since
         self._missed.setdefault((self._f[thread], self._refused.get(thread, "")), []).append(thread)
 
