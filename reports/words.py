@@ -8,7 +8,7 @@ from splitbrain.histories.operation import Operation, Value
 from .implied_values import READS, WRITERS
 
 SHOWN: Final = 4
-"""How many elements of a list are shown of those that a transaction has read."""
+"""How many of the last elements are shown of a long list that a transaction has read."""
 
 
 def duration(nanoseconds: float | None) -> str:
@@ -130,7 +130,12 @@ def _steps(given: Value) -> Sequence[tuple[str, str, str]]:
     steps = [(s[0], s[1:3], s[3]) if len(s) == 4 and str(s[0]).endswith(("scan", "range")) else s for s in steps]
     named = ((str(f).removeprefix(":"), rest) for f, *rest in steps)  # keywords of EDN may keep their colon in JSON
     parts = ((verbs.get(f, f), key, rest[0] if rest else None) for f, (key, *rest) in named)
-    return [(f, _range(key) if f == "scan" else name(key), _elements(value)) for f, key, value in parts]
+    return [(f, _range(key) if f == "scan" else _key(key), _elements(value)) for f, key, value in parts]
+
+
+def _key(key: Value) -> str:
+    """The key of a step. A number becomes `k1`, because `append 2 to 1` does not say which is the key."""
+    return f"k{key}" if type(key) is int else name(key)
 
 
 def _range(bounds: Value) -> str:
@@ -141,9 +146,9 @@ def _range(bounds: Value) -> str:
 
 
 def _elements(value: Value) -> str:
-    """A value; of a long list the last elements, which tell the most."""
-    if isinstance(value, tuple) and len(value) > SHOWN:
-        return f"[{len(value) - SHOWN:,} more, {show(value[-SHOWN:]).strip('[]')}]"
+    """A value; of a long list the first element and the last ones, which tell the most: `[1, …, 7, 8, 9, 10]`."""
+    if isinstance(value, tuple) and len(value) > SHOWN + 2:
+        return f"[{show(value[0])}, …, {show(value[-SHOWN:])[1:]}"
     return show(value)
 
 

@@ -81,8 +81,8 @@ def test_a_redirected_request_is_told_at_the_server_that_answered(tmp_path: Path
     [
         ("kafka", "sends-twice", "kafka", 1000, "answers [[1, 3], [2, 3]]."),
         ("kafka", "own-offsets", "kafka", 0, "at s2, which answers 0."),
-        ("mvcc", "forgets-commits", "append", 0, "c0's transaction (append 4 to 1, append 5 to 2) is carried out"),
-        ("mvcc", "guards-writes-only", "append", 0, "c0 runs T2 (read 2, append 3 to 0)"),
+        ("mvcc", "forgets-commits", "append", 0, "c0's transaction (append 4 to k1, append 5 to k2) is carried out"),
+        ("mvcc", "guards-writes-only", "append", 0, "c0 runs T2 (read k2, append 3 to k0)"),
         ("exactly_once", "small-table", "kv", 0, '2. s1 gets Request (append "13 " on x) from c2'),
         ("exactly_once", "volatile-table", "kv", 1006, "Reply from s1 to c0 is lost."),
         ("exactly_once", "two-writes", "kv", 232, "s1 is killed, and its disk loses the latest writes of reply/c0"),

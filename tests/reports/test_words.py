@@ -105,3 +105,11 @@ def test_operations_in_words() -> None:
     assert answer(operation("write", 7, outcome="fail")) == "refused"
     assert answer(operation("write", 7, outcome="info")) == "no answer"
     assert noun(operation("append", "b c")) == 'append of "b c"'
+
+
+def test_a_transaction_shows_which_number_is_a_key_and_which_elements_are_left_out() -> None:
+    asked = (("append", 1, 2), ("r", 0, None), ("r", "x", None))
+    found = (("append", 1, 2), ("r", 0, (1, 2, 3, 4, 5)), ("r", "x", tuple(range(1, 11))))
+    operation = Operation(process=0, f="txn", input=asked, output=found, outcome="ok", call=0, return_=1)
+    assert request(operation) == "append 2 to k1, read k0, read x"
+    assert answer(operation) == "k0 = [1, 2, 3, 4, 5], x = [1, …, 7, 8, 9, 10]"

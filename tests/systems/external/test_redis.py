@@ -148,14 +148,14 @@ def test_replicas_that_have_not_caught_up_are_not_compared(monkeypatch: pytest.M
 
 @pytest.fixture
 def site(installed: Callable[[str], dict[str, str]], tmp_path: Path) -> Iterator[Site]:
-    """A real server. The connection breaks when the answer to the first script has arrived, before it is read."""
+    """A real server. The connection breaks when the answer to the first cas or add has arrived, before it is read."""
     command = [installed("redis")["redis-server"], "--bind", HOST, "--port", str(PORT), "--dir", str(tmp_path)]
     scripts = []
 
     class Lossy(socket.socket):
         def sendall(self, data: Any, *_: Any) -> None:
             super().sendall(data)
-            if b"EVAL" in data:
+            if b"EVAL" in data or b"SADD" in data:
                 scripts.append(data)
                 if len(scripts) == 1:
                     self.recv(100)
@@ -188,14 +188,14 @@ def test_a_strict_driver_sends_a_command_once(site: Site) -> None:
 def test_an_error_after_a_retry_is_no_refusal(site: Site) -> None:
     def refusing_later(host: str, port: int, timeout: float) -> socket.socket:
         """The server takes no more writes once the driver connects again."""
-        if ask_once(site, PORT, "exists", "x"):
+        if ask_once(site, PORT, "exists", "elements"):
             ask_once(site, PORT, "config_set", "min-replicas-to-write", 1)
         return site.dial(host, port, timeout)
 
     with closing(Client(replace(site, dial=refusing_later), lambda site: link(site, strict=False))) as asked:
         with pytest.raises(Unknown, match="after a retry"):
-            asked.invoke(op("cas", (None, 1)))
-        assert asked.invoke(op("read")) == 1
+            asked.invoke(op("add", 1, None))
+        assert asked.invoke(op("read", None, None)) == (1,)
         with pytest.raises(Refused):
             asked.invoke(op("write", 2))
 
