@@ -45,6 +45,15 @@ class Shares(tuple[str, ...]):
         return value == "total" or (isinstance(value, str) and re.fullmatch(r"0?\.\d+|[01](\.0*)?", value) is not None)
 
 
+class Counts(tuple[str, ...]):
+    """The values of a setting that is a number of things: the default, some others, and any whole number above 0."""
+
+    __slots__ = ()
+
+    def __contains__(self, value: object) -> bool:
+        return isinstance(value, str) and re.fullmatch(r"[1-9]\d*", value) is not None
+
+
 OPTIONS: Final[Mapping[str, tuple[str, ...]]] = {
     "latency": Times(("5ms", "0ms", "100ms")),
     "topology": ("grid", "line", "tree", "tree2", "tree3", "tree4", "total"),
@@ -52,9 +61,11 @@ OPTIONS: Final[Mapping[str, tuple[str, ...]]] = {
     "consistency": EVERY[::-1],
     "settle": Times(("10s", "0s", "30s")),
     "startup": Times(("30s", "10s", "120s")),
+    "flood": Counts(("10000", "100000")),
 }
 """What may be chosen, the default first. `consistency` is what transactions are judged by, `settle` the time between
-the last fault and the last reads, `startup` the time to answer `init`. None is shorter than Maelstrom's."""
+the last fault and the last reads, `startup` the time to answer `init`. None is shorter than Maelstrom's.
+`flood` is how many messages a node may send in a second of virtual time."""
 
 
 def nanoseconds(time: str) -> int:

@@ -90,7 +90,7 @@ def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budge
     link_latest(runs_dir, result.directory)
     show([Line(""), Line(_compared(before, result, shrunk.runs), "strong")])
     if emit_test is not None:
-        _write(emit_test, emitted(result))
+        _write(emit_test, emitted(result, emit_test.parent))
         show([Line(f"Test: {shown_path(emit_test)}", "dim")])
     more = {"recorded": shown_path(path), "attempts": shrunk.runs, "emitted": path_of(emit_test)}
     return result.exit_code, lambda: {**result_document(result), **more}

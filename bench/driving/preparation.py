@@ -132,7 +132,10 @@ def families(test: Test, system: System, deployment: Deployment) -> Collection[s
     chosen = {fault.family for fault in test.schedule}
     names = chosen or parse(test.faults, model, beyond_tolerance=test.beyond_tolerance)
     if kind.inspect is None and (simulated := [name for name in SIMULATED if name in names]):
-        raise UsageError(f"faults: {', '.join(simulated)} needs the simulator: use --world simulated, or leave it out")
+        named = ", ".join(simulated)
+        if kind.repeatable or kind.can_be_simulated:
+            raise UsageError(f"faults: {named}: this is for nodes in Python, not for programs or servers: leave it out")
+        raise UsageError(f"faults: {named} needs the simulator: use --world simulated, or leave it out")
     if chosen or test.faults != SWARM:
         require_not_lacking(kind.abilities(test), names)
     return names

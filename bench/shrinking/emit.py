@@ -1,8 +1,10 @@
 """Writes a failing test as a file for pytest, which needs no run directory."""
 
+import os
 import re
 from collections.abc import Iterator
 from decimal import Decimal
+from pathlib import Path
 from textwrap import wrap
 from typing import Any, Final
 
@@ -13,6 +15,7 @@ from splitbrain.support.units import SHORTEST, UNITS
 
 from ..definition.catalogue import canonical, is_solution, system_names
 from ..definition.generators import Request
+from ..definition.own_files import named_paths
 from ..definition.test import Test
 from ..run import RunResult
 from .layout import Bracketed, Code, folded, joined
@@ -24,8 +27,11 @@ LINE: Final = 88
 """So many characters stand in a line, as formatters have it."""
 
 
-def emitted(result: RunResult) -> str:
-    """The text of a file with one test. It imports the system, fails as the run did, and passes once that is mended."""
+def emitted(result: RunResult, folder: Path = Path()) -> str:
+    """The text of a file with one test. It imports the system, fails as the run did, and passes once that is mended.
+
+    The file is meant for `folder`. Paths in the test lead from the present working directory, wherever pytest starts.
+    """
     test = result.test
     module, _, attribute = system_names().get(canonical(test.system), test.system).partition(":")
     renamed = "" if attribute == "system" else " as system"
@@ -33,6 +39,10 @@ def emitted(result: RunResult) -> str:
     names = ", ".join([*sorted({*used, "Test"}), "verify"])
     system = [] if _by_name(test) else [f"from {module} import {attribute}{renamed}"]
     imports = sorted([f"from splitbrain import {names}", *system])
+    body = "verify(TEST)"
+    if (test.binaries or ".py:" in test.system + test.workload) and named_paths(test):
+        imports = ["from contextlib import chdir", "from pathlib import Path", "", *imports]
+        body = f"with chdir({_way_back(folder)}):\n        {body}"
     # The test stands outside of the function, whose code pytest prints when it fails.
     made = "\n".join(folded(Bracketed("TEST = Test(", tuple(_arguments(test)), ")"), LINE))
     return f'''"""{_docstring(result)}"""
@@ -43,7 +53,7 @@ def emitted(result: RunResult) -> str:
 
 
 def test_{subject(result)}() -> None:
-    verify(TEST)
+    {body}
 '''
 
 
@@ -54,6 +64,12 @@ def subject(result: RunResult) -> str:
     anomalies = [evidence.anomaly for verdict in result.verdicts for evidence in verdict.evidence]
     found = ["crash"] if record.grade == "crashed" else [*monitors, *anomalies, *result.found_by]
     return re.sub(r"\W+", "_", found[0]).strip("_").lower()
+
+
+def _way_back(folder: Path) -> str:
+    """Code for the present working directory, in a file that lies in `folder`."""
+    way = os.path.relpath(Path.cwd(), folder.resolve())
+    return "Path(__file__).resolve().parent" + ("" if way == "." else f" / {joined(_quoted(way))}")
 
 
 def _by_name(test: Test) -> bool:

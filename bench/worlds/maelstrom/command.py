@@ -1,6 +1,7 @@
 """Rewrites the relative paths in the command of `--bin`, so that it works in each node's own directory."""
 
 import hashlib
+import os
 import shlex
 import shutil
 from collections.abc import Mapping, Sequence
@@ -10,6 +11,7 @@ from pathlib import Path
 from splitbrain.errors import UsageError
 
 HINT = "give --bin ./node, or --bin 'python3 node.py'"
+BUILDS = {"go run": "go build -o node .", "cargo run": "cargo build --release", "dotnet run": "dotnet build"}
 
 
 def command_of(program: str, chosen: Mapping[str, str]) -> list[str]:
@@ -17,9 +19,15 @@ def command_of(program: str, chosen: Mapping[str, str]) -> list[str]:
     the root, after a `=` too. Raises UsageError if there is no such program."""
     if set(chosen) != {program}:
         raise UsageError(f"maelstrom runs a program of yours: {HINT}")
-    words = shlex.split(chosen[program])
+    words = _words_of(chosen[program])
     if not words:
         raise UsageError(f"--bin is empty: {HINT}")
+    if _builds_first(words):
+        builder = f"{Path(words[0]).name} run"
+        raise UsageError(
+            f"--bin: `{builder}` would build the program in each node's own directory: build it first "
+            f"({BUILDS[builder]}), and give the result to --bin"
+        )
     path = shutil.which(words[0]) or shutil.which(f"./{words[0]}")
     if path is None and Path(words[0]).is_file():
         raise UsageError(
@@ -37,6 +45,24 @@ def fingerprint(command: Sequence[str]) -> str:
         with suppress(OSError):
             digest.update(path.read_bytes() if path.is_file() else b"")
     return digest.hexdigest()[:12]
+
+
+def _words_of(command: str) -> list[str]:
+    """The path of a file is one word, also if it has spaces."""
+    if os.path.isfile(command):
+        return [command]
+    try:
+        return shlex.split(command)
+    except ValueError as error:
+        raise UsageError(f"--bin: {command} cannot be split into words ({str(error).lower()}): {HINT}") from None
+
+
+def _builds_first(words: Sequence[str]) -> bool:
+    """Whether the command builds the project of the working directory, which nodes do not have."""
+    if " ".join([Path(words[0]).name, *words[1:2]]) not in BUILDS:
+        return False
+    names_its_sources = any(word.endswith((".go", ".toml", "proj")) or "@" in word or word == "-C" for word in words)
+    return not names_its_sources and "--project" not in words
 
 
 def _from_the_root(word: str) -> str:

@@ -82,6 +82,10 @@ class ProcessNode(Node):
         except TimeoutExpired:
             return None
 
+    def has_failed(self) -> bool:
+        """Whether its process has ended with a code other than 0. A child may still keep its output open."""
+        return bool(self._process.poll())
+
     def write(self, line: bytes) -> None:
         self.unwritten += line
         self.flush()

@@ -20,8 +20,8 @@ from .node import Node
 from .process_node import ProcessNode
 from .world import MaelstromWorld
 
-LONGEST: Final = 60.0
-"""Seconds that are waited at once, at most."""
+LONGEST: Final = 0.1
+"""Seconds that are waited at once, at most. After so long a node is found to have failed whose output stays open."""
 
 
 class RealTimeWorld(MaelstromWorld):
@@ -74,6 +74,8 @@ class RealTimeWorld(MaelstromWorld):
                 node.flush()
             if node.up and node.reads in reads:
                 self._hear(node)
+            elif node.up and node.has_failed() and not select.select([node.reads], [], [], 0)[0]:
+                self._router.crashed(node, node.code())
         return until is None or self.now < until
 
     def _hear(self, node: ProcessNode) -> None:

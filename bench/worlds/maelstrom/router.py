@@ -18,6 +18,7 @@ from ..crash import cause_of, ending
 from ..nodes.links import Link, Parcel, log_uniform, pick
 from ..processes.timers import Timers
 from .clients import Answers, Client, clients_of
+from .flood import FloodLimit
 from .links import Links
 from .node import Message, Node, parsed
 from .requests import Body, type_of
@@ -38,6 +39,8 @@ class Router:
     """
 
     injector: LeverInjector
+    flood: FloodLimit | None = None
+    """In real time the processor is the limit."""
 
     def __init__(
         self,
@@ -100,6 +103,8 @@ class Router:
         type_, end = type_of(body), self._nodes.get(src)
         if self.injector.armed and end is not None:
             self.injector.fire("before_send", type_, end)
+        if self.flood is not None and end is not None:
+            self.flood.sent(src, type_, self.now)
         self.sent += 1
         self.between += src not in self.clients and dst not in self.clients
         if end is not None and dst in self._nodes and src != dst:
@@ -172,6 +177,8 @@ class Router:
 
     def _ask(self, client: Client, op: Invocation) -> None:
         body = self._answers.ask(client, op, next(self._numbers))
+        if self.flood is not None:
+            self.flood.requested()
         self.injector.fire("invoke", op.f, client)
         named = isinstance(op.input, str) and op.input in self._nodes
         self.send(client.name, str(op.input) if named else next(client.servers), body)
@@ -211,7 +218,7 @@ class Router:
             raise ContractError(f"{node.name} answered {told['type']} with {body}: it must be {told['type']}_ok")
 
     def crashed(self, node: Node, code: int | None) -> None:
-        """Report a node whose output has ended, with its exit code. Raises ContractError if it was not set up yet."""
+        """Report a node that has failed, or whose output has ended. Raises ContractError if it was not set up yet."""
         served = node.ready
         excuse = self.injector.exited(node.name)
         ended = "closed its standard output" if code is None else f"ended by itself {ending(code)}"

@@ -36,7 +36,7 @@ class TracedNode(Node):
         self._unheard.clear()
 
     def _ran(self, done: Slice, lasts: int) -> None:
-        if done.output or done.closed:
+        if done.output or done.closed or done.code:
             self._unheard.append(done)
             self._timers.call(lasts, self._end_slice, self.machine.starts)
 
@@ -85,5 +85,5 @@ class TracedNodes:
         for line in node.lines(done.output):
             if node.up:  # a kill may wait for one of its messages
                 self.router.hear(node, (line,))
-        if done.closed and node.up:
+        if (done.closed or done.code) and node.up:  # a child may keep the output of a node that has failed
             self.router.crashed(node, done.code)

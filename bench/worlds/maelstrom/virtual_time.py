@@ -12,6 +12,7 @@ from splitbrain.support.units import SECOND
 from ..kind import Setting
 from ..tracer.simulation import Simulation, require_tracer
 from ..world import WorldRecord
+from .flood import FloodLimit
 from .traced_nodes import TracedNodes
 from .world import MaelstromWorld
 
@@ -28,6 +29,7 @@ class VirtualTimeWorld(MaelstromWorld):
         self._connect(traced.seen, simulation.timers)
         self._offer(Levers(simulation.timers, traced, self._router.links, clocks=traced))
         traced.router = self._router
+        self._router.flood = FloodLimit(int(self._options["flood"]))
 
     @PRESSES.held()
     def close(self) -> None:

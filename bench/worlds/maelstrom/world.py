@@ -69,7 +69,7 @@ class MaelstromWorld(BaseWorld[LeverInjector], ABC):
     def _connect(self, nodes: Mapping[str, Node], timers: Timers) -> None:
         """Make the clients, the services and the router."""
         test = self._setting.test
-        options = {name: values[0] for name, values in OPTIONS.items()} | dict(test.options)
+        self._options = options = {name: values[0] for name, values in OPTIONS.items()} | dict(test.options)
         self._patience = nanoseconds(options["startup"])
         self._availability = options["availability"]
         self._names = tuple(nodes)

@@ -20,8 +20,9 @@ from splitbrain import Fault, Request
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.directories.directory import read_record, read_results
 from splitbrain.bench.run import RunResult
+from splitbrain.bench.shrinking.emit import emitted
 from splitbrain.bench.worlds.tracer import simulation
-from splitbrain.errors import ContractError
+from splitbrain.errors import ContractError, UsageError
 from splitbrain.support.units import MILLISECOND, SECOND
 
 pytestmark = needs_tracer
@@ -54,8 +55,8 @@ def toolchain(request: pytest.FixtureRequest) -> Callable[[str], None]:
 
 
 def simulated(program: str, directory: str | None = None, **options: Any) -> RunResult:
-    options = {"seed": 1, "servers": 2, "time": "1s", "faults": "none", **options}
-    return splitbrain.run("maelstrom", directory, binaries={"node": program}, world="simulated", **options)
+    options = {"seed": 1, "servers": 2, "time": "1s", "faults": "none", "world": "simulated", **options}
+    return splitbrain.run("maelstrom", directory, binaries={"node": program}, **options)
 
 
 def echoing(expression: str) -> str:
@@ -105,6 +106,7 @@ def test_a_failure_that_the_seed_does_not_decide_is_not_said_to_replay(tmp_path:
     result = simulated(echoing(f"-(file := {counter}).write(b'x') - file.tell()"), "run", servers=1)
     assert result.grade == "invalid"
     assert "a repeat differed" in result.record.again
+    assert "std::random_device" in result.record.again
 
 
 @pytest.mark.slow
@@ -124,6 +126,61 @@ def test_a_program_that_ends_has_crashed() -> None:
     result = simulated(echoing("os._exit(3)"), servers=1)
     assert result.grade == "crashed"
     assert "n0 ended by itself with code 3" in result.record.sentence
+
+
+@pytest.mark.parametrize("world", ["simulated", "local"])
+def test_a_program_has_crashed_although_its_child_keeps_the_output(world: str) -> None:
+    program = echoing("os._exit(3) if os.fork() else __import__('time').sleep(1000)")
+    result = simulated(program, servers=1, world=world, timeout="60s")
+    assert result.grade == "crashed"
+    assert "n0 ended by itself with code 3" in result.record.sentence
+
+
+def test_a_flood_ends_the_run_and_is_named() -> None:
+    program = shlex.join([sys.executable, "-S", str(PROGRAMS / "flood.py")])
+    result = simulated(program, workload="broadcast", servers=3, options={"flood": "300", "topology": "total"})
+    assert result.grade == "interrupted"
+    assert re.search(r"n\d floods the network: .* of type again\. .* -o flood=3000", result.record.sentence)
+
+
+def test_answers_to_many_requests_are_no_flood() -> None:
+    assert simulated(echoing("body['echo']"), servers=1, rate=200, options={"flood": "10"}).grade == "valid"
+
+
+def test_an_event_loop_may_turn_hundreds_of_times_for_a_request() -> None:
+    program = echoing("[__import__('select').select([], [], [], 0) for _ in range(600)] and body['echo']")
+    result = simulated(program, servers=1, timeout="100ms", options={"availability": "total"})
+    assert (result.grade, result.record.warnings) == ("valid", ())
+
+
+def test_a_program_may_have_spaces_in_its_path() -> None:
+    Path("a b").mkdir()
+    Path("a b/node").write_text(f"#!{sys.executable} -S" + ECHO % "body['echo']")
+    Path("a b/node").chmod(0o755)
+    assert simulated(str(Path("a b/node").absolute()), servers=1).grade == "valid"
+
+
+@pytest.mark.parametrize(
+    ("program", "options", "said"),
+    [
+        ("go run .", {}, r"build it first \(go build -o node \.\)"),
+        ("cat 'node", {}, "no closing quotation"),
+        ("cat", {"faults": "between-writes", "beyond_tolerance": True}, "between-writes: .* not for programs"),
+    ],
+)
+def test_a_wrong_command_is_told_what_to_do(program: str, options: dict[str, Any], said: str) -> None:
+    with pytest.raises(UsageError, match=said):
+        simulated(program, **options)
+
+
+def test_an_emitted_test_finds_its_program_from_another_folder(monkeypatch: pytest.MonkeyPatch) -> None:
+    result, file = simulated(echoing("-1"), servers=1), Path("tests/test_echo.py").absolute()
+    file.parent.mkdir()
+    file.write_text(emitted(result, file.parent))
+    monkeypatch.chdir("..")
+    (test,) = (value for name, value in runpy.run_path(str(file)).items() if name.startswith("test_"))
+    with pytest.raises(AssertionError, match="-1"):
+        test()
 
 
 def test_a_paused_node_is_silent_and_other_nodes_draw_the_same_numbers() -> None:
@@ -207,11 +264,11 @@ def test_a_bug_in_a_raft_in_go_is_found_shrunk_explained_and_emitted(toolchain: 
     assert record.story is not None
     assert any(re.match(r"append with . = \d+ from .* is lost", each.text) for each in record.story.sentences)
     assert record.story.note.startswith("One fault is needed: partition")
-    (emitted,) = (value for name, value in runpy.run_path("test_raft.py").items() if name.startswith("test_"))
+    (test,) = (value for name, value in runpy.run_path("test_raft.py").items() if name.startswith("test_"))
     with pytest.raises(AssertionError, match="not linearizable"):
-        emitted()
+        test()
     languages.build_go(PROGRAMS / "raft.go", Path("raft").absolute())
-    emitted()
+    test()
 
 
 @pytest.mark.servers

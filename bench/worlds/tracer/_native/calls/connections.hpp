@@ -37,13 +37,16 @@ inline void listen_at_endpoint(Thread& thread, Channel& socket, Endpoint& end) {
     answer(thread, 0);
 }
 
-// The places at which the node listens now.
+// A name is in use for as long as its socket is open.
+inline bool listens_at(const Node& node, LocalAddress name) {
+    auto last = listeners.find(name);
+    return last != listeners.end() && last->second == node.number && bind(*local_socket(), name.any(), name.size) < 0;
+}
+
 inline std::vector<Place> listening(const Node& node) {
     std::vector<Place> places;
-    for (const auto& [known, number] : listeners) {
-        LocalAddress name = known;
-        if (number == node.number && bind(*local_socket(), name.any(), name.size) < 0) places.push_back(name.place);
-    }
+    for (const auto& [name, number] : listeners)
+        if (listens_at(node, name)) places.push_back(name.place);
     return places;
 }
 
@@ -55,14 +58,13 @@ inline bool connect_within_node(Thread& thread, Channel& socket, Endpoint& end, 
     if (end.own.port || (to.address != host && !is_loopback(to.address))) return false;
     for (uint32_t address : {uint32_t(to.address), uint32_t(INADDR_ANY)}) {
         LocalAddress name(Role::bound, host, {address, to.port});
-        auto listener = listeners.find(name);
-        if (listener == listeners.end() || listener->second != thread.node().number) continue;
-        if (!end.own.port) end.own = give_name(thread, socket.copy, {Role::caller, to.address, from});
-        if (without_blocking(socket.copy, [&] { return connect(*socket.copy, name.any(), name.size); }) < 0) continue;
+        if (!listens_at(thread.node(), name)) continue;
+        end.own = give_name(thread, socket.copy, {Role::caller, to.address, from});
+        if (without_blocking(socket.copy, [&] { return connect(*socket.copy, name.any(), name.size); }) < 0)
+            throw Refusal{ECONNREFUSED};
         end.peer = to;
         return true;
     }
-    if (end.own.port) throw Refusal{ECONNREFUSED};
     return false;
 }
 

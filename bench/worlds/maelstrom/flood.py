@@ -1,0 +1,39 @@
+"""Ends a simulated run whose messages multiply. Computing takes no virtual time, so nothing else would slow them."""
+
+from collections import Counter, defaultdict
+from typing import Final
+
+from splitbrain.errors import WorldError
+from splitbrain.support.units import SECOND
+
+FOR_EACH_REQUEST: Final = 20
+"""A node may send so many messages more for each request that a client has made in the same second."""
+
+
+class FloodLimit:
+    """Counts the messages of each node, second by second. Times are nanoseconds."""
+
+    def __init__(self, limit: int) -> None:
+        self._limit = limit
+        self._began = 0
+        self._requests = 0
+        self._types: defaultdict[str, Counter[str]] = defaultdict(Counter)
+
+    def requested(self) -> None:
+        """A client has sent a request."""
+        self._requests += 1
+
+    def sent(self, node: str, type_: str, now: int) -> None:
+        """A node has sent a message. Raises WorldError if it is one too many."""
+        if now - self._began >= SECOND:
+            self._began, self._requests = now, 0
+            self._types.clear()
+        types = self._types[node]
+        types[type_] += 1
+        if types.total() > self._limit + FOR_EACH_REQUEST * self._requests:
+            ((most_sent, count),) = types.most_common(1)
+            raise WorldError(
+                f"{node} floods the network: it has sent {types.total():,} messages within a second, {count:,} of them "
+                f"of type {most_sent}. Does it pass on messages that it has seen before? If it needs so many, raise "
+                f"the limit with -o flood={10 * self._limit}"
+            )
