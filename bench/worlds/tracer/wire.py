@@ -1,6 +1,6 @@
 """One direction between two traced machines. It decides when each packet arrives, in virtual time."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from enum import Enum
 from random import Random
 from typing import Final, NamedTuple, Protocol
@@ -26,7 +26,7 @@ class Flag(Enum):
     RST = b"R"
 
 
-class Receiver(Protocol):
+class Receiver(Hashable, Protocol):
     """An end of a connection."""
 
     latest: int
