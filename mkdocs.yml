@@ -35,6 +35,7 @@ nav:
       - how-to/own-nodes.md
       - how-to/workloads.md
       - how-to/databases.md
+      - how-to/simulate-servers.md
       - how-to/your-cluster.md
       - how-to/remote.md
       - how-to/versions.md

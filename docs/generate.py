@@ -122,6 +122,7 @@ def faults_by_world() -> str:
             "simulated nodes": (nodes, {}),
             "simulated service": (("tested:system",), {}),
             "simulated Maelstrom": (("maelstrom_restarts",), {"binaries": {"": sys.executable}, "world": "simulated"}),
+            "simulated database": (("etcd",), {"world": "simulated"}),
             "local nodes": (nodes, {"world": "local", "network": "namespaces"}),
             "local database": (("etcd",), {"network": "namespaces"}),
             "local Maelstrom": (("maelstrom_restarts",), {"binaries": {"": sys.executable}}),

@@ -35,7 +35,8 @@ from .common_options import runs_dir, shrinking
 from .help import Command
 from .json_output import Output, json_option, run_document
 from .recorded_runs import recorded_here, with_present_command
-from .run_output import brief, explain_hint, shrunk, simulator_hint
+from .run_output import brief, explain_hint, shrunk
+from .simulator_hint import simulator_hint
 from .terminal import reporter, show, shown_path
 from .verbosity import verbosity, verbosity_options
 

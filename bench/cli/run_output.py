@@ -16,10 +16,10 @@ from ..definition.test import Test
 from ..directories.directory import DATA, LOGS, Results, link_latest
 from ..directories.names import HISTORY, REPORT
 from ..driving.replay_command import replay_command
-from ..exits import INVALID, of_grade
 from ..keeper import results_of
 from ..run import Recording, RunResult, run
 from ..worlds.choice import kind_of_test
+from .simulator_hint import simulator_hint
 from .terminal import Reporter, reporter, rows, show, shown_path
 from .verbosity import verbosity
 
@@ -142,13 +142,6 @@ def explain_hint(record: RunRecord, directory: Path) -> list[Line]:
     """The line that names `splitbrain explain`, if that command has more to show."""
     has_events = record.story is not None and record.story.events
     return [Line(f"Events and state changes: {replay_command(directory, 'explain')}", "dim")] if has_events else []
-
-
-def simulator_hint(test: Test, record: RunRecord) -> list[Line]:
-    """The line that suggests the simulator after a failure in real time, if the system can run there."""
-    if of_grade(record.grade) != INVALID or not kind_of_test(test).can_be_simulated:
-        return []
-    return [Line("For a failure that replays and shrinks, add: --world simulated --until-failure", "dim")]
 
 
 def _losses(result: RunResult) -> list[Line]:

@@ -4,6 +4,7 @@ import base64
 import http.client
 import json
 from contextlib import closing
+from types import MappingProxyType
 from typing import Any
 
 from splitbrain import Database, Invocation, Program, Site, Unknown, Value, external
@@ -42,7 +43,7 @@ class Client:
 
 
 class Consul(Database):
-    programs = {"consul": Program(install="install consul from conda-forge", version=("version",))}
+    programs = MappingProxyType({"consul": Program(install="install consul from conda-forge", version=("version",))})
     ports = (8500,)
     unknown = (http.client.HTTPException,)
 

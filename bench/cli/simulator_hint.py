@@ -1,0 +1,27 @@
+"""Suggests the simulator after a failure in real time, because a simulated failure replays and shrinks."""
+
+from contextlib import suppress
+
+from msgspec.structs import replace
+
+from splitbrain.errors import SplitbrainError
+from splitbrain.reports.record import RunRecord
+from splitbrain.reports.summary import Line
+
+from ..definition.test import Test
+from ..driving.preparation import prepare
+from ..driving.replay_command import command
+from ..exits import INVALID, of_grade
+from ..worlds.choice import kind_of_test
+
+
+def simulator_hint(test: Test, record: RunRecord) -> list[Line]:
+    """The line with the command that searches for the failure there, if the simulator accepts the test."""
+    if of_grade(record.grade) != INVALID or test.remote is not None or not kind_of_test(test).can_be_simulated:
+        return []
+    simulated = replace(test, world="simulated", network="loopback")
+    with suppress(SplitbrainError):
+        prepare(simulated, None, pcap=False, keep_data=False)
+        if (words := command(simulated)).startswith("splitbrain run"):  # not a line of Python
+            return [Line(f"For a failure that replays and shrinks: {words} --until-failure", "dim")]
+    return []

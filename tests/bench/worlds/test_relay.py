@@ -1,0 +1,184 @@
+"""Faults on the network between two traced programs. Each prints what it sees, with the virtual time."""
+
+import json
+import sys
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+import pytest
+from traced import needs_tracer
+
+from splitbrain import Fault
+from splitbrain.bench.worlds.tracer.machine import Machine
+from splitbrain.bench.worlds.tracer.relay import Relay
+from splitbrain.bench.worlds.tracer.simulation import Simulation
+from splitbrain.nemesis.family import Family
+from splitbrain.support.units import MILLISECOND, SECOND
+
+pytestmark = needs_tracer
+
+ADDRESSES = {"server": "198.18.0.1", "client": "198.18.0.2"}
+PRELUDE = """
+import _socket as socket, _thread, time
+SERVER = ("198.18.0.1", 7000)
+def say(word): print(f'["{word}", {time.monotonic() - 1000:.2f}]', flush=True)
+def at(second): time.sleep(max(0, 1000 + second - time.monotonic()))
+def dial():
+    end = socket.socket()
+    end.connect(SERVER)
+    return end
+def attempt(word, action):
+    try: action(); say(word)
+    except OSError as error: say(type(error).__name__)
+def echo(end): end.sendall(b"x"); end.recv(1)
+"""
+ECHO = """
+def serve(end):
+    try:
+        while data := end.recv(1 << 16): end.sendall(data)
+    except OSError: pass
+def serve_datagrams():
+    end = socket.socket(type=socket.SOCK_DGRAM)
+    end.bind(("", 7000))
+    while True: end.sendto(*end.recvfrom(100))
+_thread.start_new_thread(serve_datagrams, ())
+listener = socket.socket()
+listener.bind(("", 7000))
+listener.listen()
+while True: _thread.start_new_thread(serve, (socket.socket(fileno=listener._accept()[0]),))
+"""
+
+
+class Pair:
+    """A server that echoes TCP and UDP, and a client."""
+
+    def __init__(self, simulation: Simulation, folder: Path) -> None:
+        self.simulation, self.folder = simulation, folder
+        self.relay = Relay(simulation, ADDRESSES, lambda name: self.machines[name].wake())
+        self.machines = {name: self._machine(name) for name in ADDRESSES}
+        self.start("server", ECHO)
+
+    def start(self, name: str, program: str) -> None:
+        self.machines[name].start([[sys.executable, "-IS", "-c", PRELUDE + program]], ".", self.folder / name)
+        self.machines[name].wake()
+
+    def run(self, until: float) -> list[list[Any]]:
+        """All that the client has said by that second."""
+        while self.simulation.step(round(until * SECOND)):
+            pass
+        return [json.loads(line) for line in (self.folder / "client").read_text().splitlines()]
+
+    def disturb(self, family: Family, **amounts: Any) -> None:
+        self.relay.disturb("client", "server", Fault(unit=0, family=family, at=0, lasts=1, **amounts))
+
+    def _machine(self, name: str) -> Machine:
+        def collect(_: object, lasts: int) -> None:
+            self.relay.collect(self.simulation.now + lasts, self.machines[name].wake)
+
+        return Machine(self.simulation, name, collect, ADDRESSES[name])
+
+
+@pytest.fixture
+def pair(tmp_path: Path) -> Iterator[Pair]:
+    with closing(Simulation(tmp_path, seed=1)) as simulation:
+        made = Pair(simulation, tmp_path)
+        with closing(made.relay):
+            yield made
+
+
+def test_a_cut_keeps_back_data_and_handshakes_until_it_is_mended(pair: Pair) -> None:
+    pair.start(
+        "client", "at(0.5); end = dial(); at(1.5); attempt('echoed', lambda: echo(end)); at(3.5); dial(); say('in')"
+    )
+    for second in (1, 3):
+        pair.run(second)
+        pair.relay.cut("client", "server", second)
+        pair.run(second + 1)
+        pair.relay.mend("client", "server", second)
+    assert pair.run(5) == [["echoed", 2], ["in", 4]]
+    assert pair.relay.take_counts() == {1: 1, 3: 1}
+
+
+def test_a_handshake_under_a_cut_times_out_as_on_linux(pair: Pair) -> None:
+    pair.relay.cut("server", "client", 0)
+    pair.start("client", "at(1); attempt('in', dial)")
+    assert pair.run(200) == [["TimeoutError", 128]]
+
+
+def test_connections_that_were_given_up_under_a_cut_keep_no_files_open(pair: Pair) -> None:
+    pair.relay.cut("client", "server", 0)
+    program = """
+for _ in range(50):
+    end = socket.socket(); end.settimeout(0.01); attempt("in", lambda: end.connect(SERVER)); end.close()
+"""
+    pair.start("client", program)
+    before = len([*Path("/proc/self/fd").iterdir()])
+    assert [word for word, _ in pair.run(2)] == ["TimeoutError"] * 50
+    assert len([*Path("/proc/self/fd").iterdir()]) <= before
+
+
+def test_a_paused_server_accepts_connections_and_answers_later(pair: Pair) -> None:
+    pair.start("client", "at(1.5); end = dial(); say('in'); echo(end); say('echoed')")
+    pair.run(1)
+    pair.machines["server"].pause()
+    pair.run(3)
+    pair.machines["server"].resume()
+    assert pair.run(4) == [["in", 1.5], ["echoed", 3]]
+
+
+def test_a_hold_lets_the_handshake_pass_and_releases_the_data_at_its_pace(pair: Pair) -> None:
+    pair.disturb("links.hold", bandwidth=10_000)
+    program = """
+at(1); end, left = dial(), 5000; say("in"); end.sendall(bytes(left))
+while left: left -= len(end.recv(left))
+say("echoed")
+"""
+    pair.start("client", program)
+    pair.run(2)
+    pair.relay.mend("client", "server", 0)
+    assert pair.run(4) == [["in", 1], ["echoed", 2.5]]
+
+
+def test_a_delay_makes_each_packet_late(pair: Pair) -> None:
+    pair.disturb("packets.delay", delay=100 * MILLISECOND)
+    pair.start("client", "at(1); end = dial(); say('in'); echo(end); say('echoed')")
+    assert pair.run(2) == [["in", 1.1], ["echoed", 1.2]]
+
+
+def test_a_packet_may_reset_its_connection(pair: Pair) -> None:
+    pair.start("client", "at(0.5); end = dial(); at(1.5); attempt('echoed', lambda: echo(end))")
+    pair.run(1)
+    pair.disturb("packets.reset", rate=1.0)
+    assert pair.run(2) == [["ConnectionResetError", 1.5]]
+
+
+@pytest.mark.parametrize("fault", ["partition", "packets.loss"])
+def test_a_datagram_is_lost_for_good(pair: Pair, fault: Family) -> None:
+    program = """
+end = socket.socket(type=socket.SOCK_DGRAM)
+end.settimeout(1)
+for second in (1, 3):
+    at(second); end.sendto(b"x", SERVER); attempt("echoed", lambda: end.recv(1))
+"""
+    pair.start("client", program)
+    if fault == "partition":
+        pair.relay.cut("client", "server", 0)
+    else:
+        pair.disturb(fault, rate=1.0)
+    pair.run(1.1)
+    pair.relay.mend("client", "server", 0)
+    assert pair.run(5) == [["TimeoutError", 2], ["echoed", 3]]
+
+
+def test_a_stream_larger_than_the_window_arrives_whole_and_in_order_despite_losses(pair: Pair) -> None:
+    program = """
+at(1); end, data, got = dial(), bytes(range(251)) * 40_000, bytearray()
+_thread.start_new_thread(end.sendall, (data,))
+while len(got) < len(data): got += end.recv(1 << 20)
+say(got == data)
+"""
+    pair.disturb("packets.loss", rate=0.1)
+    pair.start("client", program)
+    assert [word for word, _ in pair.run(60)] == ["True"]

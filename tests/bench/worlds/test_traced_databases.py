@@ -1,0 +1,119 @@
+"""A small server in Python with its adapter, in the simulated world. tests/systems/external has real databases."""
+
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+from msgspec.structs import replace as changed
+from traced import needs_tracer
+
+from splitbrain import ContractError, Fault, RunResult, Test, UsageError, run
+from splitbrain.bench.cli.main import run as command
+from splitbrain.bench.cli.simulator_hint import simulator_hint
+from splitbrain.support.units import MILLISECOND, SECOND
+
+pytestmark = needs_tracer
+
+SERVER = Path(__file__).resolve().parents[2] / "helpers" / "single_server"
+SHORT: dict[str, Any] = {"world": "simulated", "seed": 1, "faults": "none", "time": "1s", "rate": 20}
+
+
+@pytest.fixture(autouse=True)
+def variants(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.syspath_prepend(SERVER)
+    monkeypatch.chdir(tmp_path)
+
+
+def simulated(variant: str, **options: Any) -> RunResult:
+    return run(f"variants:{variant}", **SHORT | options)
+
+
+@pytest.mark.slow
+def test_a_seed_gives_one_run_under_all_kinds_of_faults() -> None:
+    short = 300 * MILLISECOND
+    kinds: list[dict[str, Any]] = [
+        {"family": "kill", "on": "n1"},
+        {"family": "pause", "on": "n1"},
+        {"family": "clock.jump", "on": "n1", "delay": SECOND},
+        {"family": "clock.drift", "on": "n1", "rate": 0.1},
+        {"family": "packets.delay", "on": "n1", "delay": 20 * MILLISECOND},
+        {"family": "links.hold", "on": "n1"},
+    ]
+    schedule = [Fault(unit=unit, at=(2 * unit + 1) * short, lasts=short, **kind) for unit, kind in enumerate(kinds)]
+    given = {"schedule": schedule, "time": "4s", "beyond_tolerance": True}
+    first, again, other = (simulated("plain", seed=seed, **given) for seed in (1, 1, 2))
+    assert first, first.record.sentence
+    assert all(effect.count for effect in first.record.effects)
+    assert first.history.operations == again.history.operations
+    assert first.record.event_log == again.record.event_log != other.record.event_log
+
+
+@pytest.mark.slow
+def test_a_failure_from_python_replays_on_the_command_line(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    kill = Fault(unit=0, family="kill", at=SECOND, lasts=SECOND, on="n1")
+    result = simulated("forgetful", schedule=[kill], time="3s", directory=tmp_path / "run")
+    assert (result.grade, result.record.again) == ("invalid", "replays it exactly")
+    sys.path.insert(0, str(tmp_path))  # workers look for their modules in other places now
+    assert command(["replay", str(result.directory)]) == 1
+    assert "the event logs are equal" in capsys.readouterr().out
+
+
+@pytest.mark.slow
+def test_a_server_may_go_into_the_background_and_use_its_directory_environment_and_host_name(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setenv("REGISTERS_PORT", "7000")
+    kill = Fault(unit=0, family="kill", at=SECOND, lasts=SECOND, on="n1")
+    result = simulated("daemon", schedule=[kill], time="3s")
+    assert result, result.record.sentence
+
+
+@pytest.mark.slow
+def test_messages_between_bench_and_worker_may_be_larger_than_a_socket_holds() -> None:
+    result = simulated("wordy", options={"padding": "x" * 1_000_000})
+    assert [finding.sentence for finding in result.record.findings] == ["X" * 1_000_000]
+
+
+@pytest.mark.slow
+def test_a_server_that_ends_is_a_crash() -> None:
+    result = simulated("mortal", time="5s")
+    assert result.grade == "crashed"
+    assert "n1 ended by itself" in result.record.sentence
+
+
+@pytest.mark.slow
+def test_a_server_at_the_wrong_address_is_told_where_it_listens() -> None:
+    with pytest.raises(ContractError, match=r"127\.0\.0\.1:7000"):
+        simulated("misplaced")
+
+
+@pytest.mark.slow
+def test_a_run_with_a_program_that_spins_says_that_it_is_not_exact() -> None:
+    record = simulated("spinning").record
+    assert "not exactly, because a program was interrupted by force" in record.again
+    assert any(warning.startswith("n1 ") for warning in record.warnings)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("faults", "is_suggested"), [("kill", True), ("kill,cpu.slow", False)])
+def test_a_failure_in_real_time_suggests_the_simulator_if_that_has_its_faults(faults: str, is_suggested: bool) -> None:
+    record = changed(simulated("plain", time="100ms").record, grade="invalid")
+    test = Test("variants:plain", seed=7, faults=faults, network="proxies", beyond_tolerance=True)
+    hints = [line.text for line in simulator_hint(test, record)]
+    assert len(hints) == is_suggested
+    assert all("--faults kill --world simulated --seed 7" in hint for hint in hints)
+
+
+@pytest.mark.parametrize(
+    ("variant", "options", "error"),
+    [
+        ("sharing", {}, "shares memory with Splitbrain, so it cannot be simulated: use --world local"),
+        ("plain", {"faults": "files.full", "beyond_tolerance": True}, "files.full: this is not simulated"),
+        ("plain", {"faults": "packets.corrupt", "beyond_tolerance": True}, "use --world local --network namespaces"),
+        ("plain", {"network": "proxies"}, "--network proxies is for --world local"),
+    ],
+)
+def test_what_is_not_simulated_is_refused(variant: str, options: dict[str, Any], error: str) -> None:
+    with pytest.raises(UsageError, match=error):
+        simulated(variant, **options)

@@ -1,0 +1,69 @@
+"""The system of `registers.py`, started in ways that the simulated world must handle."""
+
+import os
+import shlex
+import sys
+from collections.abc import Sequence
+from dataclasses import replace
+
+from registers import Registerd, system
+
+from splitbrain import Site
+
+SPIN = """
+import mmap, os, time
+flag = mmap.mmap(-1, 1)
+if not os.fork():
+    time.sleep(0.001)
+    flag[0] = 1
+while not flag[0]: pass
+"""
+"""A process that waits for another one without a system call."""
+
+
+class Scripted(Registerd):
+    """Starts the server from a line of shell, in which `{server}` stands for its command."""
+
+    def __init__(self, line: str) -> None:
+        self.line = line
+
+    def commands(self, site: Site) -> list[list[str]]:
+        return [["sh", "-c", self.line.format(server=shlex.join(super().commands(site)[0]))]]
+
+
+class Daemon(Registerd):
+    def prepare(self, site: Site) -> None:
+        (site.directory / "host").write_text(site.name)
+
+    def environment(self, site: Site) -> dict[str, str]:
+        return {"HOST": (site.directory / "host").read_text(), "PORT": os.environ["REGISTERS_PORT"]}
+
+    def commands(self, site: Site) -> list[list[str]]:
+        python, program, _, _, data = super().commands(site)[0]
+        return [["sh", "-c", f"setsid {python} {program} $HOST $PORT {data} &"]]
+
+
+class Misplaced(Registerd):
+    starts_within = 2.0
+
+    def commands(self, site: Site) -> list[list[str]]:
+        return super().commands(replace(site, addresses={site.name: "127.0.0.1"}))
+
+
+class Wordy(Registerd):
+    def differences(self, sites: Sequence[Site]) -> str:
+        return sites[0].options["padding"].upper()
+
+
+class Sharing(Registerd):
+    shares_memory = True
+
+
+plain = system
+daemon = replace(system, database=Daemon())
+misplaced = replace(system, database=Misplaced())
+wordy = replace(system, database=Wordy(), options={"padding": ("", "x" * 1_000_000)})
+sharing = replace(system, database=Sharing())
+forgetful = replace(system, database=Scripted("rm -f registers.json; exec {server}"))
+mortal = replace(system, database=Scripted("{server} & sleep 3; exit 3"))
+spinning = replace(system, database=Scripted(f"{sys.executable} -ISc '{SPIN}'; exec {{server}}"))

@@ -1,0 +1,81 @@
+"""Real databases in the simulated world."""
+
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from splitbrain import Fault, run
+from splitbrain.support.units import MILLISECOND, SECOND
+
+pytestmark = [pytest.mark.servers, pytest.mark.slow]
+
+Installed = Callable[[str], dict[str, str]]
+SHORT: dict[str, Any] = {"world": "simulated", "seed": 1, "rate": 20, "keys": 1}
+ISOLATION = Fault(unit=0, family="partition", shape="isolate", on="primaries", at=300 * MILLISECOND, lasts=5 * SECOND)
+
+
+def logs(directory: Path) -> dict[str, bytes]:
+    return {path.name: path.read_bytes() for path in (directory / "nodes").iterdir()}
+
+
+@pytest.mark.parametrize("system", ["etcd", "redis"])
+def test_the_default_faults_give_equal_runs(system: str, installed: Installed, tmp_path: Path) -> None:
+    installed(system)
+    given = {**SHORT, "time": "8s", "trials": False}
+    first, second = (run(system, tmp_path / name, **given) for name in ("first", "second"))
+    assert any(effect.count for effect in first.record.effects)
+    assert first.record.event_log == second.record.event_log != ""
+    assert first.history.operations == second.history.operations
+    assert logs(tmp_path / "first") == logs(tmp_path / "second")
+
+
+@pytest.mark.parametrize(("reads", "grade"), [("linearizable", "valid"), ("serializable", "invalid")])
+def test_an_isolated_leader_of_etcd_gives_only_serializable_reads(reads: str, grade: str, installed: Installed) -> None:
+    installed("etcd")
+    given = {**SHORT, "time": "5s", "timeout": "300ms", "options": {"reads": reads}}
+    result = run("etcd", schedule=[ISOLATION], **given)
+    assert result.grade == grade, result.record.sentence
+
+
+def test_redis_loses_the_writes_of_an_isolated_primary(installed: Installed) -> None:
+    installed("redis")
+    result = run("redis", workload="set", schedule=[ISOLATION], time="5s", **SHORT)
+    assert result.grade == "invalid"
+    assert result.record.sentence.startswith("lost")
+
+
+def test_a_member_of_etcd_is_removed_and_joins_again(installed: Installed, tmp_path: Path) -> None:
+    installed("etcd")
+    leaves = Fault(unit=0, family="members", at=SECOND, lasts=SECOND, on="primaries")
+    result = run("etcd", tmp_path, workload="set", schedule=[leaves], time="3s", **SHORT)
+    assert result, result.record.sentence
+    [(name,)] = (effect.targets for effect in result.record.effects)
+    log = (tmp_path / "nodes" / f"{name}.log").read_text()
+    assert "removed member" in log
+    assert '"initial-cluster-state":"existing"' in log
+
+
+def test_an_upgrade_shuts_each_server_down_and_starts_the_new_program(installed: Installed, tmp_path: Path) -> None:
+    old = installed("etcd")["etcd"]
+    new = tmp_path / "new"
+    new.write_text(f'#!/bin/sh\necho the new version\nexec {old} "$@"\n')
+    new.chmod(0o755)
+    given = {**SHORT, "rate": 5, "time": "15s", "faults": "none", "upgrade": f"{old}:{new}"}
+    result = run("etcd", tmp_path / "run", **given)
+    assert result, result.record.sentence
+    for log in logs(tmp_path / "run").values():
+        assert b"received signal; shutting down" in log.partition(b"the new version")[0]
+        assert log.count(b"the new version") == 1
+
+
+def test_consul_finds_its_peers_by_name_and_gossips_about_a_partition(installed: Installed, tmp_path: Path) -> None:
+    installed("consul_adapter:system")
+    cut = Fault(unit=0, family="partition", shape="isolate", on="n1", at=3 * SECOND, lasts=4 * SECOND)
+    result = run("consul_adapter:system", tmp_path, schedule=[cut], time="7s", **SHORT | {"rate": 5})
+    assert result, result.record.sentence
+    log = (tmp_path / "nodes" / "n2.log").read_text() + (tmp_path / "nodes" / "n3.log").read_text()
+    assert "Suspect n1 has failed" in log
+    assert "Suspect n2" not in log
+    assert "other probes failed, network may be misconfigured" not in log  # said if only TCP gets through
