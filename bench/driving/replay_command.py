@@ -103,6 +103,8 @@ def _defaults(test: Test) -> dict[str, object]:
     workload = None if test.workload == usual["workload"] else test.workload
     world = None if test.world == usual["world"] else test.world
     chosen = dict(defaults_of(test.system, workload, world))
+    if test.world == "simulated":
+        chosen["network"] = "loopback"  # what a database's `auto` stands for there
     if test.planner > 1 and not test.open_ended:
         del chosen["time"]  # Without --time the run could get longer.
     return {**chosen, "faults": SWARM, "world": usual["world"], "workload": None if workload else chosen["workload"]}

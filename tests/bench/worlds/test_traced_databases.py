@@ -54,6 +54,7 @@ def test_a_failure_from_python_replays_on_the_command_line(tmp_path: Path, capsy
     kill = Fault(unit=0, family="kill", at=SECOND, lasts=SECOND, on="n1")
     result = simulated("forgetful", schedule=[kill], time="3s", directory=tmp_path / "run")
     assert (result.grade, result.record.again) == ("invalid", "replays it exactly")
+    assert "--network" not in result.record.command
     sys.path.insert(0, str(tmp_path))  # workers look for their modules in other places now
     assert command(["replay", str(result.directory)]) == 1
     assert "the event logs are equal" in capsys.readouterr().out
