@@ -29,6 +29,7 @@ MEANINGS: Final = {
     "info": "outcome unknown",
     "null": "nothing",
     "absent": "not found",
+    "unchanged": "not modified",
     "value": "a value",
     "invoke": "an invocation",
     "decoded": "written values in another spelling",
@@ -85,6 +86,8 @@ class Reading(Struct, frozen=True):
     """Cells of a table that are typed like differently spelled ones: `value` keeps such a cell apart, as a text."""
     unused: tuple[tuple[str, str], ...] = ()
     """The given options that name a word or an operation which this file does not have."""
+    conditions: Mapping[str, str] = {}
+    """Words in the field `ifmatch` that are no tags: `null` is no condition, and `absent` expects a missing key."""
 
     @property
     def options(self) -> Options:
@@ -110,6 +113,7 @@ class Reading(Struct, frozen=True):
                 elif said != meaning:
                     found["answers", said] = meaning
         found |= {("answers", said): meaning for said, meaning in self.spellings.items()}
+        found |= {("answers", f"ifmatch:{said}"): meaning for said, meaning in self.conditions.items()}
         return found | {("f", f): ours for f, ours in self.names.items() if f != ours or f in self.doubted}
 
     def __str__(self) -> str:

@@ -138,3 +138,89 @@ def test_any_text_is_a_tag_in_the_words_of_the_model():
     ]
     assert check(pairs[:2])
     assert check(pairs).validity == "invalid"
+
+
+CREATED = ("put", "a", 200, {"if_none_match": "*", "etag": "t1"})
+REPLACED = ("put", "b", 200, {"etag": "t2"})
+
+
+@pytest.mark.parametrize("first", [CREATED, ("put", "a", 200, {"etag": "t1"})])
+@pytest.mark.parametrize("status", [304, "304 Not Modified", "NotModified"])
+@pytest.mark.parametrize("has_etag", [False, True])
+@pytest.mark.parametrize(("tag", "validity"), [("t2", "valid"), ("t1", "invalid")])
+def test_not_modified_shows_the_tag(first, status, has_etag, tag, validity):
+    read = ("get", None, status, {"if_none_match": tag} | ({"etag": tag} if has_etag else {}))
+    assert check(records(first, REPLACED, read)).validity == validity
+
+
+def test_a_conditional_get_that_finds_nothing_shows_no_tag():
+    assert check(records(CREATED, ("get", None, 404, {"if_none_match": "t1"}))).validity == "invalid"
+    assert check(records(("get", None, 404, {"if_none_match": "t0"}), CREATED))
+
+
+@pytest.mark.parametrize("status", [304, 412])
+def test_an_answer_about_tags_that_is_not_judged_is_no_pass(status):
+    rows = records(("put", "a", 200, {}), ("get", "a", 200, {}), ("get", None, status, {}))
+    assert check(rows).validity == "unknown"
+    assert check(History.from_records(rows, answers=f"{status}=info"))
+    assert (
+        check(records(("put", "a", 200, {}), ("get", None, 404, {}), ("get", None, status, {}))).validity == "invalid"
+    )
+
+
+@pytest.mark.parametrize(
+    ("content", "tag", "validity"), [("b", "t2", "valid"), (None, "t2", "valid"), ("b", "t1", "invalid")]
+)
+def test_tags_count_beside_any_condition(content, tag, validity):
+    assert check(records(CREATED, REPLACED, ("get", content, 200, {"etag": tag}))).validity == validity
+
+
+@pytest.mark.parametrize("field", ["etag", "version"])
+@pytest.mark.parametrize(("put", "get"), [("put", "get"), ("write", "read"), ("PutObject", "GetObject")])
+def test_tags_without_conditions_are_a_question(field, put, get):
+    writes = [(put, "a", 200, {field: 1}), (put, "b", 200, {field: 2})]
+    assert check(records(*writes, (get, "b", 200, {field: 2})))
+    stale = records(*writes, (get, "b", 200, {field: 1}))
+    assert f"invalid: --fields tag={field}" in check(stale).reason
+
+
+@pytest.mark.parametrize("f", ["put", "put_if_match"])
+@pytest.mark.parametrize("wildcard", [-1, "-1", "any"])
+def test_a_condition_that_every_version_meets(f, wildcard):
+    first = [("put", "a", 200, {"version": 1}), (f, "b", 200, {"expected_version": 1, "version": 2})]
+    rows = records(
+        *first, (f, "c", 200, {"expected_version": wildcard, "version": 3}), ("get", "c", 200, {"version": 3})
+    )
+    assert check(rows).validity == ("valid" if wildcard == "any" else "unknown")
+    assert check(History.from_records(rows, answers=f"ifmatch:{wildcard}=null"))
+    assert check(History.from_records(rows, answers=f"ifmatch:{wildcard}=absent")).validity == "invalid"
+
+
+@pytest.mark.parametrize("f", ["put_if_match", "delete_if_match"])
+@pytest.mark.parametrize(("tag", "validity"), [("t2", "valid"), ("t1", "invalid")])
+def test_a_condition_in_the_name_and_in_a_field(f, tag, validity):
+    rows = records(
+        ("put_if_absent", "a", 200, {"if_none_match": "*", "etag": "t1"}),
+        ("put_if_match", "b", 200, {"if_match": "t1", "etag": "t2"}),
+        (f, "c" if f == "put_if_match" else None, 200, {"if_match": tag}),
+    )
+    assert check(rows).validity == validity
+
+
+@pytest.mark.parametrize(
+    ("rows", "validity"),
+    [
+        ([("create", "a", 1), ("put-if", [1, "b"], 2)], "valid"),
+        ([("create", "a", 1), ("put-if", [7, "b"], 8)], "invalid"),
+        ([("create", "a", 1), ("put-if", [1, "b"], False)], "invalid"),
+        ([("create", "a", 1), ("delete-if", 7, True)], "unknown"),
+        ([("put", "a", 0), ("put-if", [0, "b"], 1), ("put-if", [1, "c"], False)], "invalid"),
+        ([("put", "a", 0), ("put", "b", 1), ("put-if", [0, "c"], 2)], "unknown"),
+    ],
+)
+def test_small_versions_are_no_truths(rows, validity):
+    pairs = [
+        {"client": 0, "op": f, "in": given, "out": answer, "call": 2 * n, "return": 2 * n + 1}
+        for n, (f, given, answer) in enumerate(rows)
+    ]
+    assert check(pairs).validity == validity

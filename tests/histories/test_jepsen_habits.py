@@ -8,6 +8,7 @@ from random import Random
 import pytest
 from fuzz import EDN, JSON, damaged
 
+from splitbrain import check
 from splitbrain.checkers.checker import Budget
 from splitbrain.checkers.linearizability import linearizable
 from splitbrain.checkers.models import infer
@@ -307,3 +308,16 @@ def test_native_code_reads_the_same_edn() -> None:
     texts = [recorded(random).encode() for _ in range(200)]
     texts += [damaged(random, [EDN.encode(), texts[0], texts[1]]) for _ in range(200)]
     assert same_natively(texts, "jepsen") > 60
+
+
+@pytest.mark.parametrize("asked", ['["k" nil]', "nil"])
+@pytest.mark.parametrize(("read", "validity"), [(2, "valid"), (1, "invalid")])
+def test_a_cas_with_key_old_and_new_in_one_list(tmp_path, asked, read, validity):
+    operations = [("write", '["k" 1]', '["k" 1]'), ("cas", '["k" 1 2]', '["k" 1 2]'), ("read", asked, f'["k" {read}]')]
+    lines = [
+        f"{{:process 0, :type :{type_}, :f :{f}, :value {value}}}\n"
+        for f, *values in operations
+        for type_, value in zip(("invoke", "ok"), values, strict=True)
+    ]
+    (tmp_path / "history.edn").write_text("".join(lines))
+    assert check(tmp_path / "history.edn").validity == validity

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Iterator, Sequence
+from functools import cache
 from itertools import chain
 from typing import Any, Final
 
@@ -34,21 +35,30 @@ class Cells:
     def _conditional_names(self) -> Iterator[tuple[int, str]]:
         """Each operation that has a condition, with its name. Raises `HistoryError` for one that no model has."""
         is_shared = self.fields("ifabsent") == self.fields("ifmatch")  # then the tag 0 stands for a missing object
+        special = {**self.reading.conditions} | ({"0": "absent"} if is_shared else {})
         expected = self.asked(*["expected"] * ("cas" not in self.kinds))
-        rows = zip(self.kinds, self.asked("ifabsent"), map(tag_of, self.asked("ifmatch")), expected, strict=True)
-        flags = set()
+        flags = [None] * len(self.kinds) if is_shared else self.asked("ifabsent")
+        self._require_one_flag(flags)
+        rows = zip(self.kinds, flags, map(tag_of, self.asked("ifmatch")), expected, strict=True)
         for row, (kind, flag, tag, old) in enumerate(rows):
-            is_new = tag == 0 if is_shared else is_set(flag)
-            if kind in PUTS and is_new:
-                flags.add(str(tag_of(flag)).lower())
-                if len(flags) > 1:
-                    why = f"`{self.fields('ifabsent')[0]}` has the conditions {' and '.join(sorted(flags))}"
-                    raise self.table.blame(self.layout.asked[row], f"{why}: only one can mean that the key is missing")
+            meant = special.get(word(tag)) if special else None
+            if (kind in PUTS and is_set(flag)) or (meant == "absent" and kind in PUTS | {"put-if"}):
                 yield row, "create"
-            elif tag is not None and kind in PUTS | {"delete"}:
+            elif meant == "null" and kind in ("put-if", "delete-if"):
+                yield row, kind.removesuffix("-if")
+            elif tag is not None and meant != "null" and kind in PUTS | {"delete"}:
                 yield row, "delete-if" if kind == "delete" else "put-if"
             elif kind in PUTS and not is_blank(old):
                 yield row, "cas"
+
+    def _require_one_flag(self, flags: Sequence[Any]) -> None:
+        seen = set()
+        for row, flag in enumerate(flags):
+            if is_set(flag) and self.kinds[row] in PUTS:
+                seen.add(str(tag_of(flag)).lower())
+            if len(seen) > 1:
+                why = f"`{self.fields('ifabsent')[0]}` has the conditions {' and '.join(sorted(seen))}"
+                raise self.table.blame(self.layout.asked[row], f"{why}: only one can mean that the key is missing")
 
     def fields(self, *meanings: str) -> list[str]:
         """The fields with these meanings."""
@@ -119,6 +129,27 @@ class Cells:
             yield "error", [each if type(each) in (str, int) else each and "error" for each in self.errors()]
         for field in self.fields("remark"):
             yield "remark", [*map(failure_in, picked(self.table.column(field), self.layout.answered))]
+
+    def meant_endings(self) -> list[str]:
+        """For each operation, the meaning of its words in all these columns. The most telling one counts."""
+
+        @cache
+        def meant(f: str, *said: Any) -> str:
+            words = self.reading.outcomes.get(f, {})
+            pairs = zip(endings, said, strict=True)
+            found = {words.get(word(v), v) for (at, _), v in pairs if v is not None or at == "outcome"}
+            return next((each for each in ("unchanged", "absent", "false", "fail", "info") if each in found), "ok")
+
+        endings = [*self.endings()]
+        return [*map(meant, self.f, *(column for _, column in endings))]
+
+    def unchanged_tags(self) -> list[Any]:
+        """For each read, the tag that it shows if it is answered "not modified"; None if that tag is not known."""
+        if not self.fields("tag"):
+            return [None] * len(self.kinds)
+        conditions = (None if each == "*" or "," in str(each) else each for each in self.asked("ifabsent"))
+        both = zip(map(tag_of, self.answered("tag")), map(tag_of, conditions), strict=True)
+        return [condition if answered is None else answered for answered, condition in both]
 
     def _outcome_columns(self) -> Iterator[list[Any]]:
         """The words in each field for outcomes. An operation that never uses one of them has those of the others."""

@@ -13,7 +13,7 @@ def tag_of(cell: Any) -> Any:
     if type(cell) is not str:
         return cell
     text = cell.removeprefix("W/").strip('"')
-    is_number = text.isascii() and text.isdecimal() and len(text) < 20 and text == str(int(text))
+    is_number = text.isascii() and text.removeprefix("-").isdecimal() and len(text) < 20 and text == str(int(text))
     return int(text) if is_number else None if is_blank(text) else text
 
 

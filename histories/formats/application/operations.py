@@ -1,14 +1,12 @@
 """Makes operations of the fields of records. Their answers are still as they were recorded."""
 
-import re
 from collections.abc import Iterator, Sequence
-from functools import cache
 from typing import Any
 
 from ...event import NemesisEvent
 from ...history import History
 from ...operation import BY_KEY, Value
-from ...reading import Reading, word
+from ...reading import Reading
 from ..jepsen.nemesis import faults
 from ..jepsen.value_conventions import understood
 from ..notations.forms import key_of, text_of, value_of
@@ -16,10 +14,11 @@ from ..notations.lines import connect_errors
 from ..rows.moments import in_time_order
 from ..rows.numbering import combinations, in_columns
 from ..rows.table import Table, picked
-from ..vocabulary import COMPARING, CONDITIONAL, CONNECT_ERROR, READING, is_blank, normal
+from ..vocabulary import COMPARING, CONDITIONAL, CONNECT_ERROR, READING, is_blank
 from .cells import Cells
 from .labels import labels_of
 from .tags import with_tags
+from .urls import holds_urls, objects_in
 
 
 def operations_of(reading: Reading, table: Table) -> History:
@@ -34,7 +33,7 @@ def tagged(reading: Reading, table: Table, history: History) -> History:
 
 def _kept(reading: Reading, table: Table) -> tuple[History, list[int]]:
     reads = [f for f, ours in reading.names.items() if ours in READING]
-    key = reading.fields, reading.units, reading.invocations, reading.outcomes, reads
+    key = reading.fields, reading.units, reading.invocations, reading.outcomes, reading.conditions, reads
     return table.kept(key, lambda: _history(Cells(reading, table)))
 
 
@@ -92,8 +91,8 @@ def _keys(cells: Cells) -> list[Value]:
     named = cells.table.joined(cells.fields("key"))
     both = zip(picked(named, cells.layout.asked), picked(named, cells.layout.answered), strict=True)
     keys = [later if key is None else key for key, later in both]
-    if any(normal(field)[0].endswith(("url", "uri")) for field in cells.fields("key")):
-        keys = [re.sub(r"^\w+://[^/]*|/$", "", key) if isinstance(key, str) else key for key in keys]
+    if any(holds_urls(field, keys) for field in cells.fields("key")):
+        keys = objects_in(keys, cells.f)
     return [key if key is None or type(key) is str else key_of(key) for key in keys]
 
 
@@ -125,16 +124,10 @@ def _results(cells: Cells) -> tuple[list[str], list[Any]]:
 
 def _outcomes(cells: Cells, outputs: list[Any]) -> list[str]:
     """How each operation ended. The outputs are set that follow from an outcome, such as null from `absent`."""
-
-    @cache
-    def ending(f: str, *said: Any) -> str:
-        words = cells.reading.outcomes.get(f, {})
-        pairs = zip(endings, said, strict=True)
-        found = {words.get(word(v), v) for (at, _), v in pairs if v is not None or at == "outcome"}
-        return next((each for each in ("absent", "false", "fail", "info") if each in found), "ok")
-
-    endings = [*cells.endings()]
-    found = [*map(ending, cells.f, *(column for _, column in endings))]
+    found = cells.meant_endings()
+    for row, tag in enumerate(cells.unchanged_tags()) if "unchanged" in found else ():
+        if found[row] == "unchanged":  # the tag joins the output later
+            found[row], outputs[row] = "info" if tag is None or cells.kinds[row] not in READING else "ok", None
     for row, is_found in cells.marked("found"):
         if not is_found and found[row] == "ok" and cells.kinds[row] in READING:
             found[row] = "absent"

@@ -20,6 +20,9 @@ def with_tags(history: History, cells: Cells, order: Sequence[int]) -> History:
     if len(history) != len(order):
         raise cells.table.blame(0, "some operations have no key: with tags, each one needs its key")
     columns, conditions, tags = history.columns, cells.asked("ifmatch"), cells.answered("tag")
+    if any("unchanged" in words.values() for words in cells.reading.outcomes.values()):
+        rows = zip(cells.meant_endings(), cells.unchanged_tags(), tags, strict=True)
+        tags = [unchanged if meant == "unchanged" else tag for meant, unchanged, tag in rows]
     is_echo = cells.fields("tag") == cells.fields("ifmatch") and not cells.reading.invocations
     values = [*columns.values]
     inputs, outputs = ([values[number] for number in each] for each in (columns.input, columns.output))

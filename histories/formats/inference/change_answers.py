@@ -112,6 +112,33 @@ def _error_number(answer: _ChangeAnswer) -> Meanings:
     return ["fail", "value"] if answer.value and answer.survey.has_codes(answer.f) else None
 
 
+def _first_version(answer: _ChangeAnswer) -> Meanings:
+    """`create → 1` is the first version, if other writes answer 2 or false. Beside `put-if [1, …]` it may be that."""
+    survey = answer.survey
+    if answer.value != 1 or answer.kind not in ("create", "put-if") or survey.draft.having("tag", "ifmatch"):
+        return None
+    said = [each for f in survey.named(("put", "create", "put-if")) for each in survey.said[f]]
+    counts_up = answer.kind == "create" and any(type(each) is int and each > 1 for each in said)
+    if counts_up or any(each is False for each in said):
+        return ["value"]
+    expected = _expected_tags(survey)
+    may_be_version = int in types(expected) if answer.kind == "create" else 0 in expected
+    return ["true", "value"] if may_be_version and answer.numbers <= {0, 1} else None
+
+
+def _version_zero(answer: _ChangeAnswer) -> Meanings:
+    """`put → 0` and `put → 1`, beside `put-if [1, …]`, are more likely versions than a failure and a success."""
+    is_so = answer.kind == "put" and (answer.value, answer.numbers) == (0, {0, 1})
+    return ["value", "info"] if is_so and int in types(_expected_tags(answer.survey)) else None
+
+
+def _expected_tags(survey: Survey) -> set[Any]:
+    """The tags that stand in the inputs of conditional changes."""
+    pairs = (each for f in survey.named({"put-if"}) for each in survey.inputs(f))
+    found = {each[0] for each in pairs if type(each) is tuple and each}
+    return found.union(*map(survey.inputs, survey.named({"delete-if"})))
+
+
 def _zero_alone(answer: _ChangeAnswer) -> Meanings:
     """`create → 0`, and never another number, is a refusal or the first version."""
     return ["false", "value"] if answer.kind in CONDITIONAL and answer.numbers == {0} else None
@@ -139,6 +166,8 @@ def _zero_for_success_or_refusal(answer: _ChangeAnswer) -> Meanings:
 NUMBER_RULES: Final = (
     _sum_of_a_counter,
     _error_number,
+    _first_version,
+    _version_zero,
     _zero_alone,
     _one_or_zero_for_a_condition,
     _lower_of_two_codes,

@@ -1,69 +1,172 @@
-"""Infers which fields hold the conditions of writes, and the tags that these compare."""
+"""Infers which fields hold the conditions of writes, and the tags that these compare.
 
-from typing import Any
+A field is a condition only if its name says so, as `if_match` and `nx` do.
+"""
 
+from typing import Any, Final
+
+from ...reading import word
 from ..application.conditions import PUTS, is_set, tag_of
-from ..field_names import TAGS
+from ..field_names import TAGS, stem
 from ..vocabulary import CONDITIONAL, READING, stems
+from .glance import Glance
 from .sample import Field, Sample
 
+_CHANGES: Final = PUTS | CONDITIONAL | {"delete"}
 
-class Conditions(Sample):
-    """A field is a condition only if its name says so, as `if_match` and `nx` do."""
+_OF_ONE_OBJECT: Final = ("etag", "generation", "versionid", "modrevision", "resourceversion")
+"""Names that surely belong to a version of one object. A `revision` may also count the changes of a whole store."""
 
-    def conditions(self) -> None:
-        """Give the meanings `ifabsent`, `ifmatch` and `tag`."""
-        draft = self.draft
-        if draft.having("versionfound") or self.present.isdisjoint(PUTS | CONDITIONAL | {"delete"}):
-            return
-        self.give("ifabsent", filter(self._marks_creates, self.free()))
-        matching = [each for each in self.free("ifmatch") if each.inputs(PUTS | {"delete"})]
-        for field in [each for each in matching if not each.inputs(READING)][:1]:
-            may_be_values = field.inputs(PUTS) & self.written() and not self._named_tags() and not draft.having("tag")
-            meanings = ["expected", "ifmatch"] if may_be_values and "cas" not in self.present else ["ifmatch"]
-            draft.choose(f"what `{field.name}` is", [{meaning: field.name} for meaning in meanings])
-        if draft.having("ifmatch"):
-            self._tags(self.having("ifmatch"))
-            self._zero(self.having("ifmatch"))
-        if draft.having("ifabsent", "ifmatch") or not self.present.isdisjoint(CONDITIONAL):
-            self.give("swapped", [each for each in self.free("swapped") if {*each.answers()} <= {False, True}][:1])
-        for f in [f for f in draft.names if draft.having("tag") and "head" in stems(f)]:
-            draft.names[f] = draft.options.get(("f", f), "get")
 
-    def _marks_creates(self, field: Field) -> bool:
-        said = {str(tag_of(each)).lower() for each in field.inputs(PUTS) if is_set(each)}
-        is_flag = field.suggests("ifabsent") and len(said) == 1 and said <= {"*", "true", "1", "yes", "nx"}
-        return is_flag and not any(map(is_set, field.inputs({"delete"})))
+def infer_conditions(sample: Sample) -> None:
+    """Give the meanings `ifabsent`, `ifmatch` and `tag`."""
+    if not sample.draft.having("versionfound") and not sample.present.isdisjoint(_CHANGES):
+        for rule in RULES:
+            rule(sample)
 
-    def _named_tags(self) -> list[Field]:
-        """The fields named like tags, also those in a map that has no meaning, such as `headers`."""
-        inner = [
-            name for name in self.draft.free(self.table.raw) if name.rpartition(".")[0] in self.draft.free(self.leaves)
-        ]
-        fields = [*self.free(), *map(self.field, inner)]
-        return [each for each in fields if each.stem in TAGS and each.answers()]
 
-    def _tags(self, conditions: Field) -> None:
-        """The field whose values the conditions name. Under an unknown name it is a question."""
-        named, wanted = self._named_tags(), _tags_in(conditions.inputs())
-        sharing = [each for each in named or self.free() if wanted & _tags_in(each.answers())]
-        sure = named and (sharing or named)
-        are_apart = all(
-            sum(tag is not None for tag in row) <= 1 for row in zip(*(f.answered for f in sure), strict=True)
-        )
-        choices = ["+".join(each.name for each in sure)] if are_apart else [each.name for each in sure]
-        choices += [] if sure else [each.name for each in sharing]
-        self.draft.choose("which field holds the tags", [{"tag": each} for each in choices])
+def _flag_for_a_missing_key(sample: Sample) -> None:
+    """`put if_none_match=*`, or `nx=true`, writes only if the key is missing."""
+    for field in [each for each in sample.free() if each.suggests("ifabsent")]:
+        said = {str(tag_of(each)).lower() for each in field.inputs(PUTS | {"create"}) if is_set(each)}
+        is_flag = len(said) == 1 and said <= {"*", "true", "1", "yes", "nx"}
+        if is_flag and not any(map(is_set, field.inputs({"delete"}))):
+            sample.give("ifabsent", [field])
 
-    def _zero(self, conditions: Field) -> None:
-        """Many stores take the version 0 for a missing object. Others give it to a new one."""
-        if 0 not in _tags_in(conditions.inputs(PUTS)) or self.draft.having("ifabsent"):
-            return
-        rows = zip(self.kinds, self.having("tag").answered, self.proofs(), strict=True)
-        found = {proof is not None for kind, tag, proof in rows if kind in READING and tag_of(tag) == 0}
-        is_sure = found == {False} or "generation" in conditions.stem
-        choices = [""] if True in found else [conditions.name] if is_sure else [conditions.name, ""]
-        self.draft.choose(f"whether 0 in `{conditions.name}` is a missing key", [{"ifabsent": f} for f in choices])
+
+def _expected_tag(sample: Sample) -> None:
+    """`put if_match=t1`. If no field has tags and `t1` was written, it may also be the expected value of a cas."""
+    draft = sample.draft
+    fields = [each for each in sample.free("ifmatch") if each.inputs(_CHANGES) and not each.inputs(READING)]
+    for field in fields[:1]:
+        may_be_values = field.inputs(PUTS) & sample.written() and not _named_tags(sample) and not draft.having("tag")
+        meanings = ["expected", "ifmatch"] if may_be_values and "cas" not in sample.present else ["ifmatch"]
+        draft.choose(f"what `{field.name}` is", [{meaning: field.name} for meaning in meanings])
+
+
+def _tags_that_conditions_name(sample: Sample) -> None:
+    """`etag=t1`, and later `if_match=t1`. Under an unknown name, such a field is a question."""
+    if not sample.draft.having("ifmatch"):
+        return
+    named, wanted = _named_tags(sample), _tags_in(sample.having("ifmatch").inputs())
+    sharing = [each for each in named or sample.free() if wanted & _tags_in(each.answers())]
+    sample.draft.choose(
+        "which field holds the tags", [{"tag": each} for each in _joined(sharing or named, bool(named))]
+    )
+
+
+def _joined(fields: list[Field], are_named: bool) -> list[str]:
+    """The choices among these fields. Named ones that are never filled together are one; others may all be no tags."""
+    names, rows = [each.name for each in fields], zip(*(each.answered for each in fields), strict=True)
+    if not are_named:
+        return ["", *names]
+    return ["+".join(names)] if all(sum(tag is not None for tag in row) <= 1 for row in rows) else names
+
+
+def _zero_for_a_missing_key(sample: Sample) -> None:
+    """`put expected_version=0`. Many stores take the version 0 for a missing object. Others give it to a new one."""
+    conditions = sample.having("ifmatch")
+    if 0 not in _tags_in(conditions.inputs(PUTS | {"put-if"})) or sample.draft.having("ifabsent"):
+        return
+    rows = zip(sample.kinds, sample.having("tag").answered, sample.proofs(), strict=True)
+    found = {proof is not None for kind, tag, proof in rows if kind in READING and tag_of(tag) == 0}
+    is_sure = found == {False} or "generation" in conditions.stem
+    choices = [""] if True in found else [conditions.name] if is_sure else [conditions.name, ""]
+    sample.draft.choose(f"whether 0 in `{conditions.name}` is a missing key", [{"ifabsent": f} for f in choices])
+
+
+def _condition_that_is_no_tag(sample: Sample) -> None:
+    """`put expected_version=-1` is any version in ZooKeeper. Other stores write it for a missing object."""
+    draft, conditions = sample.draft, sample.having("ifmatch")
+    shown = {tag_of(tag) for tag, proof in zip(sample.having("tag").answered, sample.proofs(), strict=True) if proof}
+    has_creates = draft.having("ifabsent") or "create" in sample.present
+    for said, tag in sorted((word(tag), tag) for tag in _tags_in(conditions.inputs(_CHANGES)) - shown):
+        is_negative = type(tag) is int and tag < 0
+        if given := draft.given_meaning("ifmatch", said, anywhere=False):
+            draft.conditions[said] = given
+        elif is_negative or said.lower() == "any":
+            draft.conditions[said] = "null"
+            meanings = {"any version": "null"}
+            meanings |= {"only if absent": "absent"} if is_negative and not has_creates else {}
+            choices = {label: {("answers", f"ifmatch:{said}"): meaning} for label, meaning in meanings.items()}
+            draft.ask(f"what {said} in `{conditions.name}` means", choices)
+
+
+def _condition_of_reads(sample: Sample) -> None:
+    """`get if_none_match=t1` asks for the content only if the object has another tag by now."""
+    fields = [each for each in sample.free("ifabsent") if each.inputs(READING) and not each.inputs(_CHANGES)]
+    if not sample.draft.having("ifabsent"):
+        sample.give("ifabsent", fields[:1])
+
+
+def _tags_without_expected_tags(sample: Sample) -> None:
+    """`put etag=t1`, `get etag=t1`. Unless the store has conditions and the name is sure, the tags are a question."""
+    draft, kinds = sample.draft, {"get" if "head" in stems(kind) else kind for kind in sample.present}
+    if draft.having("ifmatch", "tag") or not kinds <= {"put", "write", "create", "delete", "get", "read"}:
+        return
+    has_conditions = draft.having("ifabsent") or "create" in kinds
+    named = _named_tags(sample)
+    if sure := [each for each in named if each.stem in _OF_ONE_OBJECT and has_conditions]:
+        choices = _joined(sure, are_named=True)
+    else:
+        choices = _joined([each for each in named if _reads_show_tags_of_writes(sample, each)], are_named=False)
+    draft.choose("which field holds the tags", [{"tag": each} for each in choices])
+
+
+def _reads_show_tags_of_writes(sample: Sample, field: Field) -> bool:
+    """Whether at least half of the tags that reads show were given to writes of the same key."""
+    rows = [*zip(sample.joined(sample.draft.having("key")), map(tag_of, field.answered), sample.kinds, strict=True)]
+    given = {(key, tag) for key, tag, kind in rows if tag and kind in _CHANGES}
+    shown = {(key, tag) for key, tag, kind in rows if tag and kind not in _CHANGES}
+    is_constant = len(field.answers()) == 1 and field.stem not in _OF_ONE_OBJECT  # the version of the recorder
+    return 2 * len(shown & given) >= len(shown) > 0 and not is_constant
+
+
+def guess_tags(glance: Glance) -> bool:
+    """Mirrors `_tags_without_expected_tags`: `etag` may be judged, although it is no condition."""
+    return any(stem(field) in _OF_ONE_OBJECT for field in glance.unused)
+
+
+def _flag_for_a_met_condition(sample: Sample) -> None:
+    """`put if_match=t1 applied=false`."""
+    if sample.draft.having("ifabsent", "ifmatch") or not sample.present.isdisjoint(CONDITIONAL):
+        sample.give("swapped", [each for each in sample.free("swapped") if each.answers() <= {False, True}][:1])
+
+
+def _head_is_a_get(sample: Sample) -> None:
+    """`HeadObject etag=t1` is a get that does not tell the content."""
+    draft = sample.draft
+    for f in [f for f in draft.names if draft.having("tag") and "head" in stems(f)]:
+        draft.names[f] = draft.options.get(("f", f), "get")
+
+
+def _tagged_reads_and_writes(sample: Sample) -> None:
+    """`write etag=t1` and `read etag=t1` are a put and a get of an object, since a register has no tags."""
+    draft, ours = sample.draft, {"read": "get", "write": "put"}
+    if draft.having("tag") and not draft.having("ifmatch"):
+        draft.names |= {f: draft.options.get(("f", f), ours[kind]) for f, kind in draft.names.items() if kind in ours}
+
+
+RULES: Final = (
+    _flag_for_a_missing_key,
+    _expected_tag,
+    _tags_that_conditions_name,
+    _zero_for_a_missing_key,
+    _condition_that_is_no_tag,
+    _condition_of_reads,
+    _tags_without_expected_tags,
+    _flag_for_a_met_condition,
+    _head_is_a_get,
+    _tagged_reads_and_writes,
+)
+"""All rules apply, in this order."""
+
+
+def _named_tags(sample: Sample) -> list[Field]:
+    """The fields named like tags, also those in a map that has no meaning, such as `headers`."""
+    draft = sample.draft
+    inner = [name for name in draft.free(sample.table.raw) if name.rpartition(".")[0] in draft.free(sample.leaves)]
+    return [each for each in (*sample.free(), *map(sample.field, inner)) if each.stem in TAGS and each.answers()]
 
 
 def _tags_in(cells: set[Any]) -> set[Any]:

@@ -21,6 +21,7 @@ class Draft:
         self.doubted: tuple[str, ...] = ()
         self.questions: dict[str, Question] = {}
         self.spellings: dict[str, str] = {}
+        self.conditions: dict[str, str] = {}
         self.used: set[str] = set()
         """The entries of `--answers` that were looked up."""
 
@@ -40,6 +41,7 @@ class Draft:
             self.doubted,
             self.spellings,
             tuple(self._unused()),
+            self.conditions,
         )
 
     def _unused(self) -> Iterator[tuple[str, str]]:

@@ -3,7 +3,7 @@
 from dataclasses import replace
 from typing import Final
 
-from . import accounting, qualifiers, unnamed_values, values
+from . import accounting, conditions, qualifiers, unnamed_values, values
 from .glance import Glance
 from .rules import any_holds
 
@@ -13,6 +13,7 @@ RULES: Final = (
     accounting.guess_lacking_field_of_jepsen,
     values.guess_keys_in_arguments,
     values.guess_answers_in_inputs,
+    conditions.guess_tags,
     qualifiers.guess_condition,
     qualifiers.guess_transaction,
     qualifiers.guess_argument_of_jepsen,

@@ -1,12 +1,20 @@
 """Infers the client, the key and the server of operations, from fields with known names."""
 
+from collections.abc import Collection
 from typing import Final
 
-from ..field_names import MACHINES, NUMBERED_SPACES, OFFICIAL, SPACES
-from ..vocabulary import OPERATIONS, operation
+from ...reading import Doubt, field_option
+from ..application.urls import Url, holds_urls, objects_in, parse
+from ..field_names import CIRCUMSTANCES, HARMLESS, MACHINES, NUMBERED_SPACES, OFFICIAL, SPACES, TAGS, stem
+from ..vocabulary import CHANGING, words
 from .intervals import overlap
 from .sample import Field, Sample
 from .signs import types
+
+_SETTINGS: Final = HARMLESS | CIRCUMSTANCES | words("consistent quorum sync wait w dw pw refresh pretty token node")
+"""Parameters of a request that do not change what it does to the object."""
+
+_IN_URL: Final = Doubt("a key, a value or a condition", "record it in a field of its own")
 
 
 def infer_identities(sample: Sample) -> None:
@@ -28,7 +36,8 @@ def _named_key(sample: Sample) -> None:
 
 def _choose(sample: Sample, meaning: str) -> None:
     """Take the likeliest field. Fields that are never filled together are one, and other fields are a question."""
-    fields = [each for each in sample.free(meaning) if not each.is_thing and not _names_operations(each)]
+    fields = [each for each in sample.free(meaning) if not each.is_thing]
+    fields = [each for each in fields if not _are_endpoints(sample, each, has_rivals=len(fields) > 1)]
     if not fields or sample.draft.having(meaning):
         return
     best, *rest = sorted(fields, key=_doubtfulness)
@@ -46,10 +55,39 @@ def _doubtfulness(field: Field) -> tuple[bool, bool]:
     return len(field.inputs()) <= 1 and field.stem not in OFFICIAL, None in field.asked
 
 
-def _names_operations(field: Field) -> bool:
-    """Whether the field has URLs that end with the name of an operation, and not with that of an object."""
-    ends = (str(each).rstrip("/").rpartition("/")[2] for each in field.inputs())
-    return field.stem in ("url", "uri") and any("?" in each or operation(each) in OPERATIONS for each in ends)
+def _urls_in(field: Field, kinds: Collection[str] | None = None) -> set[Url]:
+    """The URLs of these operations, if the field holds URLs."""
+    texts = [each for each in field.inputs(kinds) if type(each) is str]
+    return {*map(parse, texts)} if holds_urls(field.name, field.inputs()) else set()
+
+
+def _are_endpoints(sample: Sample, field: Field, *, has_rivals: bool) -> bool:
+    """Whether the field has URLs such as `/v3/kv/put`, which say what was done and not to which object."""
+    if not any(url.ends_with_operation or url.others for url in _urls_in(field)):
+        return False
+    return has_rivals or len({*objects_in(field.asked, sample.kinds)}) <= 1
+
+
+def _key_in_the_name_of_the_operation(sample: Sample) -> None:
+    """`url=/kv/a/get`, and no other field for the operation or the key."""
+    field = sample.having("f")
+    if not sample.draft.having("key") and _urls_in(field) and len({*objects_in(field.asked, field.asked)}) > 1:
+        sample.draft.give("key", *sample.draft.having("f"))
+
+
+def _unexplained_parts_of_urls(sample: Sample) -> None:
+    """`PUT /kv/a?cas=7` may have a condition, and `GET /kv/a?version=3` may ask for an old value."""
+    draft = sample.draft
+    keys = [*map(sample.field, draft.having("key"))]
+    for field in () if draft.is_given("key") else keys or sample.free("key"):
+        urls, paths = _urls_in(field), {url.path for url in _urls_in(field)}
+        parts = {name for url in urls for name in url.others if stem(name) in TAGS}
+        parts |= {name for url in _urls_in(field, CHANGING) for name in url.others if stem(name) not in _SETTINGS}
+        parts |= {url.path for url in urls if url.ends_with_operation and url.path.rpartition("/")[0] in paths}
+        if parts:
+            meaning = "key" if keys else "none"
+            choices = {"nothing that matters": field_option(meaning, field.name)}
+            draft.ask(f"what `{min(parts)}` in `{field.name}` is", choices, _IN_URL)
 
 
 def _space_of_keys(sample: Sample) -> None:
@@ -84,5 +122,13 @@ def _named_server(sample: Sample) -> None:
         sample.give("node", sample.free("node")[:1])
 
 
-RULES: Final = (_named_client, _named_key, _space_of_keys, _machine_of_clients, _named_server)
+RULES: Final = (
+    _named_client,
+    _named_key,
+    _key_in_the_name_of_the_operation,
+    _unexplained_parts_of_urls,
+    _space_of_keys,
+    _machine_of_clients,
+    _named_server,
+)
 """All rules apply, in this order."""

@@ -6,6 +6,7 @@ from typing import Any
 from splitbrain.errors import HistoryError
 
 from ..application.layout import functions_of
+from ..application.urls import holds_urls
 from ..field_names import OFFICIAL, named, stem, suggested
 from ..notations.times import is_time
 from ..rows.table import Table, picked
@@ -56,7 +57,8 @@ def _find_function(draft: Draft, columns: Mapping[str, Sequence[Any]]) -> None:
         if (is_named or is_alike) and types(said) <= {str, int, bool} and not are_types:
             is_official = is_named and stem(field) in OFFICIAL and texts
             may_be_types = len(said) == 2 and any(map(invokes, texts))  # `send` and `recv`
-            ranked.append((not is_official, not known, may_be_types, -known, not texts, rank or 0, field))
+            may_be_key = holds_urls(field, texts)  # `/kv/a/get`
+            ranked.append((not is_official, not known, may_be_types or may_be_key, -known, not texts, rank or 0, field))
     for _, is_unknown, *_, field in sorted(ranked):  # `op.op` is in `op`, and `request.op` may be `op` in completions
         first = next(iter(draft.having("f")), field)
         is_kin = f"{field}.".startswith(f"{first}.") or first.startswith(f"{field}.")

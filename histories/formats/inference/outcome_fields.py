@@ -11,7 +11,7 @@ from .signs import types
 from .unnamed_outcomes import is_surely_outcome
 
 _VAGUE: Final = ("state", "type", "kind", "event", "msg", "message", "op", "action")
-_HTTP: Final = frozenset((200, 201, 204, 404, 409, 412, 500, 503, 504))
+_HTTP: Final = frozenset((200, 201, 204, 304, 404, 409, 412, 500, 503, 504))
 
 
 def infer_outcome_fields(sample: Sample) -> None:

@@ -94,7 +94,7 @@ ERROR_RULES: Final = (_empty_beside_answers,)
 
 
 def _codes(candidate: _Candidate) -> bool:
-    """200 and 503, or 1 and 0, of which one stands beside all answers."""
+    """`how=200` and `how=503`, or 1 and 0, of which one stands beside all answers."""
     are_known = all(map(known_meaning, candidate.said)) or candidate.words == {0, 1}
     return candidate.type is int and len(candidate.good) <= 1 and are_known
 

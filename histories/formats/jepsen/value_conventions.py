@@ -1,6 +1,7 @@
 """The conventions by which Jepsen's tests write the values of their operations.
 
 * `[key value]`, where a test has many keys (`jepsen.independent`). An operation without a key belongs to every key.
+  A compare-and-set then has `[key [old new]]`, or `[key old new]`.
 * `[version value]`, of a register whose database counts versions: see the model `versioned-register`.
 * `[[:r key nil] [:w key value]]`, whatever the operation is called: the steps of a transaction.
 * The value of an `ok` is the answer, or the input again where there is none. A compare-and-set that is `ok` has set.
@@ -38,13 +39,33 @@ def understood(said: History, stated: Sequence[int], has_keys: bool, names: Mapp
     """
     if are_kafka_steps(said.columns):
         return said
-    are_keyed = not has_keys and _have_keys(said.columns)
-    columns = _with_keys(said.columns) if are_keyed else said.columns
+    is_flat = not has_keys and _has_flat_cas(said.columns)
+    columns = _with_nested_cas(said.columns) if is_flat else said.columns
+    are_keyed = is_flat or (not has_keys and _have_keys(columns))
+    columns = _with_keys(columns) if are_keyed else columns
     columns, has_versions = (columns, False) if has_keys else _with_versions(columns)
     if not has_versions:
         columns = _with_answers(columns if has_keys else _with_transactions(columns), stated, names)
     history = said.with_columns(columns)
     return _on_every_key(history) if are_keyed and not all(columns.key) else history
+
+
+def _has_flat_cas(said: Columns) -> bool:
+    """Whether each compare-and-set has `[key old new]`, and all other operations `[key value]` or nothing."""
+    comparing = {f for f in said.functions if operation(f) == "cas"}
+    return bool(comparing) and all(
+        _is_keyed_triple(value) if f in comparing else value is None or _is_pair(value)
+        for f, value in combinations(said, "f", "input")
+    )
+
+
+def _with_nested_cas(said: Columns) -> Columns:
+    """With `[key [old new]]` in place of `[key old new]`."""
+
+    def nested(f: str, value: Any) -> Value:
+        return (value[0], value[1:]) if operation(f) == "cas" and _is_keyed_triple(value) else value
+
+    return recoded(recoded(said, "input", nested, "f", "input"), "output", nested, "f", "output")
 
 
 def _have_keys(said: Columns) -> bool:
@@ -155,6 +176,10 @@ def _on_every_key(history: History) -> History:
 def _is_pair(value: Value) -> TypeGuard[tuple[Value, Value]]:
     """Whether it can be a key with its value."""
     return isinstance(value, tuple) and len(value) == 2 and value[0] is not None
+
+
+def _is_keyed_triple(value: Value) -> bool:
+    return isinstance(value, tuple) and len(value) == 3 and type(value[0]) in (int, str)
 
 
 def _is_couple(value: Value) -> TypeGuard[tuple[Value, Value]]:

@@ -5,7 +5,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import compress, count
 from operator import is_not
-from typing import Any
+from typing import Any, Final
 
 from msgspec.structs import replace
 
@@ -15,6 +15,8 @@ from ...column_functions import kinds, picked
 from ...columns import NEVER, NO_TIME, OUTCOMES, Columns, numbered
 from ...operation import Value, is_of_lock
 from ...value import ATOMS, to_value
+
+AFTER_UNKNOWN: Final = "after one of unknown outcome"
 
 
 def combinations(columns: Columns, *names: str) -> Iterator[tuple[Any, ...]]:
@@ -40,7 +42,7 @@ def _values(columns: Columns, name: str, rows: "array[int]") -> Iterator[Any]:
 
 def split_warnings(after_unknown: Sequence[Any], while_open: Sequence[Any]) -> list[str]:
     """The warnings that operations got new process numbers. Each reason has a count, a first line and its process."""
-    both = {"after one of unknown outcome": after_unknown, "while their process had another one open": while_open}
+    both = {AFTER_UNKNOWN: after_unknown, "while their process had another one open": while_open}
     text = "operations invoked {} went onto fresh processes: {}, the first on line {}, of process {}"
     return [text.format(reason, *split) for reason, split in both.items() if split[0]]
 
