@@ -114,9 +114,11 @@ def faults_by_world() -> str:
         (cluster := Path(folder, "cluster.toml")).write_text(CLUSTER)
         nodes, hosts = tuple(catalogue.SYSTEMS), {"remote": ["a", "b", "c"]}
         adapter: Any = import_module("tested")
-        promises = splitbrain.Tolerance(kill=1, pause=1, crash=1)
+        promises = splitbrain.Tolerance(
+            kill=1, pause=1, crash=1, lose=1, reorder=True, torn=True, drift=0.1, jump=10**9
+        )
         adapter.system = splitbrain.service(
-            "s", adapter.store.main, adapter.Session, tolerance=promises, liveness=10**9
+            "s", adapter.store.main, adapter.Session, tolerance=promises, liveness=10**9, leads=_leads
         )
         worlds: dict[str, tuple[Sequence[str], dict[str, Any]]] = {
             "simulated nodes": (nodes, {}),
@@ -184,10 +186,15 @@ def _commands() -> Iterable[tuple[str, click.Command]]:
             yield name, command
 
 
+def _leads() -> bool:
+    return False
+
+
 def _accepts(fault: str, names: Sequence[str], settings: dict[str, Any]) -> bool:
     asked = {"faults": "none", "upgrade": "old:new"} if fault == "upgrade" else {"faults": fault}
     for name in names:
-        for beyond in (False, True):
+        # The service promises all that a service can. Bundled systems do not, so they may go beyond their tolerance.
+        for beyond in (False,) if name == "tested:system" else (False, True):
             with suppress(splitbrain.UsageError):
                 test = splitbrain.Test(system=name, seed=1, beyond_tolerance=beyond, **asked, **settings)
                 if prepare(test, None, pcap=False, keep_data=False).faults:
