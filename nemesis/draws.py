@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from random import Random
 from typing import TypeVar
 
-Name = TypeVar("Name", bound=str)
+Name = TypeVar("Name")
 
 
 def log_uniform(random: Random, low: float, high: float) -> float:

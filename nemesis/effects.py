@@ -37,6 +37,12 @@ def inert(faults: Sequence[Fault], effects: Iterable[Effect]) -> bool:
     return bool(counted) and not any(effect.count or effect.moot for effect in effects if effect.unit not in others)
 
 
+def lost_changes(paths: Sequence[str]) -> str:
+    """The files that have lost unsynced changes, in one phrase. It names the first three."""
+    more = f" and {len(paths) - 3} more" if len(paths) > 3 else ""
+    return f"unsynced changes of {', '.join(paths[:3])}{more} lost"
+
+
 def detail(unit: Unit) -> str:
     """The unit's targets in one phrase, such as `s1 | s2 s3 (halves)`."""
     fault = unit.fault

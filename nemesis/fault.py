@@ -40,7 +40,8 @@ class Trigger(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknow
 
     The moment `writes` is in a simulated handler that writes more than once; a kill then falls between two of the
     writes. `type` names the sequence of writes, as `Effect.writes` does. Without a `type`, the trigger fires at the
-    first sequence that came at most `n` times so far.
+    first sequence that came at most `n` times so far. For other programs in the simulator, `writes` is just before a
+    change of a file: of the `type` `after_send` if the program has just sent something, and `other` before some others.
 
     The moment `served` is after the heal, when clients were served again. After a kill or pause at this moment they
     ask once more. If its `until` is `served` too, a client asks while it is in force. It then takes away only as many

@@ -18,7 +18,7 @@ from splitbrain.systems.system import FaultModel
 
 from .armed import Armed
 from .cluster import PRIMARY_ROLES, Cluster
-from .effects import begin
+from .effects import begin, lost_changes
 from .family import CLOCKS, KILLS, PROCESSES, Family
 from .fault import Effect, Fault, Moment, Trigger, Unit
 from .injection import Listener
@@ -341,6 +341,7 @@ class LeverInjector:
     def _stop(self, unit: Unit, effect: Effect) -> None:
         """Kill or pause the unit's servers. Power fails only after a delay, in which the servers go on writing."""
         family = unit.fault.family
+        lost: list[str] = []
         for name in unit.nodes:
             self._stopped[name] = effect.unit
             if family == "power":
@@ -351,8 +352,12 @@ class LeverInjector:
                 self._servers.resume(name)
             elif family in KILLS:
                 self._servers.kill(name, family)
+                if disks := self._levers.disks:
+                    lost += [f"{name}/{path}" for path in disks.lose_unsynced(name, family)]
             else:
                 self._servers.pause(name)
+        if lost:
+            effect.detail += f" ({lost_changes(lost)})"
         if family == "power":
             self._time.call(unit.fault.delay, self._cut_power, unit)
 

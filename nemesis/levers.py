@@ -3,7 +3,7 @@
 Nodes are given by name. Times are nanoseconds.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from typing import Any, Protocol
@@ -86,6 +86,13 @@ class Power(Protocol):
         """Drop the unsynced writes of a server that was killed. Returns the number of files that changed."""
 
 
+class Disks(Protocol):
+    """The real files of servers that lose their unsynced writes whenever a fault kills them."""
+
+    def lose_unsynced(self, name: str, family: Family) -> Sequence[str]:
+        """Damage the files of a server that was killed, as the family says. Returns the paths that have changed."""
+
+
 class Admin(Protocol):
     """The client that carries out administrative operations."""
 
@@ -107,6 +114,7 @@ class Levers:
     clocks: Clocks | None = None
     resources: Resources | None = None
     power: Power | None = None
+    disks: Disks | None = None
     admin: Admin | None = None
     sent: Callable[[], Mapping[str, int]] = dict
     """Counts the messages so far by the name of their class."""

@@ -66,6 +66,15 @@ AT_CLIENTS: Sequence[Moment] = ("invoke", "complete")
 """The only ones where servers are programs that are not ours."""
 SYNCS: Mapping[Moment, tuple[int, int]] = {"sync_start": (1, 10), "sync_done": (1, 10)}
 """Further ones for kills, which lose what is not yet synced."""
+AT_DISK = 1 / 3
+"""The share of the kills of traced programs that wait for the disk."""
+DISK_MOMENTS: Mapping[tuple[Moment, str], int] = {
+    ("writes", "after_send"): 4,
+    ("writes", "other"): 1,
+    ("sync_start", ""): 2,
+    ("sync_done", ""): 1,
+}
+"""Their moments and types by weight. A program that sends and then writes may have promised what it has not stored."""
 
 AT_TRIGGER = 1 / 2
 """The share of faults waiting for an event at a server that hit this very server."""
@@ -301,6 +310,8 @@ def _drawn(run: Run, families: Sequence[Family], first: int, random: Random) -> 
             continue  # one server, which nobody is cut from
         at = _when(family, start, run.model, random)
         on = _whom(at, aims[family], random)
+        if family == "kill" and run.model.traced:
+            at, on = _aimed_at_disk(at, on, start)
         shape = weighted(shapes, random) if family == "partition" else ""
         if family == "links.hold":
             on = random.choice((f"{on} > all", f"all > {on}"))
@@ -418,6 +429,18 @@ def _when(family: Family, start: int, model: FaultModel, random: Random) -> int 
 def _whom(at: int | Trigger, aims: Mapping[str, int], random: Random) -> str:
     at_server = isinstance(at, Trigger) and at.moment not in ("invoke", "complete")
     return "trigger" if at_server and random.random() < AT_TRIGGER else weighted(aims, random)
+
+
+def _aimed_at_disk(at: int | Trigger, on: str, start: int) -> tuple[int | Trigger, str]:
+    """When a kill of a traced program comes, and whom it hits. Some wait for a write or a sync, and hit that server.
+
+    The draws are seeded by the kill's time, so that all other faults are those that the seed gives in real time.
+    """
+    random = Random(start)
+    if random.random() >= AT_DISK:
+        return at, on
+    (moment, type_), n = weighted(DISK_MOMENTS, random), random.randint(1, 5)
+    return Trigger(moment=moment, type=type_, n=n, after=start), "all" if on == "all" else "trigger"
 
 
 def _aims(family: Family, run: Run) -> Mapping[str, int]:

@@ -20,20 +20,35 @@ This module does no input or output. A world reports what a program did, and bui
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
+from typing import NamedTuple
 
 from .file_tree import GONE, ROOT, Entry, Names, Tree
 from .node import Storage
 
 
+class Write(NamedTuple):
+    """A file has `data` at `start`, and is `size` bytes long. It stays shorter if a power cut has torn the data."""
+
+    file: int
+    start: int
+    data: bytes
+    size: int
+
+    def apply(self, content: bytearray) -> None:
+        content += bytes(max(0, self.start - len(content)))
+        content[self.start : self.start + len(self.data)] = self.data
+        del content[self.size :]
+
+
 class FileLog:
     """The files of one boot. Files and directories are known by numbers, as by their inodes.
 
-    `tree` has the names as the program sees them. `contents` has the bytes that each file had at the start of the boot.
+    `tree` has the names as the program sees them. `writes` are those that the storage had at the start of the boot.
     """
 
     def __init__(self, storage: Storage) -> None:
         self.tree = Tree()
-        self.contents: dict[int, bytes] = {}
+        self.writes: list[Write] = []
         self._storage = storage
         self._changes = 0
         self._newest = ROOT
@@ -44,6 +59,14 @@ class FileLog:
         self._latest: defaultdict[int, dict[str, str]] = defaultdict(dict)
         """For each directory, the key of the latest change of each name in it."""
         self._replay()
+
+    @property
+    def contents(self) -> dict[int, bytes]:
+        """The bytes that each file had at the start of the boot."""
+        contents: defaultdict[int, bytearray] = defaultdict(bytearray)
+        for write in self.writes:
+            write.apply(contents[write.file])
+        return {file: bytes(content) for file, content in contents.items()}
 
     @property
     def has_unsynced(self) -> bool:
@@ -111,22 +134,18 @@ class FileLog:
 
     def _replay(self) -> None:
         """Apply the changes that the storage has kept, in their order."""
-        contents: defaultdict[int, bytearray] = defaultdict(bytearray)
         applied: set[str] = set()
         for key in self._storage.keys():  # noqa: SIM118 - it is no mapping
             change = self._storage.get(key)
             count, *what = key.split()
             self._changes = int(count)
             if isinstance(change, Names):
-                self._newest = max(self._newest, *(max(entry.directory, entry.number) for entry in change.entries))
+                for entry in change.entries:
+                    self._newest = max(self._newest, entry.directory, entry.number)
                 if applied.issuperset(change.needs):
                     applied.add(key)
                     self.tree.apply(change)
             elif isinstance(change, bytes):
                 file, start, size = map(int, what)
                 self._newest = max(self._newest, file)
-                content = contents[file]
-                content += bytes(max(0, start - len(content)))
-                content[start : start + len(change)] = change
-                del content[size:]
-        self.contents = {file: bytes(content) for file, content in contents.items()}
+                self.writes.append(Write(file, start, change, size))

@@ -80,6 +80,12 @@ class Tree:
         """FILE, DIRECTORY or LINK."""
         return DIRECTORY if number in self.directories else LINK if number in self.targets else FILE
 
+    def entries(self) -> Iterator[Entry]:
+        """Entries from which an equal tree can be built."""
+        for directory, names in self.directories.items():
+            for name, number in names.items():
+                yield Entry(directory, name, number, self.kind_of(number), self.targets.get(number, ""))
+
     def walk(self, directory: int = ROOT, above: str = "") -> Iterator[tuple[str, int]]:
         """Paths below the root, and numbers: directories before what is in them. What no path leads to is left out."""
         for name, number in self.directories[directory].items():

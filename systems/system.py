@@ -134,6 +134,8 @@ class FaultModel:
 
     `failover` is the longest time that servers take to replace one that is away (nanoseconds): 0 if they never do, None
     if that is not known. It bounds how long a fault waits for a failover.
+
+    `traced` is set by the bench where it sees the writes and syncs of other programs, so that kills are aimed at them.
     """
 
     groups: Mapping[str, Tolerance]
@@ -156,6 +158,7 @@ class FaultModel:
     retries: bool = False
     repair: int = 0
     failover: int | None = None
+    traced: bool = False
 
     def __post_init__(self) -> None:
         """Raises UsageError for groups that tolerate nothing that is known, and for a `liveness` in seconds."""

@@ -6,6 +6,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from splitbrain.nemesis.fault import Moment
+from splitbrain.nemesis.injector import Named
 from splitbrain.systems.database import Site, programs_of
 
 from ..kind import Setting
@@ -73,6 +75,9 @@ class Backend(ABC):
         programs, test = programs_of(self.database), self.setting.test
         chosen, newer = chosen_programs(programs, dict(test.binaries), test.upgrade)
         return find(programs, chosen), newer
+
+    def report_moments(self, fire: Callable[[Moment, str, Named], None]) -> None:  # noqa: B027
+        """Call `fire` at the moments of triggers within the servers, if the back end can see any."""
 
     def completed(self, record: WorldRecord) -> WorldRecord:
         """The world's record with the observations of the back end."""

@@ -11,6 +11,7 @@ from splitbrain.systems.database import Database, Site
 
 from ..processes.server_processes import Processes
 from ..processes.shims.clock import ClockShim
+from ..processes.shims.disk import DiskShim
 from ..processes.shims.interceptor import Interceptor
 from ..processes.shims.power import Outage, written_through
 from ..processes.shims.preload import together
@@ -26,6 +27,8 @@ class LocalServer(Server):
 
     The shims `clock`, `disk` and `interceptor` are set before the start, if the test has faults that need them.
     """
+
+    disk: DiskShim | None
 
     def __init__(
         self, database: Database, site: Site, log: Path, prefix: Sequence[str], own: Callable[[int], None]

@@ -11,7 +11,7 @@ from splitbrain.errors import ContractError
 from splitbrain.systems.database import Database, Site
 
 from ..processes.clients.launcher import Caller
-from ..processes.shims.snapshot import Snapshot
+from ..tracer.disk import TracedDisk
 from ..tracer.machine import Machine
 from ..tracer.relay import Relay
 from ..tracer.simulation import Simulation
@@ -33,6 +33,8 @@ class TracedServer(Server):
     start, such as initdb, then get their random numbers from the seed.
     """
 
+    disk: TracedDisk
+
     def __init__(
         self,
         database: Database,
@@ -45,11 +47,11 @@ class TracedServer(Server):
     ) -> None:
         super().__init__(database, site, log)
         self.machine = Machine(simulation, site.name, self._ran, site.address)
+        self.disk = TracedDisk(simulation, self.machine.number, site.name, has_journal=True)
         self._directory = directory
         self._simulation = simulation
         self._relay = relay
         self._caller = caller
-        self._durable: Snapshot | None = None
 
     def prepare(self) -> None:
         self._call(adapter_calls.prepare)
@@ -61,6 +63,7 @@ class TracedServer(Server):
     def start_processes(self) -> None:
         self.end_processes()  # the version before an upgrade has had its time to shut down
         self.commands, environment = self._call(adapter_calls.commands)
+        self.disk.mount()
         self.machine.start(self.commands, str(self.site.directory), self.log, environment)
         self.machine.wake()
 
@@ -94,17 +97,11 @@ class TracedServer(Server):
         self.machine.jump(step)
 
     def track_writes(self) -> str:
-        self.machine.stall()
-        self._durable = Snapshot(self._directory, self._directory.with_name(f"{self.name}.durable"))
+        self.disk.stall()
         return ""
 
     def drop_writes(self) -> int:
-        durable, self._durable = self._durable, None
-        if durable is None:
-            return 0
-        changed = durable.restore()
-        durable.drop()
-        return changed
+        return len(self.disk.lose_unsynced("power"))
 
     def _call(self, function: Callable[[Database, Site], T]) -> T:
         with closing(self._caller()) as call:

@@ -8,6 +8,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from splitbrain.nemesis.fault import Moment
+from splitbrain.nemesis.injector import Named
 from splitbrain.support.units import SECOND
 from splitbrain.systems.database import Site
 
@@ -69,6 +71,9 @@ class VirtualTime(Backend):
         # The time that Python takes to load modules depends on where it finds them, and must not shift the run.
         self.clock.sleep(-simulation.now % SECOND / SECOND)
         return launcher
+
+    def report_moments(self, fire: Callable[[Moment, str, Named], None]) -> None:
+        self._simulation.fire = fire
 
     def completed(self, record: WorldRecord) -> WorldRecord:
         """The warnings name what was not simulated. The hash is of all packets, with their times."""

@@ -22,7 +22,11 @@ NO_CLOCKS: Final[dict[str, str]] = dict.fromkeys(
     CLOCKS, "the bench cannot set the clock of a Maelstrom program in real time; use --world simulated, or pause"
 )
 NO_DAMAGE: Final[dict[str, str]] = dict.fromkeys(
-    (*STORAGE, *DISKS, "power"), "the bench cannot damage the files of a Maelstrom program; use kill"
+    (*STORAGE, *DISKS, "power"),
+    "the bench cannot damage the files of a Maelstrom program in real time; use kill with --world simulated",
+)
+NO_POWER: Final[dict[str, str]] = dict.fromkeys(
+    (*DISKS, "power"), "this is for databases; a kill of a simulated Maelstrom program loses its unsynced writes"
 )
 LEADERLESS: Final = ("echo", "unique_ids", "broadcast", "g_set", "g_counter", "pn_counter")
 """The workloads that each node must serve by itself, so that there is no failover to wait for."""
@@ -39,12 +43,17 @@ def _fit(system: System, test: Test) -> System:
     return system
 
 
+def _fit_simulated(system: System, test: Test) -> System:
+    system = _fit(system, test)
+    return replace(system, fault_model=replace(system.fault_model, traced=True))
+
+
 def _abilities(test: Test) -> Abilities:
     return msgspec.structs.replace(of_processes(test), directories=True, lacks=NO_CLOCKS | NO_DAMAGE)
 
 
 def _simulated_abilities(test: Test) -> Abilities:
-    return Abilities(name="the simulated world", needs_linux=True, directories=True, lacks=NO_DAMAGE)
+    return Abilities(name="the simulated world", needs_linux=True, directories=True, lacks=NO_POWER)
 
 
 def _simulated_provenance(system: System, test: Test) -> Provenance:
@@ -74,7 +83,7 @@ KIND: Final = WorldKind(
     can_be_simulated=is_supported(),
 )
 SIMULATED_KIND: Final = WorldKind(
-    fit=_fit,
+    fit=_fit_simulated,
     abilities=_simulated_abilities,
     provenance=_simulated_provenance,
     open=_open_simulated,

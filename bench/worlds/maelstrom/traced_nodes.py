@@ -7,6 +7,7 @@ from pathlib import Path
 
 from splitbrain.nemesis.family import Family
 
+from ..tracer.disk import TracedDisk
 from ..tracer.machine import Machine
 from ..tracer.simulation import Simulation
 from ..tracer.tracer import Slice
@@ -22,6 +23,7 @@ class TracedNode(Node):
     ) -> None:
         super().__init__(name, log)
         self.machine = Machine(simulation, name, self._ran)
+        self.disk = TracedDisk(simulation, self.machine.number, name, has_journal=False)
         self._timers = simulation.timers
         self._hear = hear
         self._unheard: deque[Slice] = deque()
@@ -46,7 +48,7 @@ class TracedNode(Node):
 
 
 class TracedNodes:
-    """The levers `Servers` and `Clocks` for traced programs. The world sets `router`."""
+    """The levers `Servers`, `Clocks` and `Disks` for traced programs. The world sets `router`."""
 
     router: Router
 
@@ -59,12 +61,16 @@ class TracedNodes:
     def start(self, name: str) -> None:
         node = self.seen[name]
         node.reset(up=True)
+        node.disk.mount()
         node.machine.start([self._command], name, node.log)
         self.router.welcome(node)
 
     def kill(self, name: str, family: Family) -> None:
         self.seen[name].machine.kill()
         self.seen[name].reset(up=False)
+
+    def lose_unsynced(self, name: str, family: Family) -> Sequence[str]:
+        return self.seen[name].disk.lose_unsynced(family)
 
     def pause(self, name: str) -> None:
         self.seen[name].blocked = True

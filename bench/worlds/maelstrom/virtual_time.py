@@ -27,8 +27,8 @@ class VirtualTimeWorld(MaelstromWorld):
         logs = {name: self._log(name) for name in setting.deployment.servers}
         self._traced = traced = TracedNodes(self._command, logs, simulation)
         self._connect(traced.seen, simulation.timers)
-        self._offer(Levers(simulation.timers, traced, self._router.links, clocks=traced))
-        traced.router = self._router
+        self._offer(Levers(simulation.timers, traced, self._router.links, clocks=traced, disks=traced))
+        traced.router, simulation.fire = self._router, self._injector.fire
         self._router.flood = FloodLimit(int(self._options["flood"]))
 
     @PRESSES.held()

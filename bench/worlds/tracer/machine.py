@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
+from splitbrain.nemesis.fault import Moment
 from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.random_streams import derive
 
@@ -40,6 +41,10 @@ class Machine:
         """When its last slice ends, or its programs begin."""
         self._wakes: int | None = None
         """When its next slice is planned."""
+        self._is_before_moment = False
+        """Whether its last slice ends at a moment of its disk, and the world's clock has not reached that end."""
+        self._is_due = False
+        """Whether a slice was put off until that moment."""
 
     def start(
         self, commands: Sequence[Sequence[str]], directory: str, log: Path, environment: Mapping[str, str] = {}
@@ -79,7 +84,7 @@ class Machine:
         """End all its processes. The files keep all that was written."""
         if self.up:
             self._tracer.kill(self.number)
-        self.up = self.paused = False
+        self.up = self.paused = self._is_before_moment = False
         self.code = self._wakes = None
         self._input.clear()
 
@@ -99,10 +104,6 @@ class Machine:
         """Set its wall clock forwards or back."""
         self._clock.step += step
         self._run()
-
-    def stall(self) -> None:
-        """Let no sync return any more, until it is killed."""
-        self._tracer.stall(self.number)
 
     @property
     def _time(self) -> int:
@@ -127,11 +128,25 @@ class Machine:
         self._wakes = None
         if not self.up or self.paused:
             return
+        if self._is_before_moment:  # a kill may wait for that moment
+            self._is_due = True
+            return
         wall = self._simulation.epoch + self._clock.step
         done = self._tracer.advance(self.number, max(self._time, self._free), wall, bytes(self._input))
         self._input.clear()
         self._free, self.code = done.time, done.code
         self._simulation.note(self.name, done)
         self._ran(done, self._delay(done.time))
+        if done.moment is not None:
+            self._is_before_moment, self._is_due = True, False
+            self._simulation.timers.call(self._delay(done.time), self._pass_moment, *done.moment, self.starts)
         if done.next is not None:
             self._plan(done.next)
+
+    def _pass_moment(self, moment: Moment, type_: str, starts: int) -> None:
+        if not self.up or self.starts != starts:
+            return
+        self._is_before_moment = False
+        self._simulation.fire(moment, type_, self)
+        if self._is_due:
+            self._run()

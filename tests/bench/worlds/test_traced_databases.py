@@ -110,7 +110,7 @@ def test_a_failure_in_real_time_suggests_the_simulator_if_that_has_its_faults(fa
     ("variant", "options", "error"),
     [
         ("sharing", {}, "shares memory with Splitbrain, so it cannot be simulated: use --world local"),
-        ("plain", {"faults": "files.full", "beyond_tolerance": True}, "files.full: this is not simulated"),
+        ("plain", {"faults": "files.limit", "beyond_tolerance": True}, "files.limit: this is not simulated"),
         ("plain", {"faults": "packets.corrupt", "beyond_tolerance": True}, "use --world local --network namespaces"),
         ("plain", {"network": "proxies"}, "--network proxies is for --world local"),
     ],

@@ -5,7 +5,7 @@ import struct
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Final, Literal
+from typing import Final, Literal, Protocol
 
 from splitbrain.errors import UsageError
 
@@ -33,6 +33,14 @@ class DiskCounts:
     writes_failed: int
     writes_full: int
     writes_short: int
+
+
+class FailingDisk(Protocol):
+    """A disk whose calls can be made to fail: the shim, or the disk of the tracer."""
+
+    def set(self, syncs: Syncs = "well", writes: Writes = "well", rate: float = 1.0) -> None: ...
+    @property
+    def count(self) -> int: ...
 
 
 class DiskShim:

@@ -1,6 +1,6 @@
 // splice, tee and sendfile, which move data from one descriptor to another. The kernel moves what fits at once.
 #pragma once
-#include "transfers.hpp"
+#include "writes.hpp"
 
 namespace tracer {
 
@@ -19,7 +19,6 @@ inline bool is_told_not_to_block(const Thread& thread) {
 
 inline void on_splice(Thread& thread) {
     Channel input(thread, ends_of(thread).input), output(thread, ends_of(thread).output);
-    if (output.is_file()) note_change(output.status);
     for (auto [channel, events] : {std::pair<Channel*, short>{&input, POLLIN}, {&output, POLLOUT}}) {
         if (channel->copy.is_ready(events)) continue;
         bool is_pipe = S_ISFIFO(channel->status.st_mode);
@@ -31,6 +30,7 @@ inline void on_splice(Thread& thread) {
         return;
     }
     note_progress(thread);
+    if (output.is_file()) copy_to_file(thread, output);
     int64_t count = without_blocking(output.copy, [&] { return execute(thread, thread.call()); });
     if (count > 0 && output.is_socket()) note_sent(thread.node(), count);
 }

@@ -1,0 +1,139 @@
+// Calls that make, move and remove names of files. The disk notes what each name stood for before and after the call.
+// So a call that fails, or that exchanges two files, needs no rule of its own.
+#pragma once
+#include "writes.hpp"
+
+namespace tracer {
+
+constexpr int no_place = -1;
+constexpr size_t directory_weight = 1 << 20;  // so that the tracer holds few descriptors of removed directories
+
+// The arguments that hold a path, and the descriptor of the directory at which it begins.
+struct PathArguments {
+    int path, directory = no_place;
+};
+
+// A path as the tracer can open it.
+inline std::string load_path(const Thread& thread, PathArguments places) {
+    constexpr std::string_view self = "/proc/self";
+    std::string path = load_text(thread, thread.argument(places.path), PATH_MAX);
+    std::string process = "/proc/" + std::to_string(thread.id);
+    if (path.rfind(self, 0) == 0) return process + path.substr(self.size());
+    if (path.empty() || path[0] == '/') return path;
+    int directory = places.directory == no_place ? AT_FDCWD : thread.argument(places.directory);
+    return process + (directory == AT_FDCWD ? "/cwd/" : "/fd/" + std::to_string(directory) + "/") + path;
+}
+
+// The last part of a path, in its directory.
+struct Name {
+    Descriptor directory;
+    std::string name;
+    Disk* disk;
+    struct stat before;
+
+    explicit Name(std::string path) {
+        path.erase(path.find_last_not_of('/') + 1);
+        size_t start = path.rfind('/') + 1;
+        name = path.substr(start);
+        directory = Descriptor(open(path.substr(0, start).c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+        disk = disk_with(directory);
+        before = look();
+    }
+
+    // The inode is 0 if there is no such name. Sockets, pipes and devices count as none: they hold no data.
+    struct stat look() const {
+        struct stat found {};
+        if (disk) fstatat(*directory, name.c_str(), &found, AT_SYMLINK_NOFOLLOW);
+        if (!S_ISREG(found.st_mode) && !S_ISDIR(found.st_mode) && !S_ISLNK(found.st_mode)) found.st_ino = 0;
+        return found;
+    }
+
+    void add_if_changed(Names& names) const {
+        if (ino_t after = look().st_ino; after != before.st_ino)
+            names.entries.push_back({inode_of(directory), name, before.st_ino, after, S_ISDIR(before.st_mode)});
+    }
+};
+
+// Keeps the file or directory that is about to lose this name. Returns false if that is not possible.
+inline bool keep_removed(const Name& name, Word change, Names& names) {
+    if (!name.before.st_ino) return true;
+    if (S_ISDIR(name.before.st_mode)) {
+        names.removed_directory = Descriptor(openat(*name.directory, name.name.c_str(), O_PATH | O_CLOEXEC));
+        names.weight = directory_weight;
+        return bool(names.removed_directory);
+    }
+    if (linkat(*name.directory, name.name.c_str(), AT_FDCWD, removed_path(change).c_str(), 0) < 0) return false;
+    names.removed = name.before.st_ino;
+    names.weight = name.before.st_size;
+    return true;
+}
+
+// Carries out a call that changes the name `target`, and for a rename also `source`.
+inline void change_names(Thread& thread, const Name& target, const Name* source = nullptr) {
+    if (!target.directory || (source && !source->directory)) return;  // the call fails
+    if (source && source->disk != target.disk) {  // a file enters or leaves the disk
+        for (Disk* disk : {source->disk, target.disk})
+            if (disk) disk->keep_all();
+        return;
+    }
+    Disk* disk = target.disk;
+    if (!disk || is_held(thread, *disk)) return;
+    Word change = next_change();
+    Names names;
+    bool can_undo = keep_removed(target, change, names) && disk == disk_of(thread.node());
+    execute(thread, thread.call());
+    if (source) source->add_if_changed(names);
+    target.add_if_changed(names);
+    if (names.entries.empty()) return void(unlink(removed_path(change).c_str()));
+    disk->add(change, std::move(names));
+    if (!can_undo) disk->keep_all();
+}
+
+// The handler of a call that makes or removes one name.
+inline auto naming(PathArguments target) {
+    return [=](Thread& thread) { change_names(thread, Name(load_path(thread, target))); };
+}
+
+inline auto renaming(PathArguments source, PathArguments target) {
+    return [=](Thread& thread) {
+        Name from(load_path(thread, source));
+        change_names(thread, Name(load_path(thread, target)), &from);
+    };
+}
+
+// Notes that a call is about to set the size of the file at this path. Returns false if the thread is held first.
+inline bool truncate_path(Thread& thread, const std::string& path, Word size) {
+    Descriptor file(open(path.c_str(), O_PATH | O_CLOEXEC));
+    Disk* disk = disk_with(file);
+    if (disk && is_held(thread, *disk)) return false;
+    if (disk) note_truncation(thread, *disk, file, size);
+    return true;
+}
+
+inline void on_truncate(Thread& thread) {
+    if (int64_t(thread.argument(1)) >= 0) truncate_path(thread, load_path(thread, {0}), thread.argument(1));
+}
+
+// open, openat and creat, which may make a file or empty it.
+inline void on_open_or_create(Thread& thread) {
+    bool is_creat = thread.call() == SYS_creat;
+    PathArguments places = thread.call() == SYS_openat ? PathArguments{1, 0} : PathArguments{0};
+    Word flags = is_creat ? O_CREAT | O_TRUNC : thread.argument(places.path + 1);
+    auto carry_out = [&] { is_creat ? void(execute(thread, SYS_creat)) : on_open(thread); };
+    if (disks.empty() || !(flags & (O_CREAT | O_TRUNC))) return carry_out();
+
+    std::string path = load_path(thread, places);
+    Name name(path);
+    if (flags & O_TRUNC && !truncate_path(thread, path, 0)) return;
+    if (!name.disk || name.before.st_ino) return carry_out();
+    if (is_held(thread, *name.disk)) return;
+    carry_out();
+    Names names;
+    name.add_if_changed(names);
+    if (names.entries.empty()) return;
+    name.disk->mapped.erase(names.entries[0].after);  // an earlier file may have had this inode
+    name.disk->add(next_change(), std::move(names));
+    if (name.disk != disk_of(thread.node())) name.disk->keep_all();
+}
+
+}  // namespace tracer

@@ -1,0 +1,65 @@
+"""The unsynced changes of a disk, as the tracer records them (_native/disk.hpp).
+
+Files and directories are known by their inodes, and 0 stands for none. `number` is the place of a change in the order
+of all changes.
+"""
+
+import os
+from dataclasses import dataclass
+from struct import Struct
+from typing import Final
+
+_RECORD: Final = Struct("=7Q")
+_WRITE, _ENTRY, _SYNC = range(3)
+
+
+@dataclass(frozen=True)
+class Overwrite:
+    """A write of `count` bytes, or a change of a file's size. The file had the bytes `replaced` at `start` before."""
+
+    number: int
+    file: int
+    start: int
+    count: int
+    size_before: int
+    replaced: bytes
+
+
+@dataclass(frozen=True)
+class Relink:
+    """A name has got another file or directory. The two names of a rename have the same number."""
+
+    number: int
+    directory: int
+    name: str
+    before: int
+    after: int
+    was_directory: bool
+
+
+@dataclass(frozen=True)
+class DirectorySync:
+    """A sync that has ended. Its number is from its beginning."""
+
+    number: int
+    directory: int
+
+
+Change = Overwrite | Relink | DirectorySync
+
+
+def decode(records: bytes) -> list[Change]:
+    """The changes in their order."""
+    changes: list[Change] = []
+    end = 0
+    while end < len(records):
+        number, kind, inode, first, second, third, size = _RECORD.unpack_from(records, end)
+        start = end + _RECORD.size
+        end = start + size
+        if kind == _WRITE:
+            changes.append(Overwrite(number, inode, first, second, third, records[start:end]))
+        elif kind == _ENTRY:
+            changes.append(Relink(number, inode, os.fsdecode(records[start:end]), first, second, bool(third)))
+        else:
+            changes.append(DirectorySync(number, inode))
+    return sorted(changes, key=lambda change: change.number)

@@ -1,0 +1,70 @@
+"""The disk of a traced machine: a real directory, and the tracer's record of the changes in it that are not synced."""
+
+from pathlib import Path
+from typing import Final
+
+from splitbrain.nemesis.family import Family
+from splitbrain.systems.random_streams import derive
+
+from ..processes.shims.disk import Syncs, Writes
+from .power_cut import cut_power
+from .simulation import Simulation
+
+REMOVED: Final = ".removed"
+"""The folder of the workspace in which the tracer keeps removed files (_native/disk.hpp)."""
+
+
+class TracedDisk:
+    """The files in the workspace's folder `name`, as the machine with this number changes them.
+
+    With `has_journal`, each sync also makes all earlier changes of names durable, as the journal of ext4 does.
+    Without it, a name is durable only after a sync of its directory.
+    """
+
+    def __init__(self, simulation: Simulation, number: int, name: str, *, has_journal: bool) -> None:
+        self._simulation = simulation
+        self._tracer = simulation.tracer
+        self._number = number
+        self._name = name
+        self._has_journal = has_journal
+        self._mounts = 0
+        self._is_mounted = False
+        self._failing = (0.0, 0.0)
+
+    @property
+    def directory(self) -> Path:
+        return self._simulation.workspace / self._name
+
+    def mount(self) -> None:
+        """Begin to record changes. All that is in the directory now is durable."""
+        self._mounts += 1
+        self._is_mounted = True
+        self._tracer.mount(self._number, self._name, self._seed("syncs"), has_journal=self._has_journal)
+
+    def stall(self) -> None:
+        """Let no sync return any more, until the next mount."""
+        self._tracer.stall(self._number)
+
+    def set(self, syncs: Syncs = "well", writes: Writes = "well", rate: float = 1.0) -> None:
+        """From now on this share of the syncs fail with EIO, or of the writes with ENOSPC, unless they go "well"."""
+        self._failing = (rate * (syncs != "well"), rate * (writes != "well"))
+        self._tracer.fail(self._number, *self._failing)
+
+    @property
+    def count(self) -> int:
+        """How many calls have failed so far."""
+        return self._tracer.fail(self._number, *self._failing)
+
+    def lose_unsynced(self, family: Family) -> list[str]:
+        """Lose changes as this family of faults does. The machine must be down. Returns the paths that have changed."""
+        if not self._is_mounted:
+            return []
+        self._is_mounted = False
+        changes = self._tracer.unsynced(self._number)
+        return cut_power(self.directory, self._simulation.workspace / REMOVED, changes, family, self._draw)
+
+    def _seed(self, *names: object) -> int:
+        return derive(self._simulation.seed, "disk", self._name, *map(str, (self._mounts, *names)))
+
+    def _draw(self, *numbers: int) -> float:
+        return (self._seed("loss", *numbers) >> 11) / (1 << 53)

@@ -1,0 +1,263 @@
+"""The disk of traced programs. Linux is the judge: the same random program runs on real files without the tracer."""
+
+import os
+import runpy
+import sys
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import chdir, closing
+from pathlib import Path
+from typing import NamedTuple
+
+import pytest
+from traced import PROGRAMS, needs_tracer
+
+from splitbrain.bench.worlds.tracer.disk import REMOVED
+from splitbrain.bench.worlds.tracer.power_cut import cut_power
+from splitbrain.bench.worlds.tracer.tracer import Slice, Tracer
+from splitbrain.nemesis.family import Family
+from splitbrain.support.units import MILLISECOND
+
+pytestmark = needs_tracer
+
+STEPS = 150
+PYTHON = (sys.executable, "-I", "-S")
+Program = runpy.run_path(str(PROGRAMS / "random_files.py"))["Program"]
+Files = dict[str, bytes | str | None]
+"""By their paths: the content of files, the targets of symbolic links, and None for directories."""
+
+
+def nothing_kept(*_: int) -> float:
+    return 0.9
+
+
+def share_kept(share: float) -> Callable[..., float]:
+    """The draws with which `after_kill` keeps this share of the unsynced changes, and at least one."""
+    return lambda number: share * number
+
+
+ALL_KEPT = share_kept(0.999999)
+
+
+def files_in(folder: Path) -> Files:
+    paths = (Path(above, name) for above, folders, files in os.walk(folder) for name in (*folders, *files))
+    return {str(path.relative_to(folder)): content_of(path) for path in paths}
+
+
+def content_of(path: Path) -> bytes | str | None:
+    return os.readlink(path) if path.is_symlink() else None if path.is_dir() else path.read_bytes()
+
+
+def filled(folder: Path) -> Path:
+    (folder / "d" / "e").mkdir(parents=True)
+    (folder / "a").write_bytes(b"old" * 2000)
+    (folder / "d" / "b").write_bytes(b"older")
+    return folder
+
+
+class Machine:
+    """A program on a disk that has the files of `filled`."""
+
+    def __init__(self, tracer: Tracer, folder: Path, command: Sequence[str], *, has_journal: bool = False) -> None:
+        self.tracer, self.folder = tracer, filled(folder)
+        self.slices: list[Slice] = []
+        tracer.mount(0, folder.name, 1, has_journal=has_journal)
+        tracer.start(0, command, folder.name, folder.with_suffix(".log"), 1)
+
+    def run(self, until: Callable[[Slice], bool] = lambda _: False) -> str:
+        """Returns all output so far. The program must not fail."""
+        time = self.slices[-1].next if self.slices else 0
+        while time is not None:
+            self.slices.append(done := self.tracer.advance(0, time, 0))
+            assert not done.code, self.folder.with_suffix(".log").read_text()
+            time = None if until(done) else done.next
+        return b"".join(each.output for each in self.slices).decode()
+
+    def cut(self, draw: Callable[..., float] = nothing_kept, family: Family = "power") -> Files:
+        self.tracer.kill(0)
+        self.lost = cut_power(self.folder, self.folder.parent / REMOVED, self.tracer.unsynced(0), family, draw)
+        return files_in(self.folder)
+
+
+Start = Callable[..., Machine]
+
+
+@pytest.fixture
+def start(tmp_path: Path) -> Iterator[Start]:
+    """Starts Python with these arguments, each time in a new folder."""
+    folders = (tmp_path / f"n{number}" for number in range(10**6))
+    with closing(Tracer(tmp_path)) as tracer:
+        yield lambda *words, **options: Machine(tracer, next(folders), (*PYTHON, *map(str, words)), **options)
+
+
+class OnLinux(NamedTuple):
+    output: str
+    states: list[Files]
+    """Before the first call, and after each."""
+    synced: Files
+    """The names at the last sync, and each file's content at its own last sync."""
+
+
+def on_linux(folder: Path, seed: int, *, syncs: bool = False) -> OnLinux:
+    def inodes() -> dict[str, int]:
+        found = {path: os.lstat(path).st_ino for path, content in states[-1].items() if isinstance(content, bytes)}
+        for path, inode in found.items():
+            if inode not in held:
+                held[inode] = os.open(path, os.O_RDONLY)
+        return found
+
+    held: dict[int, int] = {}  # an open file keeps its inode from being used again
+    with chdir(filled(folder)), closing(Program(seed, syncs=syncs)) as program:
+        output, states = "", [files_in(folder)]
+        names, files = states[0], inodes()
+        contents = {inode: states[0][path] for path, inode in files.items()}
+        for line in program.steps(STEPS):
+            output += f"{line}\n"
+            states.append(files_in(folder))
+            inodes()
+            if program.synced is not None:
+                names, files = states[-1], inodes()
+                inode = os.fstat(program.synced).st_ino
+                contents[inode] = os.pread(held[inode], 1 << 20, 0)
+    for file in held.values():
+        os.close(file)
+    return OnLinux(output, states, names | {path: contents.get(inode, b"") for path, inode in files.items()})
+
+
+def random_program(start: Start, seed: int, *words: str, has_journal: bool = False) -> Machine:
+    return start(PROGRAMS / "random_files.py", seed, STEPS, *words, has_journal=has_journal)
+
+
+def test_if_nothing_is_lost_the_files_are_those_of_linux(start: Start, tmp_path: Path, share: float) -> None:
+    for seed in range(int(30 * share)):
+        linux = on_linux(tmp_path / f"linux{seed}", seed, syncs=seed % 2 == 1)
+        machine = random_program(start, seed, *["syncs"] * (seed % 2))
+        assert machine.run() == linux.output, seed
+        assert machine.cut(ALL_KEPT) == linux.states[-1], seed
+        assert machine.lost == []
+
+
+def test_without_syncs_the_files_are_as_linux_had_them_after_some_call(
+    start: Start, tmp_path: Path, share: float
+) -> None:
+    for seed in range(100, 100 + int(20 * share)):
+        states, places = on_linux(tmp_path / f"linux{seed}", seed).states, []
+        for draw in (nothing_kept, share_kept(0.3), share_kept(0.7)):
+            machine = random_program(start, seed)
+            machine.run()
+            places.append(states.index(machine.cut(draw)))
+        assert 0 == places[0] < places[1] < places[2], seed
+
+
+def test_with_a_journal_the_synced_content_and_the_names_before_the_last_sync_stay(
+    start: Start, tmp_path: Path, share: float
+) -> None:
+    for seed in range(200, 200 + int(30 * share)):
+        machine = random_program(start, seed, "syncs", has_journal=True)
+        machine.run()
+        assert machine.cut() == on_linux(tmp_path / f"linux{seed}", seed, syncs=True).synced, seed
+
+
+@pytest.mark.parametrize("family", ["disk.reorder", "disk.torn"])
+def test_any_part_of_the_changes_can_be_lost(family: Family, start: Start, share: float) -> None:
+    for seed in range(300, 300 + int(10 * share)):
+        machine = random_program(start, seed)
+        machine.run()
+        before = files_in(machine.folder)
+        after = machine.cut(lambda *numbers, seed=seed: hash((seed, *numbers)) % 1000 / 1000, family)
+        changed = {path for path in before | after if before.get(path, 0) != after.get(path, 0)}
+        assert changed
+        assert changed <= {*machine.lost}, seed
+
+
+PRELUDE = """
+import ctypes, fcntl, mmap, os, threading, time
+libc = ctypes.CDLL(None)
+libc.mmap.restype = ctypes.c_void_p
+def opened(flags=0, path="d/b"): return os.open(path, os.O_RDWR | flags)
+def sync_folder(path): os.fsync(os.open(path, os.O_RDONLY))
+"""
+KEPT = {
+    "fsync": "os.write(opened(), b'newer'); os.fsync(opened())",
+    "fsync in a child": "os.write(opened(), b'newer'); os.wait() if os.fork() else os.fsync(opened())",
+    "sync": "os.write(opened(), b'newer'); os.sync()",
+    "syncfs": "os.write(f := opened(), b'newer'); libc.syncfs(f)",
+    "sync_file_range": "os.write(f := opened(), b'newer'); libc.sync_file_range(f, 0, 0, 7)",
+    "O_DSYNC": "os.write(opened(os.O_DSYNC), b'newer')",
+    "O_SYNC after a plain write": "os.write(opened(), b'wrong'); os.write(opened(os.O_SYNC), b'newer')",
+    "RWF_DSYNC": "os.pwritev(opened(), [b'newer'], 0, os.RWF_DSYNC)",
+    "mapping": "os.ftruncate(f := opened(os.O_TRUNC), 5); mmap.mmap(f, 5)[:] = b'newer'",
+    "write to a mapped file": "m = mmap.mmap(f := opened(), 5); os.write(f, b'newer')",
+    "msync after mprotect": """
+p = ctypes.c_void_p(libc.mmap(None, 5, mmap.PROT_READ, mmap.MAP_SHARED, f := opened(), 0))
+os.write(f, b'wrong'); libc.mprotect(p, 5, 3); libc.memcpy(p, b'newer', 5); assert libc.msync(p, 5, 4) == 0""",
+    "sendfile": "os.write(g := opened(path='a'), b'newer'); os.sendfile(opened(os.O_TRUNC), g, 0, 5)",
+    "copy_file_range": "os.write(g := opened(path='a'), b'newer'); os.copy_file_range(g, opened(os.O_TRUNC), 5, 0)",
+    "splice": "r, w = os.pipe(); os.write(w, b'newer'); os.splice(r, opened(os.O_TRUNC), 5)",
+    "moved in from outside": "os.write(opened(os.O_CREAT, '../x'), b'newer'); os.rename('../x', 'd/b')",
+    "made by mknod": "os.unlink('d/b'); os.mknod('d/b'); os.write(f := opened(), b'newer'); os.fsync(f)",
+    "replaced with care": """
+os.write(f := opened(os.O_CREAT, 'x'), b'newer'); os.fsync(f); os.rename('x', 'd/b'); sync_folder('d')""",
+    "older than many changes": """
+os.write(opened(), b'newer'); f = opened(path='a'); [os.write(f, b'x') for _ in range(5000)]""",
+}
+LOST = {
+    "no sync": "os.write(opened(), b'newer')",
+    "sync of another file": "os.write(opened(), b'newer'); os.fsync(opened(path='a'))",
+    "sync of its directory": "os.write(opened(), b'newer'); sync_folder('d')",
+    "sync before": "os.fsync(f := opened()); os.write(f, b'newer')",
+    "write during the sync": """
+f = opened(); threading.Thread(target=os.fsync, args=[f]).start(); time.sleep(0.00001); os.write(f, b'newer')""",
+    "mapped for reading": "m = mmap.mmap(f := opened(), 5, prot=mmap.PROT_READ); os.write(f, b'newer')",
+    "rename": "os.write(f := opened(os.O_CREAT, 'x'), b'newer'); os.fsync(f); os.rename('x', 'd/b')",
+    "removed tree": "os.unlink('d/b'); os.rmdir('d/e'); os.rmdir('d'); os.mkdir('d'); sync_folder('d')",
+    "replaced by a pipe": "os.unlink('d/b'); os.mkfifo('d/b')",
+    "creat": "os.write(libc.creat(b'd/b', 0o644), b'newer')",
+}
+
+
+@pytest.mark.parametrize("case", KEPT | LOST)
+def test_a_change_is_lost_only_if_it_cannot_be_durable(case: str, start: Start) -> None:
+    machine = start("-c", PRELUDE + (KEPT | LOST)[case])
+    machine.run()
+    assert machine.cut()["d/b"] == (b"newer" if case in KEPT else b"older")
+    assert ("d/b" in machine.lost) == (case in LOST)
+
+
+@pytest.mark.parametrize(
+    ("moment", "written", "durable"),
+    [
+        (("writes", "after_send"), b"older", b"older"),
+        (("sync_start", ""), b"newer", b"older"),
+        (("sync_done", ""), b"newer", b"newer"),
+    ],
+)
+def test_a_slice_ends_where_a_kill_matters(moment: object, written: bytes, durable: bytes, start: Start) -> None:
+    program = "os.write(1, b'early'); os.write(f := opened(), b'newer'); os.fsync(f); os.write(1, b' late')"
+    machine = start("-c", PRELUDE + program)
+    assert machine.run(until=lambda done: done.moment == moment) == "early"
+    assert files_in(machine.folder)["d/b"] == written
+    assert machine.cut()["d/b"] == durable
+
+
+def test_syncs_take_different_times(start: Start) -> None:
+    program = "for _ in range(50): t = time.monotonic_ns(); sync_folder('.'); print(time.monotonic_ns() - t)"
+    times = [int(line) for line in start("-c", PRELUDE + program).run().split()]
+    assert 0.1 * MILLISECOND < min(times) < 0.3 * MILLISECOND
+    assert 2 * MILLISECOND < max(times) < 4 * MILLISECOND
+
+
+@pytest.mark.parametrize("call", ["os.fsync(opened())", "os.write(opened(os.O_DSYNC), b'newer')", "os.sync()"])
+def test_no_sync_returns_on_a_disk_that_has_stopped(call: str, start: Start) -> None:
+    machine = start("-c", f"{PRELUDE}os.write(opened(), b'wrong'); os.write(1, b'early'); {call}; print('late')")
+    machine.tracer.stall(0)
+    assert machine.run() == "early"
+    assert machine.cut()["d/b"] == b"older"
+
+
+def test_a_large_file_costs_only_the_bytes_that_were_not_synced(start: Start) -> None:
+    program = """
+f = opened(); os.write(f, bytes(16 << 20)); os.posix_fallocate(f, 0, 64 << 20); os.fsync(f)
+for page in range(100): os.pwrite(f, b'x' * 4096, page << 12); page < 98 and os.fdatasync(f)"""
+    machine = start("-c", PRELUDE + program)
+    machine.run()
+    assert [len(change.replaced) for change in machine.tracer.unsynced(0)] == [4096, 4096]
