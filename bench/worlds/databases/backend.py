@@ -20,7 +20,7 @@ from ..processes.workspace import Workspace
 from ..world import WorldRecord
 from . import adapter_calls
 from .programs import chosen_programs, find
-from .server import Server
+from .server import LOOK, Server
 
 
 class Backend(ABC):
@@ -34,6 +34,8 @@ class Backend(ABC):
     mailbox: Mailbox[Any]
     addresses: Mapping[str, str]
     """The address of each server."""
+    calm_look = LOOK
+    """Seconds between two looks at the role of a server, while no fault waits for a role."""
 
     def __init__(self, setting: Setting, workspace: Workspace) -> None:
         assert setting.system.database is not None

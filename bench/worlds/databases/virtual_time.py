@@ -36,6 +36,7 @@ class VirtualTime(Backend):
 
     clock: SimulatedClock
     network: Relay
+    calm_look = 0.4  # under the tracer, a look costs as much as an operation
 
     def __init__(self, setting: Setting, workspace: Workspace) -> None:
         require_tracer()

@@ -76,6 +76,9 @@ CASES = {
         f"databases-{name}": Case("databases", "contract_store:system", OF_DATABASES | CARRIED[name], name)
         for name in ("proxies", "namespaces")
     },
+    "traced-databases": Case(
+        "traced databases", "contract_store:system --world simulated", OF_DATABASES - OF_PROCESSES | CARRIED["proxies"]
+    ),
     "maelstrom": Case(
         "maelstrom",
         f"maelstrom --workload broadcast --servers 3 -o settle=0s --bin {shlex.quote(NODE)}",
@@ -135,7 +138,7 @@ def case(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.Mon
     chosen = CASES[request.param]
     if chosen.kind != "simulated" and sys.platform != "linux":
         pytest.skip("processes are started on Linux only")
-    if chosen.kind == "traced" and obstacle():
+    if chosen.kind.startswith("traced") and obstacle():
         pytest.skip(obstacle())
     monkeypatch.chdir(tmp_path)
     (tmp_path / "contract_store.py").write_text(STORE)

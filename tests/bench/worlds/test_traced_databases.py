@@ -89,6 +89,12 @@ def test_a_server_at_the_wrong_address_is_told_where_it_listens() -> None:
         simulated("misplaced")
 
 
+@pytest.mark.parametrize("world", ["local", "simulated"])
+def test_an_error_in_prepare_is_the_adapter_s(world: str) -> None:
+    with pytest.raises(ContractError, match="prepare for n1: ValueError: no settings"):
+        simulated("unprepared", world=world, network="loopback")
+
+
 @pytest.mark.slow
 def test_a_run_with_a_program_that_spins_says_that_it_is_not_exact() -> None:
     record = simulated("spinning").record

@@ -50,6 +50,11 @@ class Misplaced(Registerd):
         return super().commands(replace(site, addresses={site.name: "127.0.0.1"}))
 
 
+class Unprepared(Registerd):
+    def prepare(self, site: Site) -> None:
+        raise ValueError("no settings")
+
+
 class Wordy(Registerd):
     def differences(self, sites: Sequence[Site]) -> str:
         return sites[0].options["padding"].upper()
@@ -62,6 +67,7 @@ class Sharing(Registerd):
 plain = system
 daemon = replace(system, database=Daemon())
 misplaced = replace(system, database=Misplaced())
+unprepared = replace(system, database=Unprepared())
 wordy = replace(system, database=Wordy(), options={"padding": ("", "x" * 1_000_000)})
 sharing = replace(system, database=Sharing())
 forgetful = replace(system, database=Scripted("rm -f registers.json; exec {server}"))
