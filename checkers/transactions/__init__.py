@@ -26,6 +26,7 @@ From Python:
 into reads and writes. `dependencies` finds the edges, and `analysis` decides each of the `levels` with a graph. For
 `registers`, `polygraph` searches for an order of writes, and `inference` finds a cycle if there is none. `anomalies`
 names a violation, `verification` confirms it from the recorded steps, and `sentences` explains it.
+`unknown_outcomes` decides when the reads of a transaction without an answer count.
 """
 
 from importlib import import_module

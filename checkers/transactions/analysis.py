@@ -31,8 +31,8 @@ from .levels import (
     stronger,
     weaker,
 )
+from .limits import TooLongError
 from .precedence import Graph
-from .visibility import TooLongError
 
 if TYPE_CHECKING:
     from .anomalies import Anomaly
@@ -176,6 +176,8 @@ class IsolationAnalysis:
         if level in self.holds:
             return
         try:
+            if self._are_registers and len(self.given) > SMALL and self.spent():
+                raise TooLongError  # their graphs are made in Python, which takes seconds for a long history
             if level in VISIBILITY:
                 self._decide_visibility(level)
             elif level == MONOTONIC:

@@ -16,11 +16,11 @@ from ..models.echoes import invented
 from ..signatures import Signature, Signatures
 from ..verdict import Validity, Verdict
 from .levels import LEVELS, OF_ITEMS, STRICT, UNCOMMITTED, in_words, level_named, weaker
+from .limits import TooLongError
 from .steps import operations_at, signatures_in, transactions_of, with_open_reads
 from .verdict import IsolationVerdict, judge
-from .visibility import TooLongError
 
-_NO_TIME: Final = "the time ran out before all scans were read"
+_NO_TIME: Final = "the time ran out before all transactions were read"
 _UNSURE: Final = "it holds without the reads of transactions of unknown outcome, but no order was found with them"
 
 

@@ -23,8 +23,8 @@ from splitbrain.histories.transactions.open_reads import INITIAL, Impossible, Nu
 from splitbrain.histories.transactions.predicates import Comparison, meets, parse
 
 from ..models.values import canonical, same, show
+from .limits import until_spent
 from .scans import Scans, Unmatched
-from .visibility import TooLongError
 
 _NO_ROW: Final = Impossible("row nobody wrote", "found a row of", "that no write explains")
 
@@ -35,6 +35,7 @@ class _Matched(Struct, frozen=True):
     comparisons: tuple[Comparison, ...] = ()
 
 
+_ANY_ROW: Final = _Matched()
 _VAGUE: Final = (Unmatched, _Matched)
 
 
@@ -57,7 +58,7 @@ class Expansion:
         """
         self.initial, self.initial_of, self.outcomes = initial, of_keys(initial), outcomes
         self.omitted = ""
-        plain = [[*_unconditional(*each)] for each in zip(steps, outcomes, rows, strict=True)]
+        plain = [[*_unconditional(*each)] for each in zip(until_spent(steps, spent), outcomes, rows, strict=True)]
         self.lists = {step[1] for each in plain for step in each if step[0] == APPEND}
         self.repeated = self._repeated(plain)
         self.writes: dict[Value, list[tuple[int, Any]]] = defaultdict(list)
@@ -71,9 +72,7 @@ class Expansion:
         self.inserted = {key for own in plain for key in _written_blindly(own)}
         scans = Scans(keys, phantoms=phantoms)
         self.steps = []
-        for t, own in enumerate(plain):
-            if t % 1000 == 999 and spent():
-                raise TooLongError
+        for t, own in enumerate(until_spent(plain, spent)):
             found: list[Any] = []
             for step in own:
                 if step[0] == SCAN:
@@ -91,7 +90,9 @@ class Expansion:
             why = f"operation {operation} found a row of key {show(key)}, which nobody inserted"
             self.omitted = self.omitted or f"{why} (give the first rows with --initial)"
             return []
-        predicate = parse(where or "") if isinstance(where, str | None) else None
+        if where is None:
+            return [("r", key, _ANY_ROW)]
+        predicate = parse(where) if isinstance(where, str) else None
         of_key = meets(predicate.of_key, key) if predicate else None
         if of_key is None:
             self.omitted = self.omitted or f"the predicate {show(where)[:80]} of operation {operation} is not judged"
@@ -142,15 +143,15 @@ class Expansion:
         ]
         if not doubtful:
             return steps
+        given, keys = [*steps], [step[1] for step in steps]
         places: dict[Value, list[int]] = defaultdict(list)
-        for at, step in enumerate(steps):
-            places[step[1]].append(at)
-        given = [*steps]
+        for at, key in enumerate(keys) if len({*keys}) < len(keys) else ():
+            places[key].append(at)
         for at in doubtful:
             f, key, found = given[at][:3]
             if key in self.lists and found is None:
                 continue
-            if len(places[key]) == 1:
+            if len(places.get(key, ())) <= 1:
                 steps[at] = f, key, self._chosen(t, key, found)
                 continue
             own, read = self._known(given, places[key], at)

@@ -13,8 +13,8 @@ from splitbrain.support import native
 from . import dependencies as finding
 from . import precedence, visibility
 from .dependencies import Dependencies, Edges
+from .limits import TooLongError
 from .precedence import Graph
-from .visibility import TooLongError
 
 try:
     from ._native import _transactions

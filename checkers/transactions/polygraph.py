@@ -21,10 +21,10 @@ from typing import Final, NamedTuple
 
 from splitbrain.histories.transactions.open_reads import INITIAL
 
+from .limits import TooLongError
 from .precedence import Graph, add_time, successors
 from .registers import Registers, WriteOrder
 from .topological_order import TopologicalOrder
-from .visibility import TooLongError
 
 EDGE: Final = -1
 """In place of the key of a write order, it says that the two others are nodes with a single edge."""
@@ -188,8 +188,14 @@ class _Search:
 
     def _distance(self, order: WriteOrder) -> int:
         """How far the worst edge of a write order points backwards; negative if all point forwards."""
-        place = self.order.place
-        return max([place[a] - place[b] for a, b in self._edges(order)])
+        place, (k, first, second) = self.order.place, order
+        if k == EDGE:
+            return place[first] - place[second]
+        worst, committed = place[first + self.commit] - place[second], place[second + self.commit]
+        for reader in self.registers.readers.get((k, first), ()):
+            if place[reader] - committed > worst and reader != second:
+                worst = place[reader] - committed
+        return worst
 
     def _choose(self, order: WriteOrder, proof: _Proof) -> _Proof | None:
         """Add the edges of a write order. If one would close a cycle, stop and return the proof of this conflict."""

@@ -14,8 +14,8 @@ from splitbrain.histories.transactions.columns import READ, UNORDERED, Transacti
 from splitbrain.histories.transactions.open_reads import INITIAL
 
 from .dependencies import Dependencies, Edges
+from .limits import TooLongError
 from .versions import rank
-from .visibility import TooLongError
 
 Edge: TypeAlias = tuple[int, int]
 WriteOrder: TypeAlias = tuple[int, int, int]
@@ -41,7 +41,6 @@ class Registers:
 
     def __init__(self, given: Transactions, found: Dependencies) -> None:
         self.given = given
-        self.reads: list[Read] = []
         self.writers: dict[int, dict[int, int]] = defaultdict(dict)
         """For each key its writers, with the place of the last value that each wrote."""
         self.readers: dict[tuple[int, int], list[int]] = defaultdict(list)
@@ -59,17 +58,17 @@ class Registers:
                 self._look_at(t, slice(given.first[t], given.last[t]))
 
     def _look_at(self, t: int, steps: slice) -> None:
-        given, used = self.given, set()
+        given, used, readers = self.given, set(), self.readers
+        ordered, writers, versions = given.ordered, given.writers, given.versions
         for kind, k, at in zip(given.kind[steps], given.key[steps], given.place[steps], strict=True):
-            if at < 0 or (given.ordered[k] != UNORDERED and (at or kind == READ)):
+            if at < 0 or (ordered[k] != UNORDERED and (at or kind == READ)):
                 continue
             if kind != READ:
                 self.writers[k][t] = at
             elif k not in used:
-                writer = given.writers[given.versions[k] + at - 1] if at else INITIAL
+                writer = writers[versions[k] + at - 1] if at else INITIAL
                 if writer >= 0 or not at:
-                    self.reads.append(Read(t, k, writer))
-                    self.readers[k, writer].append(t)
+                    readers[k, writer].append(t)
             used.add(k)
         self.keys[t] += sorted(used)
 
@@ -80,6 +79,12 @@ class Registers:
         for reader in self.readers.get((k, first), ()):
             if reader != second:
                 yield reader, second + commit
+
+    @cached_property
+    def reads(self) -> list[Read]:
+        """The first read of each key by each transaction, unless it wrote the key before."""
+        found = (Read(t, k, writer) for (k, writer), readers in self.readers.items() for t in readers)
+        return sorted(found, key=lambda read: read.reader)
 
     @cached_property
     def by_time(self) -> list[int]:

@@ -126,7 +126,7 @@ class Scans:
 
 def _rows(rows: Any, operation: int) -> dict[Value, Value]:
     rows = () if rows is None else rows
-    if type(rows) is not tuple or not all(type(row) is tuple and len(row) == 2 for row in rows):
+    if type(rows) is not tuple or not ({*map(type, rows)} <= {tuple} and {*map(len, rows)} <= {2}):
         raise AnswerError(
             f"operation {operation}: a scan returns pairs of key and value, not {show(rows)[:80]}", operation
         )

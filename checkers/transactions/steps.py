@@ -30,6 +30,7 @@ from splitbrain.histories.transactions.step_lists import QUERIES, STEPS, are_ste
 
 from ..models.values import canonical, show
 from ..signatures import Shape, Signature, Signatures
+from .limits import until_spent
 
 if TYPE_CHECKING:
     from splitbrain.histories.transactions.assembly import Assembly
@@ -99,7 +100,7 @@ def _assembled(history: History, spent: Callable[[], bool], *, phantoms: bool, e
     for row in rows:
         t = assembly.begin(columns.process[row], calls[row])
         assembly.end(t, columns.outcome[row], returns[row])
-    for t in _by_answers(assembly):
+    for t in until_spent(_by_answers(assembly), spent):
         assembly.add(t, read.canonical_steps(t))
         for key, value, version in read.versions(t) if assembly.outcome[t] == OK else ():
             assembly.give(key, value, version)
@@ -201,7 +202,7 @@ class _Reader:
         self.lists = {canonical(step[1]) for steps in requests for step in steps if STEPS[step[0]] == APPEND}
         """Keys that are appended to. They are only needed with first values."""
         self.omitted = ""
-        self.steps: list[Any] = [*map(self._recorded, rows)]
+        self.steps: list[Any] = [*map(self._recorded, until_spent(rows, spent))]
         self.kinds = {step[0] for steps in self.steps for step in steps}
         self.expanded = expanded or not self.kinds.isdisjoint((DELETE, SCAN, EXISTS, IF_EMPTY))
         self.unsure = [t for t, row in enumerate(rows) if columns.outcome[row] == INFO and self._has_read(t, row)]

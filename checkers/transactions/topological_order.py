@@ -21,14 +21,14 @@ class TopologicalOrder:
         self.place = [-1] * len(after)
         self.moved: list[int] = []
         self.steps = 0
-        free = 0
+        free, place, before = 0, self.place, self.before
         for root in chain(preferred, range(len(after))):
-            stack = [root]
+            stack = [root] if place[root] < 0 else []
             while stack:
-                if waiting := [each for each in self.before[stack[-1]] if self.place[each] < 0]:
+                if waiting := [each for each in before[stack[-1]] if place[each] < 0]:
                     stack += waiting
-                elif self.place[node := stack.pop()] < 0:
-                    self.place[node], free = free, free + GAP
+                elif place[node := stack.pop()] < 0:
+                    place[node], free = free, free + GAP
 
     def add(self, source: int, target: int) -> list[int]:
         """Add an edge. If it would close a cycle, leave it out and return a path from the target to the source."""

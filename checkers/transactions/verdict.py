@@ -11,7 +11,7 @@ from splitbrain.histories.transactions.columns import Transactions
 from splitbrain.histories.transactions.problems import Problem
 
 from ..verdict import Validity
-from .analysis import IsolationAnalysis, Violation
+from .analysis import SMALL, IsolationAnalysis, Violation
 from .levels import (
     EVERY,
     LEVELS,
@@ -137,7 +137,9 @@ def judge(
 def _with_items(found: IsolationVerdict, level: str, spent: Callable[[], bool], *, is_needed: bool) -> IsolationVerdict:
     """With the verdict on a level for which scans read only the rows that they returned, beyond read committed."""
     given, own, further = found.transactions, found.levels["serializable"], found.further
-    if own.validity is not Validity.VALID:
+    if own.validity is not Validity.VALID and given.items and len(given) > SMALL and spent():
+        own = LevelVerdict(level, Validity.UNKNOWN, "the time ran out")
+    elif own.validity is not Validity.VALID:
         judged = "serializable" if level == REPEATABLE else level
         of_items = _judge(given.items() if given.items else given, (judged,), judged if is_needed else "", spent)
         own, committed = of_items.levels[judged], found.levels["read-committed"]

@@ -10,13 +10,10 @@ from collections.abc import Sequence
 from splitbrain.histories.transactions.columns import LIST, OK, READ, UNORDERED, WRITE, Transactions
 
 from .dependencies import Dependencies
+from .limits import TooLongError
 
 STEPS = 200_000_000
 """How many transactions may be looked at before nobody knows."""
-
-
-class TooLongError(Exception):
-    """The search took too many steps."""
 
 
 class Visibility:

@@ -71,6 +71,7 @@ class Assembly:
         """The steps of a transaction whose outcome is known, in canonical form; what a list holds is a list."""
         keys, found, registers, key_column = self.keys, self.found, self.registers, self.key
         kinds, places, written = self.kind, self.place, self.written
+        slots: Any = self.slots
         ok = self.outcome[t] == OK
         self.first[t] = len(kinds)
         self.standing.append(t)
@@ -90,7 +91,7 @@ class Assembly:
                 if type(value) is OpenRead:
                     place = self._open(t, value)
                 elif key in registers:
-                    place = 0 if value is None else self._slot(k, value)
+                    place = 0 if value is None else slots[k].get(value) or self._slot(k, value)
                 elif value:
                     place, order = len(value), found[k]
                     if place <= len(order):

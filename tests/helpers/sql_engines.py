@@ -51,17 +51,28 @@ def postgres() -> Iterator[Engine]:
     with tempfile.TemporaryDirectory() as folder:
         data = f"{folder}/data"
         subprocess.run([programs / "initdb", "-N", "-U", "tester", data], check=True, capture_output=True)
-        settings = ["-k", folder, "-c", "listen_addresses=", "-c", "fsync=off", "-c", "deadlock_timeout=20ms"]
+        settings = [
+            "-k",
+            folder,
+            "-p",
+            "5432",
+            "-c",
+            "listen_addresses=",
+            "-c",
+            "fsync=off",
+            "-c",
+            "deadlock_timeout=20ms",
+        ]
         states = {"INTRANS": "open", "INERROR": "aborted"}
         engine = Engine(
             "postgres",
-            lambda: psycopg.connect(host=folder, user="tester", dbname="postgres", autocommit=True),
+            lambda: psycopg.connect(host=folder, port=5432, user="tester", dbname="postgres", autocommit=True),
             psycopg.Error,
             "%s",
             lambda connection: states.get(connection.info.transaction_status.name, "over"),
             "set session characteristics as transaction isolation level {}",
         )
-        with _serving([programs / "postgres", "-D", data, *settings], engine):
+        with _serving([programs / "postgres", "-D", data, *settings], engine, f"{folder}/.s.PGSQL.5432"):
             yield engine
 
 
@@ -92,15 +103,15 @@ def mariadb() -> Iterator[Engine]:
             state,
             "set session transaction isolation level {}",
         )
-        with _serving([server, *settings, f"--socket={socket}", f"--pid-file={folder}/pid"], engine):
+        with _serving([server, *settings, f"--socket={socket}", f"--pid-file={folder}/pid"], engine, socket):
             yield engine
 
 
 @contextmanager
-def _serving(command: list[Any], engine: Engine) -> Iterator[None]:
+def _serving(command: list[Any], engine: Engine, socket: str) -> Iterator[None]:
     with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as server:
         try:
-            while not _answers(engine):
+            while not (os.path.exists(socket) and _answers(engine)):
                 assert server.poll() is None, f"{engine.name} did not start"
                 time.sleep(0.1)
             yield

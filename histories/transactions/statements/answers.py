@@ -18,8 +18,8 @@ from ...formats.notations.forms import value_of
 from ...formats.vocabulary import REFUSED, UNSURE, count_in, is_blank, known_meaning, reach_of
 from ...operation import Outcome
 from ...reading import ALL, word
-from ..columns import SCAN
-from .statement import COMMIT, ENDS, READ, STEPS, Statement
+from ..columns import DELETE, SCAN
+from .statement import BEGIN, COMMIT, ENDS, READ, STEPS, Statement
 
 WORDS: Final = 4
 """How many unknown words get a question each. All further ones share one question."""
@@ -144,18 +144,28 @@ class Answers:
     def _of_word(self, place: str, kind: str, value: Any) -> Sequence[str]:
         """The meanings that an error, an outcome, or the result of a change or of a commit may have."""
         if kind not in (*STEPS, COMMIT):  # whatever a begin or a rollback answers, the statements around it tell more
-            return ("ok",)
-        if type(value) is int and not 100 <= value < 600 and place != "error" and not reach_of(str(value)):
-            is_usual = self.codes == {value} and abs(value) <= 1 if place == "result" else False
-            return ("ok",) if is_usual or (value == 0 and 1 not in self.codes) else ("info", "ok", "fail")
+            return ("fail",) if kind == BEGIN and reach_of(str(value)) else ("ok",)
+        is_http = place == "outcome" and known_meaning(value) is not None
+        if type(value) is int and place != "error" and not is_http and not reach_of(str(value)):
+            return ("ok",) if self._is_success(place, value) else ("info", "ok", "fail")
+        if value is False and kind == DELETE:
+            return ("absent",) if place == "result" else ("info", "fail", "absent")
         if value is False:
-            return ("absent",) if kind == "delete" and place == "result" else ("info", "fail")
+            return ("info", "fail")
         known = _known(value, kind)
         if known == "absent" and kind in ENDS:
             return ("info", "fail")
         if known is not None and not (value is True and place == "error"):
             return (known,)
         return ("info", "fail") if place == "error" or is_negative(value) else ("info", "ok", "fail")
+
+    def _is_success(self, place: str, code: int) -> bool:
+        """Whether a number is 0 as in C, the one count that all commits give, or one of the versions that they give."""
+        if code == 0:
+            return 1 not in self.codes
+        is_count = self.codes == {code} and abs(code) == 1
+        is_version = code > 0 and len(self.codes) > WORDS
+        return place == "result" and (is_count or is_version)
 
 
 def _known(value: Any, kind: str) -> str | None:

@@ -19,7 +19,7 @@ from ...formats.field_names import (
 from ...formats.inference.draft import Draft
 from ...formats.inference.signs import invokes
 from ...formats.notations.records import BEGINNING
-from ...formats.vocabulary import BOUNDARIES, SCANNING, known_meaning, normal, operation
+from ...formats.vocabulary import BOUNDARIES, OPERATIONS, SCANNING, known_meaning, normal, operation
 from ...reading import Doubt, Options, Reading, field_option, word
 from ..columns import APPEND, DELETE, SCAN
 from . import sql
@@ -74,7 +74,7 @@ def draft_of(log: Log, options: Options) -> Draft:
         elif flag == "none":
             draft.fields["none"] = (*draft.having("none"), name)
     for meaning in _MEANINGS:
-        fitting = [name for name in draft.free(_candidates(log, draft, meaning)) if _fits(log, options, meaning, name)]
+        fitting = [name for name in draft.free(_candidates(log, draft, meaning)) if _fits(log, draft, meaning, name)]
         draft.give(meaning, *(fitting if meaning in _OF_SEVERAL else fitting[:1]))
     return draft
 
@@ -82,6 +82,12 @@ def draft_of(log: Log, options: Options) -> Draft:
 def is_sql(log: Log, draft: Draft) -> bool:
     """Whether the statements of a log are SQL."""
     return any(_has_sql(log, field) for field in draft.having("f"))
+
+
+def is_only_sql(log: Log, draft: Draft) -> bool:
+    """Whether no field names an operation beside the SQL. If one does, the SQL may only say how that was done."""
+    names = (name for field in draft.free(named("f", log.names)) for name in _first_values(log, field))
+    return is_sql(log, draft) and not any(isinstance(name, str) and operation(name) in OPERATIONS for name in names)
 
 
 def account_for_others(log: Log, draft: Draft, statements: Sequence[Statement]) -> list[str]:
@@ -118,17 +124,25 @@ def _candidates(log: Log, draft: Draft, meaning: str) -> list[str]:
     return [*dict.fromkeys((*(name for name in own if name in with_sql), *with_sql, *own, *named(meaning, log.names)))]
 
 
-def _fits(log: Log, options: Options, meaning: str, field: str) -> bool:
+def _fits(log: Log, draft: Draft, meaning: str, field: str) -> bool:
     """Whether the values in a field allow the meaning that its name suggests."""
     if meaning == "f":
-        return any(kind_of(each, options) in STEPS for each in _first_values(log, field))
+        return any(kind_of(each, draft.options) in STEPS for each in _first_values(log, field))
     if meaning == "type":
-        return any(map(invokes, _first_values(log, field))) and not _fits(log, options, "f", field)
+        return any(map(invokes, _first_values(log, field))) and not _fits(log, draft, "f", field)
     if meaning == "outcome" and not suggested(field).keys().isdisjoint(("output", "value")):
-        values = log.values(field)
-        has_other_answers = len({*named("output", log.names), *named("value", log.names)}) > 1
-        return has_other_answers and bool(values) and all(type(v) in (str, bool) and known_meaning(v) for v in values)
+        return _has_outcomes_of_reads(log, draft, field)
     return True
+
+
+def _has_outcomes_of_reads(log: Log, draft: Draft, field: str) -> bool:
+    """Whether a field such as `result` says `ok` or `timeout` for reads, whose values are in another field."""
+    if len({*named("output", log.names), *named("value", log.names)}) < 2:
+        return False
+    if not all(type(each) in (str, bool) and known_meaning(each) for each in log.values(field)):
+        return False
+    answered = (record for record in log.records if record.get(field) is not None)
+    return any(kind_of(each.get(f), draft.options) in (READ, SCAN) for each in answered for f in draft.having("f"))
 
 
 def _first_values(log: Log, field: str) -> Iterator[Any]:
@@ -136,7 +150,9 @@ def _first_values(log: Log, field: str) -> Iterator[Any]:
 
 
 def _has_sql(log: Log, field: str) -> bool:
-    return any(isinstance(each, str) and sql.kind_of(each) in STEPS for each in _first_values(log, field))
+    """Whether most texts in a field are SQL, and some of them read or change rows."""
+    kinds = [sql.kind_of(each) for each in _first_values(log, field) if isinstance(each, str)]
+    return 2 * kinds.count(None) <= len(kinds) and any(kind in STEPS for kind in kinds)
 
 
 def _is_harmless(field: str) -> bool:

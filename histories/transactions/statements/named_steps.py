@@ -36,6 +36,9 @@ class _Reader:
         deletes = (each.response or {} for each in statements if each.kind == DELETE)
         self.deletes_tell = any(record.get(field) is False for record in deletes for field in self.answers.results)
         """Whether a delete that answers true has found its row, since others answer false."""
+        outputs = (self._cell(each, "output") for each in statements if each.kind == WRITE)
+        self.writes_count = any(type(each) is int and each == 1 for each in outputs)
+        """Whether a write that answers 0 has changed no row, since others answer 1. Else 0 is a code for success."""
 
     def read(self, statement: Statement) -> None:
         """Set the outcome and the steps of a statement."""
@@ -105,25 +108,31 @@ class _Reader:
         if kind != DELETE and not self.draft.having("input", "value"):
             raise HistoryError("no field has the values of writes: name it with --fields input=FIELD")
         value = None if kind == DELETE else self._key_and_value(statement)[1]
-        count = answer.count if statement.outcome == "ok" else None
+        if kind == DELETE and answer.result:
+            raise HistoryError("this delete has a result: record the value that it returned as a read before it")
+        count = self._count(statement, answer)
         needs_row = kind == DELETE or "update" in stems(statement.text)
         if kind == WRITE and self._needs_absence(statement.text):
             is_duplicate = statement.outcome == "fail" and re.search(DUPLICATE, statement.error or "")
             statement.duplicate = key if is_duplicate else None
             yield (EXISTS if count == 0 else READ), key, None
-        elif needs_row and count == 0:
-            is_absent = kind == DELETE or COUNTS_UNCHANGED.ask(self.draft)
-            yield from [(READ, key, None)] if is_absent else ()
-        elif needs_row and (count or (kind == DELETE and self.deletes_tell)):
+        elif count == 0 and operation(statement.text) == "insert":
             yield EXISTS, key, None
-        elif count == 0 and self._cell(statement, "rows") == 0:
-            yield (EXISTS if operation(statement.text) == "insert" else READ), key, None
-        elif count == 0:  # the answer 0 of a plain write is a code
-            count = None
-        if kind == DELETE and answer.result:
-            raise HistoryError("this delete has a result: record the value that it returned as a read before it")
+        elif count == 0 and (kind == DELETE or COUNTS_UNCHANGED.ask(self.draft)):
+            yield READ, key, None
+        elif needs_row and count:
+            yield EXISTS, key, None
         if count != 0:
             yield kind, key, value
+
+    def _count(self, statement: Statement, answer: Answer) -> int | None:
+        """The number of rows that a change has found or made; None if the log does not say."""
+        if statement.outcome != "ok":
+            return None
+        if statement.kind == DELETE:
+            return 1 if answer.count is None and self.deletes_tell else answer.count
+        is_code = not self.writes_count and self._cell(statement, "output") == 0
+        return None if is_code and self._cell(statement, "rows") is None else answer.count
 
     def _needs_absence(self, name: str) -> bool:
         """Whether a write of this name succeeds only if there is no row. An `insert` of a map replaces the row."""

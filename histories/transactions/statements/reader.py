@@ -28,7 +28,7 @@ def read(name: str, data: bytes, options: Options) -> History | None:
     draft = fields.draft_of(first, options)
     f = first_field(draft, "f")
     kinds = {fields.kind_of(record.get(f), options) for record in first.records}
-    is_sure = not kinds.isdisjoint((BEGIN, *ENDS)) or fields.is_sql(first, draft) or draft.is_given("txn")
+    is_sure = not kinds.isdisjoint((BEGIN, *ENDS)) or fields.is_only_sql(first, draft) or draft.is_given("txn")
     if kinds.isdisjoint(STEPS) or not (is_sure or draft.having("txn")):
         return None
     with without_collector():

@@ -66,6 +66,8 @@ class _Sessions:
     def _after(self, statement: Statement) -> Iterator[Transaction]:
         """The transactions that are complete after this statement."""
         owner, session = self._owner(statement), statement.session
+        if statement.kind == BEGIN and statement.outcome == "fail":
+            return
         if statement.kind == BEGIN:
             if owner == (None, None) and owner in self.running:
                 advice = "name the field of the session or transaction with --fields client=FIELD or txn=FIELD"
@@ -104,8 +106,11 @@ class _Sessions:
             yield from _alone(group) if self._commit_by_themselves(group) else self._split(group)
 
     def _commit_by_themselves(self, group: Sequence[Statement]) -> bool:
-        if (said := self.autocommit.get(group[0].session, AUTOCOMMIT.given(self.draft))) is not None:
-            return said
+        """Whether these statements without a `begin` ran in autocommit mode."""
+        if group[0].session in self.autocommit:
+            return self.autocommit[group[0].session]
+        if AUTOCOMMIT.given(self.draft):
+            return True
         if group[-1].kind not in ENDS:
             return self.has_begins or not self.has_commits
         if not self.has_begins:

@@ -99,7 +99,8 @@ class Table:
             cells = dict(zip((VALUE, KEY), reversed(row), strict=False))
         cells.setdefault(KEY, key)
         if cells[KEY] is None or VALUE not in cells:
-            raise HistoryError("the result must be rows of key and value, such as [[1, 10], [2, 20]]")
+            advice = "for a word that stands for no rows, say --answers WORD=null"
+            raise HistoryError(f"the result must be rows of key and value, such as [[1, 10], [2, 20]]; {advice}")
         return cells[KEY], cells[VALUE]
 
 

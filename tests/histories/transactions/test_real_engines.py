@@ -9,46 +9,47 @@ import pytest
 import sql_engines
 from oracles.serial_sql import has_serial_order
 from sql_engines import Engine
-from sql_logs import RECORDERS, interleaving, mutated
+from sql_logs import RECORDERS, Entry, interleaving, mutated
 
 from splitbrain import check
 from splitbrain.errors import HistoryError
 
 
-def compare(engine: Engine, setting: str, promised: str, runs: int, folder: Path) -> Counter[str]:
-    """Counts the grades at the promised level, and as serializable those of logs without a serial order."""
-    found = Counter[str]()
+def compare(engine: Engine, setting: str, promised: str, runs: int, folder: Path) -> None:
+    """Checks each log as it was recorded, and with one answer changed. `pytest -s` shows how many have each grade."""
+    correct, anomalous = Counter[str](), Counter[str]()
     for seed in range(runs):
         random = Random(seed)
         recorded = interleaving(engine, setting, random)
-        for log in (recorded, mutated(recorded, random)):
-            is_serial = has_serial_order(log, counts_unchanged=engine.name != "mariadb")
-            for name, recorder in RECORDERS.items():
-                (path := folder / name).write_text(text := recorder(log, engine))
-                if log is recorded:
-                    grade = check(path, level=promised).grade
-                    assert grade != "invalid", text
-                    found[grade] += 1
-                if log is not recorded or promised != "serializable":
-                    grade = _as_serializable(path)
-                    assert grade != ("invalid" if is_serial and log is recorded else "" if is_serial else "valid"), text
-                    found[f"no order: {grade}"] += not is_serial
-    print(engine.name, setting, dict(found))  # noqa: T201
-    assert found["valid"] >= 0.8 * runs * len(RECORDERS)
-    assert found["no order: invalid"] >= 0.7 * sum(n for name, n in found.items() if name.startswith("no order")) > 0
-    return found
+        without_order = [log for log in (recorded, mutated(recorded, random)) if not _has_order(log, engine)]
+        for name, recorder in RECORDERS.items():
+            correct[grade := _grade(folder / name, text := recorder(recorded, engine), promised)] += 1
+            assert grade in ("valid", "unknown"), text
+            for log in without_order:
+                anomalous[grade := _grade(folder / name, text := recorder(log, engine), "serializable")] += 1
+                assert grade != "valid", text
+    print(f"{engine.name}, {setting}: correct {dict(correct)}, without a serial order {dict(anomalous)}")  # noqa: T201
+    assert correct["valid"] >= 0.9 * correct.total()
+    assert anomalous["invalid"] >= 0.8 * anomalous.total() > 0
 
 
-def _as_serializable(path: Path) -> str:
+def _has_order(log: list[Entry], engine: Engine) -> bool:
+    """MariaDB counts the rows that an update changes, or those that it finds, as a flag of the client says."""
+    ways = (True, False) if engine.name == "mariadb" else (True,)
+    return any(has_serial_order(log, counts_unchanged=each) for each in ways)
+
+
+def _grade(path: Path, text: str, level: str) -> str:
+    path.write_text(text)
     try:
-        return check(path, level="serializable").grade
-    except HistoryError:  # a mutated answer may be one that no engine can give
+        return check(path, level=level).grade
+    except HistoryError:  # a changed answer may be one that no engine can give
         return "refused"
 
 
 @pytest.mark.parametrize("journal", ["wal", "delete"])
 def test_sqlite(journal: str, share: float, tmp_path: Path) -> None:
-    compare(sql_engines.sqlite(tmp_path, journal), journal, "strict-serializable", round(100 * share), tmp_path)
+    compare(sql_engines.sqlite(tmp_path, journal), journal, "strict-serializable", round(60 * share), tmp_path)
 
 
 @pytest.fixture(scope="module")

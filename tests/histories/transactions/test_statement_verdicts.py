@@ -1,0 +1,324 @@
+"""The verdicts on logs of statements: what changes read, what errors undo, and when the reader asks."""
+
+import json
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from splitbrain import check, load
+from splitbrain.errors import HistoryError
+
+Grade = Callable[..., str]
+SETUP = "0 insert into t values (1, 10), (2, 20) => 2"
+
+
+@pytest.fixture
+def of_records(tmp_path: Path) -> Grade:
+    """The grade of records that follow each other in time. It is `asks` for a question, or `refused`."""
+
+    def grade(*records: dict[str, Any], **options: Any) -> str:
+        timed = (each | {"start": 10 * place, "end": 10 * place + 5} for place, each in enumerate(records))
+        (tmp_path / "log").write_text("\n".join(map(json.dumps, timed)))
+        try:
+            level = options.pop("level", None)
+            found = check(load(tmp_path / "log", **options), level=level)
+        except HistoryError:
+            return "refused"
+        return "asks" if found.reason.startswith("It depends") else found.grade
+
+    return grade
+
+
+@pytest.fixture
+def of_sql(of_records: Grade) -> Grade:
+    """The same for `SESSION SQL`, with `=> RESULT` in JSON or `!! ERROR`, and with `|` between statements."""
+
+    def record(line: str) -> dict[str, Any]:
+        rest, _, error = line.partition(" !! ")
+        rest, _, result = rest.partition(" => ")
+        session, sql = rest.split(" ", 1)
+        return {"session": session, "sql": sql, "result": json.loads(result or "null"), "error": error or None}
+
+    return lambda text, **options: of_records(*map(record, f"{SETUP} | {text}".split(" | ")), **options)
+
+
+@pytest.mark.parametrize(
+    ("text", "grade"),
+    [
+        ("1 delete from t where id = 1 => 1 | 2 update t set v = 11 where id = 1 => 1", "invalid"),
+        ('1 delete from t where id = 1 => "DELETE 1" | 2 delete from t where id = 1 => "DELETE 1"', "invalid"),
+        ('1 delete from t where id = 1 => "DELETE 0"', "invalid"),
+        ('1 update t set v = 11 where id = 1 => "UPDATE 0"', "invalid"),
+        ("1 insert into t values (1, 11)", "invalid"),
+        ("1 delete from t where id = 1 => 1 | 1 insert into t values (1, 11)", "valid"),
+        ("1 delete from t where id = 1 returning * => [[1, 20]]", "invalid"),
+        ("1 delete from t where id = 1 returning v => [[10]]", "valid"),
+        ("1 update t set v = 11 where id = 1 returning * => [[1, 12]]", "invalid"),
+        ("1 update t set v = 11 where id = 1 returning * => [[2, 11]]", "invalid"),
+        ("1 update t set v = v + 1 where id = 1 returning v => [[11]]", "valid"),
+        ("1 update t set v = v + 1 where id = 1 returning v => [[12]]", "invalid"),
+        ("1 update t set v = v - 3 returning * => [[1, 7], [2, 17]]", "valid"),
+        ("1 update t set v = v-3 returning * => [[1, 7]]", "invalid"),
+        ("1 update t set v = 2 * v where v < 15 returning * => [[1, 20]]", "valid"),
+        ("1 update t set v = 2 * v where v < 15 returning * => [[1, 20], [2, 40]]", "invalid"),
+        ("1 update t set v = v * v where id = 1 returning * => [[1, 99]]", "unknown"),
+        ("1 update t set v = 5 where v > 15 returning * => [[1, 5], [2, 5]]", "invalid"),
+        ("1 update t set v = 5 where id in (1, 2) => 2 | 1 select * from t => [[1, 5], [2, 5]]", "valid"),
+        (
+            "1 update t set v = 11 where id = 1 and v = 10 => 1 | 2 update t set v = 12 where v = 10 and id = 1 => 1",
+            "invalid",
+        ),
+        (
+            "1 update t set v = 11 where id = 1 and v = 10 => 1 | 2 update t set v = 12 where v = 10 and id = 1 => 0",
+            "valid",
+        ),
+        ("1 update t set v = 5 where v > 15 => 1", "refused"),
+        ("1 update t set v = 11 where id = 9 => 1", "unknown"),
+        ("1 select * from t where id = 1 => [[2, 20]]", "invalid"),
+        ("1 select * from t where id = 1 => [[1, 10], [1, 10]]", "invalid"),
+    ],
+)
+def test_a_change_also_reads(text: str, grade: str, of_sql: Grade) -> None:
+    assert of_sql(text) == grade
+
+
+@pytest.mark.parametrize(
+    ("text", "grade"),
+    [
+        ("1 update t set v = 11 where id = 1 | 2 select * from t where id = 1 => [[1, 10]]", "invalid"),
+        ("1 update t set v = 11 where id = 1 => [] | 2 select * from t where id = 1 => [[1, 11]]", "valid"),
+        ("1 delete from t where id = 1 | 2 select * from t => [[2, 20]]", "valid"),
+        (
+            "1 delete from t where id = 1 | 2 update t set v = 11 where id = 1 | 2 select * from t => [[2, 20]]",
+            "refused",
+        ),
+        ("1 begin | 1 delete from t where id = 1 | 1 update t set v = 11 where id = 1 | 1 commit", "valid"),
+        ("1 update t set v = 90 where id = 9 | 1 select * from t where id = 9 => []", "refused"),
+    ],
+)
+def test_a_change_without_a_count_needs_other_evidence(text: str, grade: str, of_sql: Grade) -> None:
+    assert of_sql(text) == grade
+
+
+@pytest.mark.parametrize(
+    ("text", "answer"),
+    [
+        (
+            "1 begin | 1 update t set v = 11 where id = 1 => 1 | 2 begin | 2 select v from t where id = 1 => 11 | 1 rollback",
+            "uncommitted-reads=true",
+        ),
+        (
+            "1 begin | 1 update t set v = 11 where id = 1 => 1 | 1 select v from t where id = 1 => 10 | 1 rollback",
+            "uncommitted-reads=true",
+        ),
+        (
+            "1 begin | 1 update t set v = 11 where id = 1 => 1 | 1 select * from t => [[2, 20]] | 1 rollback",
+            "uncommitted-reads=true",
+        ),
+        (
+            "1 begin | 1 delete from t where id = 1 => 1 | 1 select * from t => [[2, 21]] | 1 rollback",
+            "uncommitted-reads=true",
+        ),
+        (
+            "1 delete from t where id = 1 => 1 | 1 insert into t values (1, 11) !! Duplicate entry",
+            "uncommitted-reads=true",
+        ),
+        ("1 update t set v = 10 where id = 1 => 0", "counts-unchanged=true"),
+        (
+            "1 begin | 1 delete from t where id = 1 => 1 | 1 select * from t !! oops | 1 commit | 2 select * from t => [[2, 20]]",
+            "errors-abort=true",
+        ),
+        (
+            "1 begin | 1 commit | 1 delete from t where id = 1 => 1 | 1 rollback | 2 select * from t => [[2, 20]]",
+            "autocommit=false",
+        ),
+    ],
+)
+def test_the_reader_asks_if_the_verdict_depends_on_the_engine(text: str, answer: str, of_sql: Grade) -> None:
+    other = answer.replace("true", "false") if "true" in answer else answer.replace("false", "true")
+    assert of_sql(text) == "asks"
+    assert of_sql(text, answers=answer) == "invalid"
+    assert of_sql(text, answers=other) in ("valid", "asks")
+
+
+@pytest.mark.parametrize(
+    ("error", "rows"),
+    [
+        ("Duplicate entry '2' for key 'PRIMARY'", "[[1, 11], [2, 20]]"),
+        ("(1205, 'Lock wait timeout exceeded; try restarting transaction')", "[[1, 11], [2, 20]]"),
+        ("UNIQUE constraint failed: t.id", "[[1, 11], [2, 20]]"),
+        ('duplicate key value violates unique constraint "t_pkey"', "[[1, 10], [2, 20]]"),
+        ("ERROR 1213 (40001): Deadlock found when trying to get lock", "[[1, 10], [2, 20]]"),
+    ],
+)
+def test_the_error_of_a_known_engine_says_what_it_undoes(error: str, rows: str, of_sql: Grade) -> None:
+    text = f"1 begin | 1 update t set v = 11 where id = 1 => 1 | 1 insert into t values (2, 21) !! {error} | 1 commit"
+    for found in ("[[1, 10], [2, 20]]", "[[1, 11], [2, 20]]"):
+        assert of_sql(f"{text} | 2 select * from t => {found}") == ("valid" if found == rows else "invalid")
+
+
+@pytest.mark.parametrize(("last", "grade"), [("[[1, 11], [2, 20]]", "valid"), ("[[1, 11], [2, 21]]", "invalid")])
+def test_a_commit_without_an_answer_brings_its_reads_if_its_write_is_seen(last: str, grade: str, of_sql: Grade) -> None:
+    skew = (
+        "1 begin | 2 begin | 1 select v from t where id = 2 => 20 | 2 select v from t where id = 1 => 10 | "
+        "1 update t set v = 11 where id = 1 => 1 | 2 update t set v = 21 where id = 2 => 1 | 1 commit | "
+        f"2 commit !! connection lost | 3 select * from t => {last}"
+    )
+    assert of_sql(skew, answers="uncommitted-reads=false") == grade
+
+
+def test_a_commit_without_an_answer_is_no_free_explanation_of_an_absence(of_sql: Grade) -> None:
+    """Only the delete of 2 can explain the last read, but 2 has read a value that was gone."""
+    text = (
+        "1 delete from t where id = 1 => 1 | 1 insert into t values (1, 11) | 1 update t set v = 21 where id = 2 => 1 | "
+        "2 begin | 2 select v from t where id = 2 => {} | 2 delete from t where id = 1 => 1 | 2 commit !! timeout | "
+        "3 select * from t where id = 1 => []"
+    )
+    assert of_sql(text.format(21), answers="uncommitted-reads=false") == "valid"
+    assert of_sql(text.format(20), answers="uncommitted-reads=false") == "unknown"
+
+
+@pytest.mark.parametrize(
+    ("text", "grade"),
+    [
+        *(
+            (f'1 select * from t where id = 3 => "{word}"', "valid")
+            for word in ("(0 rows)", "Empty set", "nil", "not_found")
+        ),
+        ('1 select * from t where id = 1 => "Empty set (0.00 sec)"', "invalid"),
+        ('1 select * from t where v > 50 => "zilch"', "refused"),
+        ('1 select v from t where id = 3 => "zilch"', "asks"),
+        ('1 select * from t => [["1", "10"], ["2", "20.00"]]', "valid"),
+        ('1 select * from t => [["1", "10"], ["2", "21"]]', "invalid"),
+        ("1 select * from t where id = '1' => [[1, 10]] | 1 select * from t where id = 2.0 => [[2, 20]]", "valid"),
+        ('1 select * from t => [{"id": 1, "v": 10}, {"V": 20, "ID": 2}]', "valid"),
+        ('1 select * from t where id = 1 => {"id": 1, "v": 10} | 1 select * from t where id = 2 => [2, 20]', "valid"),
+        (
+            '1 delete from t where id = 3 => {"affectedRows": 0} | 1 select * from t where id = 1 => {"rows": [[1, 10]]}',
+            "valid",
+        ),
+        ('1 select * from t where id = 1 => "1, 10"', "refused"),
+        ('1 SELECT `v` FROM "t" /* all */ WHERE id = 1; -- it\'s 10 => [[10]] | 1 -- done | 1 drop table t', "valid"),
+        (
+            "1 set autocommit = 0 | 1 delete from t where id = 1 => 1 | 1 rollback | 2 select v from t where id = 1 => 10",
+            "valid",
+        ),
+        ("1 truncate t | 1 select * from t => []", "refused"),
+        ("1 begin | 1 savepoint a", "refused"),
+        ("1 insert into t values (1, 11) on conflict do nothing => 0", "refused"),
+        ("1 update t set v = 11 where id = 1 returning v, id => [[11, 1]]", "refused"),
+        ("1 update t set v = 11 where id = 1; delete from t => 1", "refused"),
+    ],
+)
+def test_results_as_drivers_and_consoles_give_them(text: str, grade: str, of_sql: Grade) -> None:
+    assert of_sql(text) == grade
+
+
+@pytest.mark.parametrize(
+    ("values", "parameters"),
+    [
+        ("?, ?", [1, "a?"]),
+        ("%s, %s", [1, "a?"]),
+        ("$2, $1", ["a?", 1]),
+        (":k, :v", {"k": 1, "v": "a?"}),
+        ("%(k)s, %(v)s", {"k": 1, "v": "a?"}),
+        ("?, 'a?'", [1]),
+    ],
+)
+def test_parameters_are_bound(values: str, parameters: Any, of_records: Grade) -> None:
+    insert = {"conn": 1, "sql": f"insert into t values ({values})", "params": parameters}
+    for found, grade in (("a?", "valid"), ("b", "invalid")):
+        assert of_records(insert, {"conn": 1, "sql": "select * from t", "rows": [[1, found]]}) == grade
+    assert of_records(insert | {"params": []}) == "refused"
+
+
+def test_a_declared_key_tells_a_violation_from_a_column_that_is_no_key(of_records: Grade) -> None:
+    def grade(*statements: str) -> str:
+        inserts = [f"insert into d (shift, name) values (1, '{name}')" for name in "ab"]
+        return of_records(*({"session": 1, "sql": each} for each in (*statements, *inserts)))
+
+    assert grade() == "refused"
+    assert grade("create table d (shift int, name varchar(9))") == "refused"
+    assert grade("create table d (shift int, name varchar(9), primary key (name))") == "refused"
+    assert grade("create table d (shift int primary key, name varchar(9))") == "invalid"
+
+
+def step(txn: int, op: str, key: Any = None, value: Any = None, **more: Any) -> dict[str, Any]:
+    return {"txn": txn, "op": op, "key": key, "value": value, **more}
+
+
+FIRST = step(0, "put", "a", 1), step(0, "put", "b", 2), step(0, "commit")
+SKEW = step(1, "get", "b", 2), step(2, "get", "a", 1), step(1, "put", "a", 3), step(2, "put", "b", 4), step(1, "commit")
+
+
+@pytest.mark.parametrize(
+    ("commit", "grade"),
+    [
+        ({"result": "ok"}, "invalid"),
+        ({"result": "not_committed"}, "valid"),
+        ({"result": "database is locked"}, "valid"),
+        ({"error": "MDB_MAP_FULL"}, "valid"),
+        ({"result": -30968}, "asks"),
+        ({"result": "zork"}, "asks"),
+        ({"status": "zork"}, "asks"),
+        ({"result": False}, "valid"),
+        ({"committed": False}, "asks"),
+        ({"retry_needed": True}, "asks"),
+    ],
+)
+def test_an_unknown_word_is_never_a_success(commit: dict[str, Any], grade: str, of_records: Grade) -> None:
+    assert of_records(*FIRST, *SKEW, step(2, "commit", **commit)) == grade
+
+
+@pytest.mark.parametrize("bounds", [{"prefix": "a"}, {"range": ["a", "b"]}, {"begin_key": "a"}, {"count": 1}])
+def test_a_scan_with_an_unknown_field_is_no_scan_of_all_keys(bounds: dict[str, Any], of_records: Grade) -> None:
+    assert of_records(*FIRST, step(1, "scan", result=[["a", 1]], **bounds), step(1, "commit")) == "asks"
+
+
+@pytest.mark.parametrize(
+    ("records", "grade"),
+    [
+        ([step(1, "get", "c", "not_found")], "valid"),
+        ([step(1, "get", "a", "not_found")], "invalid"),
+        ([step(1, "put", "c", "nil"), step(1, "get", "c", "nil")], "valid"),
+        ([step(1, "get", "c", 0, found=False)], "valid"),
+        ([step(1, "get", "a", "1")], "asks"),
+        ([step(1, "insert", "a", 5)], "asks"),
+        ([step(1, "insert", "c", 5)], "valid"),
+        ([step(1, "delete", "a", rows=1), step(1, "update", "a", 5, rows=1)], "invalid"),
+        ([step(1, "delete", "a", result=True), step(1, "delete", "a", result=False)], "valid"),
+        ([step(1, "delete", "a", result=False)], "invalid"),
+        ([step(1, "update", "a", 5, result=0), step(1, "get", "a", 5)], "valid"),
+        ([step(1, "update", "a", 5, result=1), step(1, "update", "c", 6, result=0), step(1, "get", "c")], "valid"),
+    ],
+)
+def test_statements_with_names(records: list[dict[str, Any]], grade: str, of_records: Grade) -> None:
+    assert of_records(*FIRST, *records, step(1, "commit")) == grade
+
+
+def test_fields_that_set_no_statement_apart_raise_no_question(of_records: Grade) -> None:
+    records = (*FIRST, step(1, "begin", isolation="high"), step(1, "get", "a", 1), step(1, "commit"))
+    assert of_records(*(each | {"engine": "x"} for each in records)) == "valid"
+
+
+def test_operations_that_show_their_sql_stay_single_operations(tmp_path: Path) -> None:
+    lines = (
+        "client,op,key,value,start,end,query",
+        "1,write,x,1,1,2,update kv set a = 1",
+        "1,read,x,1,3,4,select a from kv",
+    )
+    (tmp_path / "log").write_text("\n".join(lines))
+    assert [each.f for each in load(tmp_path / "log")] == ["write", "read"]
+
+
+def test_the_delimiter_is_found_outside_of_the_sql(tmp_path: Path) -> None:
+    lines = (
+        "session\tstatement\tresult",
+        "1\tinsert into t (id, v) values (1, 10), (2, 20)\t2",
+        "1\tselect * from t\t[]",
+    )
+    for delimiter in "\t|;":
+        (tmp_path / "log").write_text("\n".join(lines).replace("\t", delimiter))
+        assert check(tmp_path / "log").grade == "invalid"
