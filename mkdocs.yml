@@ -44,6 +44,7 @@ nav:
       - how-to/exploring.md
       - how-to/check.md
       - how-to/transactions.md
+      - how-to/statements.md
       - how-to/python.md
       - how-to/labs.md
       - how-to/troubleshooting.md

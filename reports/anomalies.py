@@ -211,6 +211,14 @@ OF_TRANSACTIONS: Final[Mapping[str, tuple[str, str]]] = {
         "A transaction did not find what it had itself written or read before.",
         "reads that take no notice of the transaction's own writes, or see those of others in between",
     ),
+    "row nobody wrote": (
+        "An update or a delete found a row that no write explains.",
+        "a wrong count of changed rows, or a row that was there before the test",
+    ),
+    "malformed scan": (
+        "A scan returned a row twice, or a row that its predicate excludes.",
+        "an index that is out of step with its table, or a row that moved while it was scanned",
+    ),
     "future read": (
         "A transaction read a value before it wrote it itself.",
         "steps done in another order than they were sent",

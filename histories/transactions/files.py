@@ -127,7 +127,7 @@ class TransactionFile(InColumns):
         return Labels("clock" if self.reading is None else "nanoseconds" if found and found.has_times else "positions")
 
     @cached_property
-    def source(self) -> Source[History]:  # type: ignore[override]
+    def source(self) -> Source[History]:
         return Source(self._reading())
 
     def _reading(self) -> Reading | None:

@@ -151,7 +151,7 @@ def _unify_types(bound: Sequence[_Bound]) -> None:
 
 
 def _steps(bound: _Bound, draft: Draft) -> Iterator[Any]:
-    verb, count = bound.query.verb, bound.answer and bound.answer.count
+    verb, count = bound.query.verb, bound.answer.count if bound.answer else None
     if verb == INSERT:
         yield from _insert(bound)
     elif verb == SELECT:

@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 from random import Random
 
@@ -9,7 +10,7 @@ import pytest
 import sql_engines
 from oracles.serial_sql import has_serial_order
 from sql_engines import Engine
-from sql_logs import RECORDERS, Entry, interleaving, mutated
+from sql_logs import RECORDERS, Entry, from_cursor, interleaving, mutated
 
 from splitbrain import check
 from splitbrain.errors import HistoryError
@@ -49,7 +50,28 @@ def _grade(path: Path, text: str, level: str) -> str:
 
 @pytest.mark.parametrize("journal", ["wal", "delete"])
 def test_sqlite(journal: str, share: float, tmp_path: Path) -> None:
-    compare(sql_engines.sqlite(tmp_path, journal), journal, "strict-serializable", round(60 * share), tmp_path)
+    compare(sql_engines.sqlite(tmp_path, journal), journal, "strict-serializable", round(100 * share), tmp_path)
+
+
+def test_logs_that_lack_counts_or_the_answer_to_a_commit(share: float, tmp_path: Path) -> None:
+    engine, path, found = sql_engines.sqlite(tmp_path, "wal"), tmp_path / "log", Counter[str]()
+    for seed in range(round(100 * share)):
+        random = Random(seed)
+        log = interleaving(engine, "", random)
+        uncounted = from_cursor([replace(each, count=-1) for each in log], engine)
+        found[grade := _grade(path, uncounted, "strict-serializable")] += 1
+        assert grade != "invalid", uncounted
+        ends = [each for each in log if each.sql in ("commit", "rollback") and not each.error]
+        for given in (log, mutated(log, random)):
+            end = random.choice(ends)
+            lost, committed, failed = (
+                [replace(end, **changes) if each is end else each for each in given]
+                for changes in ({"sql": "commit", "error": "timed out"}, {"sql": "commit"}, {"sql": "rollback"})
+            )
+            grade = _grade(path, text := from_cursor(lost, engine), "serializable")
+            assert grade != "invalid" or given is not log, text
+            assert grade != "valid" or _has_order(committed, engine) or _has_order(failed, engine), text
+    assert found["valid"] > 0
 
 
 @pytest.fixture(scope="module")
