@@ -45,6 +45,8 @@ class _Bound(Struct, gc=False):
     plan: Plan = Plan("", "", (), is_by_key=False)
     answer: Answer | None = None
     rows: tuple[Row, ...] | None = None
+    may_be_unchanged: bool = False
+    """Whether it is an update that counts 0, and whose rows may have had the new value already."""
 
     @property
     def columns(self) -> Iterator[str | None]:
@@ -88,6 +90,7 @@ def add_steps(statements: Sequence[Statement], draft: Draft, path: str) -> None:
             each.answer = answers.read(each.statement)
             each.rows = _rows(each, each.answer, table, draft)
         _unify_types(bound)
+        _mark_unchanged(bound, is_created=table.has_primary_key is not None)
         for each in bound:
             blame.statement = each.statement
             each.statement.steps = tuple(_steps(each, draft))
@@ -150,6 +153,21 @@ def _unify_types(bound: Sequence[_Bound]) -> None:
         each.rows = each.rows and tuple((typed[KEY](key), typed[VALUE](value)) for key, value in each.rows)
 
 
+def _mark_unchanged(bound: Sequence[_Bound], *, is_created: bool) -> None:
+    """Mark the updates whose count of 0 may be for an unchanged row.
+
+    A row can have had the value only from another statement, or from before the log, unless that creates the table.
+    """
+    counted = (each for each in bound if each.answer and each.answer.count == 0 and not each.answer.is_tag)
+    updates = [each for each in counted if each.sets_constant and each.rows is None]
+    written: Counter[Value] = Counter()
+    for each in bound if updates and is_created else ():
+        written.update(value for _, value in each.rows or ())
+        written.update(each.constants[1::2] if each.query.verb == INSERT else each.constants[: each.sets_constant])
+    for each in updates:
+        each.may_be_unchanged = not is_created or written[each.constants[0]] > 1
+
+
 def _steps(bound: _Bound, draft: Draft) -> Iterator[Any]:
     verb, count = bound.query.verb, bound.answer.count if bound.answer else None
     if verb == INSERT:
@@ -185,8 +203,7 @@ def _insert(bound: _Bound) -> Iterator[Any]:
 
 def _no_change(bound: _Bound, draft: Draft) -> Any:
     """The read of an update or a delete that changed no row. For MariaDB, the row may have had the new value."""
-    is_counted = bound.rows is None and bound.answer is not None and not bound.answer.is_tag
-    if bound.sets_constant and is_counted and not COUNTS_UNCHANGED.ask(draft):
+    if bound.may_be_unchanged and not COUNTS_UNCHANGED.ask(draft):
         return SCAN, (None, None, _all_of(bound.where, f"value <> {literal_of(bound.constants[0])}")), ()
     return _read(bound, ())
 

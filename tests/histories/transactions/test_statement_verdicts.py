@@ -106,7 +106,8 @@ def test_a_change_without_a_count_needs_other_evidence(text: str, grade: str, of
     ("text", "answer"),
     [
         (
-            "1 begin | 1 update t set v = 11 where id = 1 => 1 | 2 begin | 2 select v from t where id = 1 => 11 | 1 rollback",
+            "1 begin | 1 update t set v = 11 where id = 1 => 1 | 2 begin | "
+            "2 select v from t where id = 1 => 11 | 1 rollback",
             "uncommitted-reads=true",
         ),
         (
@@ -127,7 +128,8 @@ def test_a_change_without_a_count_needs_other_evidence(text: str, grade: str, of
         ),
         ("1 update t set v = 10 where id = 1 => 0", "counts-unchanged=true"),
         (
-            "1 begin | 1 delete from t where id = 1 => 1 | 1 select * from t !! oops | 1 commit | 2 select * from t => [[2, 20]]",
+            "1 begin | 1 delete from t where id = 1 => 1 | 1 select * from t !! oops | 1 commit | "
+            "2 select * from t => [[2, 20]]",
             "errors-abort=true",
         ),
         (
@@ -172,7 +174,8 @@ def test_a_commit_without_an_answer_brings_its_reads_if_its_write_is_seen(last: 
 def test_a_commit_without_an_answer_is_no_free_explanation_of_an_absence(of_sql: Grade) -> None:
     """Only the delete of 2 can explain the last read, but 2 has read a value that was gone."""
     text = (
-        "1 delete from t where id = 1 => 1 | 1 insert into t values (1, 11) | 1 update t set v = 21 where id = 2 => 1 | "
+        "1 delete from t where id = 1 => 1 | 1 insert into t values (1, 11) | "
+        "1 update t set v = 21 where id = 2 => 1 | "
         "2 begin | 2 select v from t where id = 2 => {} | 2 delete from t where id = 1 => 1 | 2 commit !! timeout | "
         "3 select * from t where id = 1 => []"
     )
@@ -196,13 +199,15 @@ def test_a_commit_without_an_answer_is_no_free_explanation_of_an_absence(of_sql:
         ('1 select * from t => [{"id": 1, "v": 10}, {"V": 20, "ID": 2}]', "valid"),
         ('1 select * from t where id = 1 => {"id": 1, "v": 10} | 1 select * from t where id = 2 => [2, 20]', "valid"),
         (
-            '1 delete from t where id = 3 => {"affectedRows": 0} | 1 select * from t where id = 1 => {"rows": [[1, 10]]}',
+            '1 delete from t where id = 3 => {"affectedRows": 0} | '
+            '1 select * from t where id = 1 => {"rows": [[1, 10]]}',
             "valid",
         ),
         ('1 select * from t where id = 1 => "1, 10"', "refused"),
         ('1 SELECT `v` FROM "t" /* all */ WHERE id = 1; -- it\'s 10 => [[10]] | 1 -- done | 1 drop table t', "valid"),
         (
-            "1 set autocommit = 0 | 1 delete from t where id = 1 => 1 | 1 rollback | 2 select v from t where id = 1 => 10",
+            "1 set autocommit = 0 | 1 delete from t where id = 1 => 1 | 1 rollback | "
+            "2 select v from t where id = 1 => 10",
             "valid",
         ),
         ("1 truncate t | 1 select * from t => []", "refused"),
