@@ -14,7 +14,10 @@ from .reading import NO_OPTIONS, Options
 
 
 def read(name: str, data: bytes, format: str | None, options: Options, more: Options = NO_OPTIONS) -> History:
-    """The history in the bytes of that name. `more` options win against the others."""
+    """The history in the bytes of that name. `more` options win against the others.
+
+    A MemoryError passes through, because callers take a HistoryError to mean that the file does not allow this reading.
+    """
     options = {**options, **more}
     try:
         with without_collector():
@@ -26,8 +29,6 @@ def read(name: str, data: bytes, format: str | None, options: Options, more: Opt
             from .formats import jsonl
 
             return jsonl.read(name, data)
-    except MemoryError:
-        raise HistoryError("there is not enough memory for the history", name) from None
     except RecursionError:
         raise HistoryError("nested too deeply", name) from None
     except HistoryError as error:

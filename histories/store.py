@@ -11,7 +11,7 @@ from splitbrain.support.loading import resolve
 
 from . import files
 from .argument_errors import as_history, mistaken
-from .formats.detect import has_operations, require_format
+from .formats.detect import require_format
 from .general_reader import read
 from .history import History
 from .jepsen_store import HISTORIES
@@ -23,10 +23,6 @@ if TYPE_CHECKING:
 
 RECORDED: Final = "history.jsonl"
 """The history in a run directory."""
-
-BEGINNING: Final = 1 << 20
-"""How many bytes of a file show its format, if it has one."""
-
 
 WRITERS: Final = {"splitbrain": ".formats.jsonl:write", "jepsen": ".formats.jepsen.history:write"}
 """The formats that can be written, and their writers."""
@@ -42,7 +38,10 @@ def load(
     The history's `reading` says how the file was read, and its `warnings` what was left out, rearranged or left open.
     Raises `HistoryError` with path, line and reason for a file that cannot be read, `UsageError` for a bad argument.
     """
-    history = load_with(path, format, options := parse(fields, answers))
+    try:
+        history = load_with(path, format, options := parse(fields, answers))
+    except MemoryError:
+        raise HistoryError("there is not enough memory for the history", os.fsdecode(path)) from None
     require_effect(history.reading.unused if history.reading else (), options)
     return history
 
@@ -79,14 +78,6 @@ def _file_of(path: str | os.PathLike[str]) -> str | os.PathLike[str]:
         raise mistaken("load() takes the path of a file", path, given)
     inside = (os.path.join(os.fsdecode(path), name) for name in (RECORDED, *HISTORIES))
     return next(filter(os.path.isfile, inside), path) if os.path.isdir(path) else path
-
-
-def is_history(path: str | os.PathLike[str]) -> bool:
-    """Whether the beginning of the file shows one of the formats. Raises `HistoryError` if it cannot be read."""
-    name, data = os.fsdecode(path), files.read(path, BEGINNING)
-    return bool(data.strip()) and (
-        has_operations(name, data) or transactions.reader_of_sessions(name, data) is not None
-    )
 
 
 def save(history: History, path: str | os.PathLike[str], format: str | None = None) -> None:

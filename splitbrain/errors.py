@@ -35,6 +35,10 @@ class HistoryError(SplitbrainError):
         super().__init__(where + reason)
 
 
+class NoTimesError(HistoryError):
+    """The records of a file do not say when operations began and ended."""
+
+
 class OperationError(HistoryError):
     """An operation does not fit a model or a checker. `operation` is its index, by which its line can be found."""
 

@@ -104,6 +104,17 @@ def test_no_two_folders_import_each_other() -> None:
         assert not list(networkx.simple_cycles(folders)), package
 
 
+def test_no_files_of_histories_import_each_other_in_a_circle() -> None:
+    files = {name_of(path) for path in MODULES}
+    graph = networkx.DiGraph()
+    for _, importer, imported in imports():
+        if importer[0] == "histories":
+            candidates = (imported, imported[:-1], (*imported[:-1], "__init__"))
+            graph.add_edges_from([(importer, each) for each in candidates if each in files][:1])
+    assert graph.has_edge(("histories", "store"), ("histories", "history"))
+    assert not [files for files in networkx.strongly_connected_components(graph) if len(files) > 1]
+
+
 def test_nobody_writes_into_a_frozen_object() -> None:
     """An object may complete itself while it is made. `vars()` is written to only where it belongs to foreign code."""
     of_foreign_code = ("bench/labs/", "bench/worlds/services/", "bench/worlds/databases/stand_ins", "bench/suites/")

@@ -17,12 +17,13 @@ from splitbrain.histories.reading import require_effect
 from splitbrain.reports.words import printable, printable_json
 from splitbrain.support.garbage_collection import rare_collections
 from splitbrain.support.interrupts import PRESSES
+from splitbrain.support.memory_limit import OUT_OF_MEMORY, memory_reserve
 
 from ..exits import BAD_INPUT, NOT_A_PASS, of_grade, worst
 from ..judging.checker_choice import level_named
 from ..judging.judge import Asked, CheckResult, judge
 from .check_output import choices, details, headline, read_as, to_json, write_report
-from .histories import histories, parts, passed_over
+from .histories import have_one_client_each, histories, judged_alone, parts, passed_over
 from .output import echo
 from .terminal import show
 
@@ -74,8 +75,13 @@ def check_paths(
                 asked = Asked(_model_for(name, by_pattern), by, format, engine, names, *words, len(found) > 1, initial)
                 asked = replace(asked, level=usual)
                 again = _again(name, asked, models, level, workload)
-                for checked in _told(judge(file, asked, budget, name), as_json, again, alone=len(found) == 1):
-                    codes[-1] = of_grade(checked.grade)
+                with memory_reserve():
+                    for checked in _told(judge(file, asked, budget, name), as_json, again, alone=len(found) == 1):
+                        codes[-1] = of_grade(checked.grade)
+            except MemoryError:
+                code = _refuse(name, HistoryError(OUT_OF_MEMORY))
+                codes[-1] = code if codes[-1] == NOT_A_PASS else codes[-1]  # a verdict that was printed stays
+                continue
             except SplitbrainError as error:
                 codes[-1] = _refuse(name, error)  # The others are still to be checked.
                 continue
@@ -134,20 +140,22 @@ def _told(stages: Iterator[CheckResult], as_json: bool, again: Sequence[str], *,
 
 
 def _found(paths: Sequence[str]) -> tuple[list[tuple[str, str]], list[int]]:
-    """The name and the file of each history, and the exit codes of paths that name none."""
+    """The name and the file of each history, and the exit codes of paths that name none or only parts of one."""
     found: list[tuple[str, str]] = []
     codes: list[int] = []
     for path in paths:
         try:
-            files = histories(path)
+            with memory_reserve():
+                files = histories(path)
         except HistoryError as error:
             codes.append(_refuse(path, error))
         else:
             found += files.files
             if files.others:
                 echo(printable(f"splitbrain: {passed_over(files.others)}"), err=True)
-    if warning := parts([file for _, file in found]):
-        echo(printable(f"splitbrain: {warning}"), err=True)
+    if of_clients := parts([file for _, file in found]):
+        echo(printable(f"splitbrain: {judged_alone(of_clients)}"), err=True)
+        codes += [NOT_A_PASS] * have_one_client_each(of_clients)
     return found, codes
 
 

@@ -3,15 +3,17 @@
 import os
 import re
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from typing import Final
 
 from msgspec import Struct
 
 from splitbrain.errors import HistoryError
 from splitbrain.histories import archives, etcd_report, jepsen_store
-from splitbrain.histories.store import is_history
+from splitbrain.histories.recognition import may_be_history
+from splitbrain.histories.store import load
 
-from ..directories.names import CAMPAIGN, HISTORY
+from ..directories.names import CAMPAIGN, HISTORY, TEST
 
 
 class Found(Struct, frozen=True):
@@ -26,17 +28,19 @@ def histories(path: str) -> Found:
 
     Of what Jepsen or etcd's tests leave of a test it is one. Raises `HistoryError` if there is none in a folder.
     """
-    inside = os.path.join(path, HISTORY)
-    if os.path.isfile(inside):
-        return Found(((path, inside),))
+    if os.path.isfile(os.path.join(path, HISTORY)):
+        return Found(tuple(_beside_history(path, {os.path.realpath(path)})))
     archived = archives.members(path)
     if archived is None and (not os.path.isdir(path) or etcd_report.in_folder(path)):
         return Found(((path, path),))
-    found = {file: name for name, file in (_walk(path) if archived is None else _archived(archived))}
+    found = {
+        file: name
+        for name, file in (_walk(path, {os.path.realpath(path)}) if archived is None else _archived(archived))
+    }
     files: list[tuple[str, str]] = []
     others: list[str] = []
     for file in jepsen_store.histories(found):
-        if found[file] != file or is_history(file):
+        if found[file] != file or may_be_history(file):
             files.append((found[file], file))
         else:
             others.append(file)
@@ -62,8 +66,8 @@ def _archived(members: Sequence[str]) -> Iterator[tuple[str, str]]:
             yield file, file
 
 
-def _walk(folder: str) -> Iterator[tuple[str, str]]:
-    """The files in a folder and those below, by name. Links are not followed.
+def _walk(folder: str, visited: set[str]) -> Iterator[tuple[str, str]]:
+    """The files in a folder and those below, by name. `visited` has the real paths of the folders that are walked.
 
     Of a run directory it is only the history, of the directory of a campaign only what is in its runs.
     """
@@ -73,26 +77,57 @@ def _walk(folder: str) -> Iterator[tuple[str, str]]:
         raise HistoryError(f"cannot be read: {error.strerror}", folder) from None
     for name in names:
         path = os.path.join(folder, name)
-        if os.path.isdir(path) and not os.path.islink(path):
-            inside = os.path.join(path, HISTORY)
-            if os.path.isfile(inside):
-                yield path, inside
+        if os.path.isdir(path) and (not os.path.islink(path) or _leads_out(path, visited)):
+            visited.add(os.path.realpath(path))
+            if os.path.isfile(os.path.join(path, HISTORY)):
+                yield from _beside_history(path, visited)
             elif etcd_report.in_folder(path):
                 yield path, path
             else:
-                yield from _walk(path)
+                yield from _walk(path, visited)
         elif os.path.isfile(path) and CAMPAIGN not in names and name != ".gitignore":
             yield path, path
+
+
+def _leads_out(link: str, visited: set[str]) -> bool:
+    """Whether a link leads to a folder that is neither inside nor around those that are walked."""
+    target = os.path.realpath(link)
+    return all(os.path.commonpath((target, each)) not in (target, each) for each in visited)
+
+
+def _beside_history(folder: str, visited: set[str]) -> Iterator[tuple[str, str]]:
+    """The `history.jsonl` in a folder. Unless that is a run directory, the other histories in it count too."""
+    yield folder, os.path.join(folder, HISTORY)
+    if not os.path.isfile(os.path.join(folder, TEST)):
+        names = {file: name for name, file in _walk(folder, visited)}
+        for file in jepsen_store.histories(names):
+            is_same = os.path.splitext(file)[0] == os.path.join(folder, "history")  # perhaps in another format
+            if not is_same and (names[file] != file or may_be_history(file)):
+                yield names[file], file
 
 
 _OF_CLIENT: Final = r"(?i)(?:client|worker|thread|process|proc)[-_. ]?\d+\D*"
 
 
-def parts(files: Sequence[str]) -> str | None:
-    """The warning that files are named after clients, which have no history each; None if there are not several."""
+def parts(files: Sequence[str]) -> Sequence[str]:
+    """The files that are named after clients, which have no history each; none if there are not several."""
     found = [file for file in files if len(files) > 1 and re.fullmatch(_OF_CLIENT, os.path.basename(file))]
-    if len(found) <= 1:
-        return None
+    return found if len(found) > 1 else ()
+
+
+def have_one_client_each(files: Sequence[str]) -> bool:
+    """Whether no file has two clients. Then their joint history may be invalid, though none of them is."""
+    for file in files:
+        with suppress(HistoryError):
+            history = load(file)
+            names = dict(history.labels.clients)
+            if not history.labels.anonymous and len({names.get(each, each) for each in history.columns.process}) > 1:
+                return False
+    return True
+
+
+def judged_alone(found: Sequence[str]) -> str:
+    """The warning about files that are named after clients."""
     what = "if they are parts of one history, join them, each record with its client"
     return f"{found[0]} and {len(found) - 1} more files are named after clients, and were judged alone: {what}"
 

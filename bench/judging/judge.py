@@ -9,16 +9,17 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from splitbrain.checkers.checker import Budget, model_in
+from splitbrain.checkers.consistency.levels import WITHOUT_TIMES
 from splitbrain.checkers.gate import LEFT_OUT
 from splitbrain.checkers.models import Model, NoModelError
 from splitbrain.checkers.models.catalogue import ADVICE
 from splitbrain.checkers.models.operation_names import renamed, with_usual_names
 from splitbrain.checkers.verdict import Validity, Verdict
-from splitbrain.errors import AnswerError, ContractError, HistoryError, OperationError
+from splitbrain.errors import AnswerError, ContractError, HistoryError, NoTimesError, OperationError
 from splitbrain.histories import initial
 from splitbrain.histories.history import History
 from splitbrain.histories.jepsen_store import file_of, store_of
-from splitbrain.histories.reading import Reading, require_effect, word
+from splitbrain.histories.reading import Reading, field_option, require_effect, word
 from splitbrain.histories.store import load_with
 
 from ..directories.names import HISTORY
@@ -55,7 +56,7 @@ def judge(given: str | History, asked: Asked, budget: Budget, name: str = "") ->
         yield from _Check(asked, budget, name).results(given)
         return
     file = inside if os.path.isfile(inside := os.path.join(given, HISTORY)) else file_of(given)
-    history = load_with(file, asked.format, asked.options)
+    history = _loaded(file, asked)
     if history.reading is not None and not asked.is_shared:
         require_effect(history.reading.unused, asked.options)
     check = _Check(replace(asked, store=store_of(file, history.reading)), budget, name or given, run_of(file))
@@ -63,6 +64,16 @@ def judge(given: str | History, asked: Asked, budget: Budget, name: str = "") ->
         yield from check.results(history)
     except OperationError as error:
         raise _with_line(error, history, file, asked) from None
+
+
+def _loaded(file: str, asked: Asked) -> History:
+    """The history in a file. It may lack times if the level needs only the order of each client's operations."""
+    try:
+        return load_with(file, asked.format, asked.options)
+    except NoTimesError:
+        if asked.level not in WITHOUT_TIMES:
+            raise
+    return load_with(file, asked.format, {**asked.options, **field_option("call")})
 
 
 class _Check(Struct, frozen=True):

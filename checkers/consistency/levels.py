@@ -17,6 +17,9 @@ MEANINGS: Final = {
 }
 """The promise of each level, in a line."""
 
+WITHOUT_TIMES: Final = MEANINGS.keys() - {LINEARIZABLE}
+"""The levels for which real time does not count."""
+
 ALIASES: Final = {
     "session": SESSIONS,
     "sessions": SESSIONS,

@@ -15,6 +15,7 @@ from splitbrain.histories.column_functions import distinct, rows_with
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
 from splitbrain.support.garbage_collection import without_collector
+from splitbrain.support.memory_limit import has_memory_limit
 
 from ..checker import Budget, Checker, Stream
 from ..models.catalogue import model_of
@@ -180,8 +181,8 @@ def _search_further(
     undecided = [key for key, result in results.items() if result.validity is Validity.UNKNOWN]
     if clock.spent():
         return
-    # Native searches run side by side; those in Python would only take turns.
-    workers = min(len(undecided), os.cpu_count() or 1) if kernel.NATIVE else 1
+    # Native searches run side by side; those in Python would only take turns. Under a limit a thread may not start.
+    workers = min(len(undecided), os.cpu_count() or 1) if kernel.NATIVE and not has_memory_limit() else 1
     stop = bytearray(1)
     waiting = len(undecided)
 

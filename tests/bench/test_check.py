@@ -62,8 +62,58 @@ def test_a_folder_stands_for_the_histories_in_it(capsys: pytest.CaptureFixture[s
     assert err == "splitbrain: f/README.md: passed over, it is in none of the known formats\n"
 
 
+STALE_IN_SQL = """session,statement,result,start,end
+1,begin,,1,2
+1,"insert into test values (1, 10)",1,3,4
+1,rollback,,5,6
+2,select * from test,"[[1, 10]]",9,10
+"""
+STALE_IN_CLOJURE = """(def h [
+{:process 0, :type :invoke, :f :write, :value 1} {:process 0, :type :ok, :f :write, :value 1}
+{:process 0, :type :invoke, :f :read, :value nil} {:process 0, :type :ok, :f :read, :value 7}])"""
+
+
+@pytest.mark.parametrize("good", ["good.jsonl", "history.jsonl"])
+@pytest.mark.parametrize(
+    ("name", "text", "code"),
+    [
+        ("sql.csv", STALE_IN_SQL, 1),
+        ("test.clj", STALE_IN_CLOJURE, 1),
+        ("no-times.csv", "client,op,value\n1,write,1\n1,read,2\n", 254),
+        ("empty.jsonl", "", 254),
+        ("metrics.csv", "time,cpu,memory\n1,20,300\n2,25,310\n", 0),
+        ("settings.json", '{"clients": 5, "mode": "read", "seed": 7}', 0),
+        ("notes.txt", "Clients read and write.\n", 0),
+    ],
+)
+def test_a_folder_passes_only_without_files_that_may_be_histories(good: str, name: str, text: str, code: int) -> None:
+    write(f"f/{good}", OURS)
+    write(f"f/{name}", text)
+    assert check("f") == code
+
+
+def test_a_link_is_followed_out_of_a_folder_but_not_around_it(capsys: pytest.CaptureFixture[str]) -> None:
+    write("f/good.jsonl", OURS)
+    write("g/bad.csv", STALE_IN_SQL)
+    for name, target in {"out": "../g", "up": "..", "here": "."}.items():
+        Path("f", name).symlink_to(target)
+    assert check("f") == 1
+    assert [line.split()[1] for line in capsys.readouterr().out.splitlines() if line[0] != " "] == [
+        "f/good.jsonl",
+        "f/out/bad.csv",
+    ]
+
+
+def test_a_level_without_real_time_needs_no_times() -> None:
+    path = write("h.csv", "client,op,key,value\na,write,x,1\na,write,y,2\nb,read,y,2\nb,read,x,null\n")
+    levels = ["causal", "sequential", "monotonic-reads", "linearizable"]
+    assert [check(path, "--level", level) for level in levels] == [1, 1, 0, 254]
+
+
 def test_files_of_clients_are_no_histories_each(capsys: pytest.CaptureFixture[str]) -> None:
-    assert check(*(write(f"f/client-{number}.jsonl", OURS) for number in range(3))) == 0
+    alone = '{"client": %d, "op": "write", "value": 1, "start": 1, "end": 2}'
+    assert check(*(write(f"g/client-{number}.jsonl", alone % number) for number in range(2))) == 2
+    assert check(*(write(f"f/client-{number}.jsonl", f"{alone % 0}\n{alone % 1}") for number in range(3))) == 0
     assert "f/client-0.jsonl and 2 more files are named after clients, and were judged alone" in capsys.readouterr().err
 
 

@@ -88,7 +88,10 @@ def _of_operations(reading: Reading, table: Table) -> Layout:
         raise table.source.torn
     f = functions_of(reading, table)
     rows = [row for row, name in enumerate(f) if name]
+    has_times = any(map(reading.fields.get, ("call", "return", "duration")))
     calls, ends, durations = (_times(reading, table, meaning, rows) for meaning in ("call", "return", "duration"))
+    if not has_times:  # one after the other, as the lines stand
+        calls, ends = [*range(0, 2 * len(rows), 2)], [*range(1, 2 * len(rows), 2)]
     for place, (row, call, end, took) in enumerate(zip(rows, calls, ends, durations, strict=True)):
         if call is None:
             if end is None or took is None:
@@ -99,7 +102,7 @@ def _of_operations(reading: Reading, table: Table) -> Layout:
         if end == 0 < call:
             ends[place] = None
     others = [table.lines[row] for row, name in enumerate(f) if not name]
-    return Layout(rows, [*rows], [], calls, ends, warnings=left_out(others))
+    return Layout(rows, [*rows], [], calls, ends, warnings=left_out(others), has_times=has_times)
 
 
 def _of_events(reading: Reading, table: Table) -> Layout:

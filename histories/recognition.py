@@ -1,0 +1,52 @@
+"""Tells the files in a folder that may hold histories from those that hold results, settings or notes."""
+
+import os
+from typing import Final
+
+from splitbrain.errors import HistoryError
+
+from . import files
+from .formats.detect import has_operations
+from .reading import NO_OPTIONS
+from .store import load_with
+
+BEGINNING: Final = 1 << 20
+"""How many bytes of a file show its format, if it has one."""
+
+_OF_RECORDS: Final = (".csv", ".jsonl", ".ndjson", ".tsv")
+_OF_SQL: Final = frozenset({"begin", "commit", "select", "insert", "update", "delete"})
+
+
+def may_be_history(path: str) -> bool:
+    """Whether the file is a history, or looks like one that is refused. A check must not pass without such a file.
+
+    Raises `HistoryError` if it cannot be read.
+    """
+    begin = files.read(path, BEGINNING)
+    if begin.strip() and has_operations(path, begin):
+        return True
+    return _resembles_history(path, begin) or _has_operations_when_loaded(path)
+
+
+def _resembles_history(path: str, begin: bytes) -> bool:
+    """Whether records name operations, or clients and calls; or whether a file that should have records has none."""
+    from .formats.field_names import suggested
+    from .formats.notations.records import beginning, fields_of
+    from .formats.vocabulary import OPERATIONS, operation
+
+    records = beginning(begin)
+    if not records:
+        return os.path.splitext(path)[1].lower() in _OF_RECORDS
+    fields = [field for record in records for field in fields_of(record)]
+    meanings = {meaning for name, _ in fields for meaning in suggested(name)}
+    words = {value.split()[0].lower() for _, value in fields if isinstance(value, str) and value.strip()}
+    names_operations = any(word in _OF_SQL or operation(word) in OPERATIONS for word in words)
+    has_clients = "client" in meanings
+    return (names_operations and (has_clients or "f" in meanings)) or (has_clients and "call" in meanings)
+
+
+def _has_operations_when_loaded(path: str) -> bool:
+    try:
+        return len(load_with(path, None, NO_OPTIONS)) > 0
+    except HistoryError:
+        return False

@@ -1,0 +1,61 @@
+"""Ends work shortly before it reaches the limit of `ulimit -v` or `ulimit -d`.
+
+At the limit itself Python cannot even handle a MemoryError, since that takes memory too: it aborts, or loops for ever.
+"""
+
+import mmap
+import signal
+import sys
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Final
+
+OUT_OF_MEMORY: Final = "there is not enough memory: allow more (see `ulimit -v`), or use fewer operations"
+
+RESERVE: Final = 12 << 20
+"""How many bytes stay free. Python fills far fewer between two looks."""
+
+PERIOD: Final = 0.005
+"""The seconds of CPU time between two looks."""
+
+
+@contextmanager
+def memory_reserve() -> Iterator[None]:
+    """Raise MemoryError while `RESERVE` bytes are left. Does nothing without a limit, or outside of the main thread."""
+    if not has_memory_limit() or threading.current_thread() is not threading.main_thread():
+        yield
+        return
+    before = signal.signal(signal.SIGPROF, _look)
+    try:
+        try:
+            signal.setitimer(signal.ITIMER_PROF, PERIOD, PERIOD)
+            yield
+        finally:
+            signal.setitimer(signal.ITIMER_PROF, 0)
+    except _ReserveReached:
+        raise MemoryError from None
+    finally:
+        signal.signal(signal.SIGPROF, before)
+
+
+def has_memory_limit() -> bool:
+    """Whether the system refuses this process memory beyond some size."""
+    if sys.platform != "linux":
+        return False
+    import resource
+
+    limits = (resource.getrlimit(kind)[0] for kind in (resource.RLIMIT_AS, resource.RLIMIT_DATA))
+    return any(limit != resource.RLIM_INFINITY for limit in limits)
+
+
+class _ReserveReached(BaseException):
+    """May be raised at any line, as KeyboardInterrupt is, so no handler of errors must take it for its own."""
+
+
+def _look(*_: object) -> None:
+    try:
+        mmap.mmap(-1, RESERVE, flags=mmap.MAP_PRIVATE).close()
+    except OSError:
+        signal.setitimer(signal.ITIMER_PROF, 0)
+        raise _ReserveReached from None
