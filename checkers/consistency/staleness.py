@@ -176,10 +176,12 @@ class _Staleness(Struct, frozen=True):
         return dict.fromkeys(self.model.functions, Signature())
 
     def check(self, history: History, budget: Budget) -> Verdict:
-        measured = measure(self.model, history)
-        judged = [each for each in measured if each.ages or each.unexplained]
+        registers = versions(self.model, history)
+        measured = [*map(measure_register, registers)]
+        both = zip(measured, registers, strict=True)
+        judged = [each for each, register in both if each.ages or each.unexplained or register.ambiguous]
         details = {"scope": "per key", "allowed": self.allowed} | as_data(measured)
-        if not judged:
+        if not any(each.ages or each.unexplained for each in judged):
             return Verdict(self.name, Validity.UNKNOWN, "no read found a value whose write is certain", details=details)
         return Verdict(self.name, self._validity(judged), sentence(judged), details=details)
 

@@ -146,5 +146,6 @@ def _remembering(model: Model, before: Mapping[int, int]) -> Model:
         return model.beside(operation), own
 
     plain = Model("", model.functions, model.initial, model.step)
-    hints = {each: getattr(plain, each) for each in ("is_read", "is_reset", "observes", "access", "blind", "narrowed")}
+    names = "is_read", "is_reset", "observes", "marks", "access", "blind", "narrowed"
+    hints = {each: getattr(plain, each) for each in names}
     return replace(model, initial=(model.initial, ()), step=step, beside=beside, **hints)

@@ -49,7 +49,9 @@ def model_with(model: Model, history: History) -> Model:
     if kind not in _COLLECTIONS:
         raise UsageError(f"the model {model.name} takes no such first values")
     # The hints of a collection take for granted that some operation has put each element in.
-    plain = replace(model, name=f"{model.name} holding {text}", observes=lambda *_: True, narrowed=None)
+    plain = replace(
+        model, name=f"{model.name} holding {text}", observes=lambda *_: True, marks=Model.marks, narrowed=None
+    )
     if each is None:
         return replace(plain, initial=_filled(model, initial))
     return _with_states(plain, {key: _filled(model, value) for key, value in each.items()})

@@ -5,6 +5,7 @@ Values may be many things: the lock's name, a fresh id for every request, or one
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from operator import itemgetter
 
 from msgspec.structs import replace
 
@@ -16,6 +17,10 @@ from .refusals import without_refusals
 from .values import canonical
 
 NOTE = "the values of acquire and release were taken for the names of {} locks; where they are none, say {}:single"
+HOLDERS = (
+    "no two clients ask for the same lock, so the values may name the holders of one lock, which several held at once: "
+    "say --model {}:single, or --fields key=FIELD if they name locks"
+)
 
 
 def by_name(model: Model, history: History) -> Adapted:
@@ -29,12 +34,31 @@ def by_name(model: Model, history: History) -> Adapted:
     count = len({canonical(each.key) for each in named})
     if count > 1:
         notes = (*notes, NOTE.format(count, model.name))
-    return Adapted(model, history.with_operations(named), notes)
+    history = history.with_operations(named)
+    if _may_name_holders(history):
+        history = history.with_source(unjudged=HOLDERS.format(model.name))
+    return Adapted(model, history, notes)
 
 
 def single(model: Model, history: History) -> Adapted:
     """The history of one lock, whatever the values."""
     return Adapted(model, *without_refusals(history))
+
+
+def _may_name_holders(history: History) -> bool:
+    """Whether each name belongs to one client, and two names were held at once. One lock would not allow that."""
+    client_of = dict(history.labels.clients)
+    clients = {(canonical(each.key), client_of.get(each.process, each.process)) for each in history}
+    if not len(clients) == len(dict(clients)) == len({client for _, client in clients}):
+        return False
+    taken = [(each.return_, True, each.key) for each in history if each.f == "acquire" and each.outcome == "ok"]
+    given_up = [(each.call, False, each.key) for each in history if each.f == "release" and each.outcome != "fail"]
+    held: set[Value] = set()
+    for _, is_taken, name in sorted(taken + given_up, key=itemgetter(0)):
+        (held.add if is_taken else held.discard)(name)
+        if len(held) > 1:
+            return True
+    return False
 
 
 def _named(operations: Sequence[Operation]) -> Iterator[Operation]:

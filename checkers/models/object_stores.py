@@ -15,6 +15,7 @@ Numbers may also come again after a delete, because many stores count the versio
 A tag that was not recorded may be any that keeps this rule. So a state holds what is known of it so far.
 """
 
+from collections import Counter
 from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import replace as with_hints
 from functools import partial
@@ -83,10 +84,14 @@ def step(state: Stored, operation: Operation) -> tuple[Step, ...]:
 
 
 class _Tags(Struct, frozen=True):
-    """Tags whose `contents` are known beforehand, so that states need not hold them; and the only tag of a content."""
+    """Tags whose `contents` are known beforehand, so that states need not hold them; and the only tag of a content.
+
+    Nor need they hold the content of a tag that only one operation shows or needs: nothing asks for it again.
+    """
 
     contents: Mapping[Hashable, Hashable] = {}
     of_content: Mapping[Hashable, Value] = {}
+    used_once: frozenset[Hashable] = frozenset()
 
     def step(self, state: Stored, operation: Operation) -> tuple[Step, ...]:
         request = request_of(operation)
@@ -108,7 +113,7 @@ class _Tags(Struct, frozen=True):
         own, content = canonical(tag), canonical(state.content)
         if own in state.excluded or self.contents.get(own, content) != content:
             return None
-        if own in self.contents:
+        if own in self.contents or own in self.used_once:
             return Stored(True, state.content, tag, contents=state.contents)
         if dict(state.contents).get(own, content) != content:
             return None
@@ -146,7 +151,8 @@ def specialised(initial: Value, operations: Sequence[Operation]) -> Model:
         return plain
     is_register = _is_register(requests, contents, len(pairs))
     shown = {canonical(each.content): each.tag for each in requests if each.shows_pair and is_register}
-    tags = _Tags(contents, shown)
+    uses = Counter(tag for each in requests for tag in {canonical(each.tag), canonical(each.needed_tag)})
+    tags = _Tags(contents, shown, frozenset(tag for tag, count in uses.items() if count == 1))
     state = Stored(first.puts, content, shown.get(canonical(content), tag) if first.puts else None)
     model = with_hints(plain, initial=state, step=tags.step, is_reset=is_reset, observes=observes)
     if is_register:

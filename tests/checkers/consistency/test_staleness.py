@@ -184,3 +184,19 @@ def test_long_histories() -> None:
     (measured,) = measure(register(), history)
     assert measured.most is not None
     assert 100 < measured.least <= measured.most
+
+
+def test_a_key_whose_reads_cannot_be_dated_keeps_the_others_from_passing() -> None:
+    steps = [
+        ("x", "write", 1),
+        ("x", "read", 1),
+        ("y", "write", 1),
+        ("y", "write", 1),
+        ("y", "write", 2),
+        ("y", "read", 1),
+    ]
+    history = History.from_records(
+        {"client": 0, "key": key, "op": f, "value": value, "start": 2 * n, "end": 2 * n + 1}
+        for n, (key, f, value) in enumerate(steps)
+    )
+    assert staleness(register()).check(history, Budget()).validity is Validity.UNKNOWN

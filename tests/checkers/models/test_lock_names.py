@@ -3,6 +3,7 @@
 import pytest
 from samples.handmade import build
 
+from splitbrain import check
 from splitbrain.checkers.models import by_name
 
 A, R = "acquire", "release"
@@ -30,6 +31,19 @@ def test_names(steps: list[tuple[int, str, str | int | None]], locks: int) -> No
         assert bool(adapted.notes) == (locks > 1)
         single = by_name(name + (",single" if ":" in name else ":single"))
         assert len(single.adapt(single, history).history.by_key()) == 1
+
+
+@pytest.mark.parametrize(
+    ("steps", "grade"),
+    [
+        ([(0, A, "a"), (1, A, "b"), (0, R, "a"), (1, R, "b"), (0, A, "a")], "unknown"),
+        ([(0, A, "a"), (0, R, "a"), (1, A, "b"), (1, R, "b"), (0, A, "a")], "valid"),
+        ([(0, A, "a"), (1, A, "b"), (0, R, "a"), (1, R, "b"), (0, A, "b")], "valid"),
+    ],
+)
+def test_values_that_may_name_holders_do_not_hide_two_holders(steps, grade) -> None:
+    rows = [(process, f, value, None, "ok", 2 * at, 2 * at + 1) for at, (process, f, value) in enumerate(steps)]
+    assert check(build(rows, key=None), "mutex").grade == grade
 
 
 def test_keys_are_names_already() -> None:
