@@ -51,7 +51,7 @@ def _may_name_holders(history: History) -> bool:
     clients = {(canonical(each.key), client_of.get(each.process, each.process)) for each in history}
     if not len(clients) == len(dict(clients)) == len({client for _, client in clients}):
         return False
-    taken = [(each.return_, True, each.key) for each in history if each.f == "acquire" and each.outcome == "ok"]
+    taken = [(each.return_ or 0, True, each.key) for each in history if each.f == "acquire" and each.outcome == "ok"]
     given_up = [(each.call, False, each.key) for each in history if each.f == "release" and each.outcome != "fail"]
     held: set[Value] = set()
     for _, is_taken, name in sorted(taken + given_up, key=itemgetter(0)):

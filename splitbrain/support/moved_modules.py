@@ -10,7 +10,7 @@ from types import ModuleType
 def keep_old_paths(package: str, moved: Mapping[str, str]) -> None:
     """Let `package.NAME` import `package.FOLDER.NAME`. `moved` has, for each folder, its names with spaces between."""
     homes = {f"{package}.{name}": f"{package}.{folder}.{name}" for folder in moved for name in moved[folder].split()}
-    sys.meta_path.append(_OldPaths(homes))  # type: ignore[arg-type]
+    sys.meta_path.append(_OldPaths(homes))
 
 
 class _OldPaths:
