@@ -40,13 +40,22 @@ def histories(path: str) -> Found:
     files: list[tuple[str, str]] = []
     others: list[str] = []
     for file in jepsen_store.histories(found):
-        if found[file] != file or may_be_history(file):
-            files.append((found[file], file))
+        if inside := _histories_in(found[file], file):
+            files += inside
         else:
             others.append(file)
     if not files:
         raise HistoryError(f"{'a folder' if archived is None else 'an archive'} without a history", path)
     return Found(tuple(files), tuple(others))
+
+
+def _histories_in(name: str, file: str) -> Sequence[tuple[str, str]]:
+    """The histories in one entry of a folder: itself, those in an archive, or none."""
+    members = archives.members(file) if name == file and os.path.isfile(file) else None
+    if members is None:
+        return [(name, file)] if name != file or may_be_history(file) else []
+    found = {member: called for called, member in _archived(members)}
+    return [each for member in jepsen_store.histories(found) for each in _histories_in(found[member], member)]
 
 
 def _archived(members: Sequence[str]) -> Iterator[tuple[str, str]]:
@@ -102,8 +111,7 @@ def _beside_history(folder: str, visited: set[str]) -> Iterator[tuple[str, str]]
         names = {file: name for name, file in _walk(folder, visited)}
         for file in jepsen_store.histories(names):
             is_same = os.path.splitext(file)[0] == os.path.join(folder, "history")  # perhaps in another format
-            if not is_same and (names[file] != file or may_be_history(file)):
-                yield names[file], file
+            yield from () if is_same else _histories_in(names[file], file)
 
 
 _OF_CLIENT: Final = r"(?i)(?:client|worker|thread|process|proc)[-_. ]?\d+\D*"

@@ -3,6 +3,7 @@
 import json
 import subprocess
 import sys
+import zipfile
 from pathlib import Path
 
 import pytest
@@ -90,6 +91,13 @@ def test_a_folder_passes_only_without_files_that_may_be_histories(good: str, nam
     write(f"f/{good}", OURS)
     write(f"f/{name}", text)
     assert check("f") == code
+
+
+def test_an_archive_in_a_folder_is_opened() -> None:
+    write("f/good.jsonl", OURS)
+    with zipfile.ZipFile("f/older.zip", "w") as archive:
+        archive.writestr("sql.csv", STALE_IN_SQL)
+    assert check("f") == 1
 
 
 def test_a_link_is_followed_out_of_a_folder_but_not_around_it(capsys: pytest.CaptureFixture[str]) -> None:
