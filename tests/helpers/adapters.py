@@ -187,6 +187,18 @@ class LazyAndSlow(Lazy):
         return site.port
 
 
+class LazyWithReady(Lazy):
+    """Like RabbitMQ, it is silent while it starts, and its command does not show its port."""
+
+    late = 25
+
+    def told(self, site):
+        return f"0{site.port}"
+
+    def ready(self, site):
+        return accepts(site)
+
+
 class Crashing(Broken):
     def invoke(self, op):
         os.kill(os.getpid(), 9)

@@ -164,3 +164,4 @@ def test_a_server_at_another_port_is_refused_and_one_that_opens_its_port_late_is
     with pytest.raises(ContractError, match="n1 listens at 9001, not at 7000"):
         run("adapters:of_Lazy", **options)
     assert run("adapters:of_LazyAndSlow", **options)
+    assert run("adapters:of_LazyWithReady", **options)
