@@ -10,7 +10,7 @@ from splitbrain.systems.random_streams import derive
 
 from ..nodes.clock import WrongClock
 from .simulation import Simulation
-from .tracer import Slice
+from .tracer import LOOK, Slice
 
 APART: Final = 3 * MILLISECOND
 """Machines start about so long after each other, as real ones do: many programs take their clock for a random seed."""
@@ -25,10 +25,13 @@ class Machine:
 
     def __init__(self, simulation: Simulation, name: str, ran: Callable[[Slice, int], None], address: str = "") -> None:
         self.name = name
-        self.number = next(simulation.numbers)
+        self.number = len(simulation.wakes)
+        simulation.wakes.append(self.wake)
         self.up = self.paused = False
         self.code: int | None = None
         """The exit code of a program that has ended by itself."""
+        self.look = LOOK
+        """How long it takes its programs to read the clock."""
         self.starts = 0
         """How many programs it has started."""
         self._simulation = simulation
@@ -57,7 +60,9 @@ class Machine:
         for command in commands:
             self.starts += 1
             seed = derive(simulation.seed, "node", self.name, str(self.starts))
-            self._tracer.start(self.number, command, directory, log, seed, simulation.epoch, self._address, environment)
+            self._tracer.start(
+                self.number, command, directory, log, seed, simulation.epoch, self._address, environment, self.look
+            )
             self._free = self._time + self.number * APART + seed % APART
         self.up, self.code = True, None
 
@@ -136,10 +141,13 @@ class Machine:
         self._input.clear()
         self._free, self.code = done.time, done.code
         self._simulation.note(self.name, done)
-        self._ran(done, self._delay(done.time))
+        lasts = self._delay(done.time)
+        self._ran(done, lasts)
+        for number in done.woken:
+            self._simulation.timers.call(lasts, self._simulation.wakes[number])
         if done.moment is not None:
             self._is_before_moment, self._is_due = True, False
-            self._simulation.timers.call(self._delay(done.time), self._pass_moment, *done.moment, self.starts)
+            self._simulation.timers.call(lasts, self._pass_moment, *done.moment, self.starts)
         if done.next is not None:
             self._plan(done.next)
 

@@ -43,6 +43,7 @@ class TracedLauncher:
         self, simulation: Simulation, clock: SimulatedClock, relay: Relay, address: str, workspace: Path, log: Path
     ) -> None:
         self.machine = Machine(simulation, "the adapter", self._ran, address)
+        self.machine.look = 0  # Imports read the clock at each lock, and how often depends on Python's search path.
         self._simulation = simulation
         self._clock = clock
         self._relay = relay

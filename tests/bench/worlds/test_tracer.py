@@ -178,6 +178,14 @@ def test_a_wait_by_the_wall_clock_ends_when_that_clock_jumps_past_it(tmp_path: P
         assert running.advance(0, SECOND, WALL + 100 * SECOND).output == b"woke\n"
 
 
+def test_the_bench_shares_the_processor_of_the_tracer_only_while_that_runs(tmp_path: Path) -> None:
+    allowed = os.sched_getaffinity(0)
+    with closing(Tracer(tmp_path)) as running:
+        running.start(0, ("true",), ".", tmp_path / "log", 1)
+        assert len(os.sched_getaffinity(0)) == 1
+    assert os.sched_getaffinity(0) == allowed
+
+
 def test_a_program_that_cannot_be_loaded_says_why(tmp_path: Path) -> None:
     assert traced(tmp_path, "./absent").code == 127
     assert (tmp_path / "log").read_text() == "./absent cannot be started (No such file or directory)\n"

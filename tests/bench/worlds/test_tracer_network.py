@@ -79,6 +79,25 @@ except socket.gaierror: print("unknown")
     assert host.run(*PYTHON, "-c", program, seconds=1) == "a 198.19.7.2 {'127.0.0.1'}\nunknown\n"
 
 
+def test_machines_wake_each_other_through_a_local_socket(host: Host, tmp_path: Path) -> None:
+    server = """
+import socket
+end, _ = socket.create_server("admin", family=socket.AF_UNIX).accept()
+while question := end.recv(9): end.send(question.upper())
+print("closed")
+"""
+    client = """
+import socket, time
+end = socket.socket(socket.AF_UNIX); end.connect("admin")
+for question in (b"a", b"b"): time.sleep(1); end.send(question); print(end.recv(9))
+"""
+    host.run(*PYTHON, "-c", server)
+    other = Machine(host.simulation, "b", lambda *_: None, "198.19.7.2")
+    other.start([(*PYTHON, "-c", client)], ".", tmp_path / "log")
+    other.wake()
+    assert host.run() == "b'A'\nb'B'\nclosed\n"
+
+
 def test_the_machine_has_no_ipv6(host: Host) -> None:
     said = host.run(*PYTHON, "-c", "import socket; socket.socket(socket.AF_INET6)")
     assert said.endswith("Address family not supported by protocol\n")

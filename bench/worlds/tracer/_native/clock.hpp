@@ -20,10 +20,11 @@ struct SignalAction {
     Word handler, flags, restorer, mask;
 };
 
-// The code in vdso.hpp knows the offsets of the first three fields.
+// The code in vdso.hpp knows the offsets of the first four fields.
 struct Page {
     Time now;                   // the time of the node that runs
     int64_t looks_left;         // a thread yields after so many more looks at the clock
+    Time look_takes;            // the time that passes at each look
     Time origins[clock_count];  // the value of each clock at time 0
     timespec no_time;           // zeros, for calls that must not wait
     Word signals;               // an argument of a call that the tracer has a thread make

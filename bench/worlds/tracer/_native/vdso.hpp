@@ -20,13 +20,14 @@ vdso_look:                          # takes a clock in edi, and gives its time i
     mov $24, %eax                   # sched_yield, because the thread waits by watching the clock
 vdso_call:
     syscall
-1:  addq $100, (%r8)                # a look takes 100 ns
-    mov (%r8), %rax
+1:  mov 16(%r8), %rax               # a look takes time
+    add (%r8), %rax
+    mov %rax, (%r8)
     cmp $16, %edi
     jb 2f
     mov $3, %edi                    # other numbers are clocks of processor time
 2:  mov %edi, %edi
-    add 16(%r8, %rdi, 8), %rax
+    add 24(%r8, %rdi, 8), %rax
     ret
 vdso_seconds:                       # the same, as seconds in rax and nanoseconds in rdx
     call vdso_look
@@ -107,7 +108,8 @@ struct Vdso {
 };
 
 static_assert(offsetof(Vdso, page) == 4096 && offsetof(Vdso, page) - offsetof(Vdso, code) == 2048);
-static_assert(offsetof(Page, looks_left) == 8 && offsetof(Page, origins) == 16 && clock_count == 16);
+static_assert(offsetof(Page, looks_left) == 8 && offsetof(Page, look_takes) == 16);
+static_assert(offsetof(Page, origins) == 24 && clock_count == 16);
 
 inline int vdso_segment;
 

@@ -1,21 +1,16 @@
 // Sleeps, and looks at the clock that do not go through the vDSO.
 #pragma once
-#include "../waits.hpp"
+#include "../go_runtime.hpp"
 
 namespace tracer {
 
 constexpr Time longest_nap = 2 * timer_slack;
 
-// The monitor of Go's runtime sleeps for 20 microseconds, 50 times after each message. It has done its work after 3.
-inline bool is_idle_monitor(const Thread& thread, Deadline deadline, int naps) {
-    return naps > 3 && thread.call() == SYS_nanosleep && deadline.left() == 20 * microsecond && !thread.argument(1);
-}
-
 // A thread that takes one nap after another polls, and its naps grow as pauses do.
 inline Wait& nap(Thread& thread, Deadline deadline) {
     Polling polling = std::move(thread.polling);
     Time span = std::max(deadline.left(), pause_after(++polling.naps));
-    Wait& wait = block(thread, after(is_idle_monitor(thread, deadline, polling.naps) ? longest_pause : span));
+    Wait& wait = block(thread, after(span));
     thread.polling = {0, polling.naps, polling.paused};
     note_pause(thread, span - deadline.left(), "slept for a few microseconds");
     return wait;
@@ -24,7 +19,9 @@ inline Wait& nap(Thread& thread, Deadline deadline) {
 // `remainder` is the address at which the program wants the time that is left after a signal.
 inline void sleep_until(Thread& thread, Deadline deadline, Word remainder) {
     bool is_nap = deadline.time > now() && deadline.left() < longest_nap;
-    Wait& wait = is_nap ? nap(thread, deadline) : block(thread, deadline);
+    Wait& wait = is_monitor(thread, deadline) ? rest_monitor(thread)
+                 : is_nap                     ? nap(thread, deadline)
+                                              : block(thread, deadline);
     wait.restart = Restart::with_time_left;
     wait.expired = answering(0);
     wait.interrupted = [=](Thread& thread, Wait& wait) {

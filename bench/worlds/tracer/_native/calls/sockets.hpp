@@ -53,7 +53,20 @@ inline void bind_socket(Thread& thread, Channel& socket) {
     if (address.four.sin_port == 0) answer(thread, bind_in_turn(thread, socket, address));
 }
 
+// Whether two nodes have been connected by a local socket, as when an adapter uses the admin socket of a server. The
+// bench does not see what passes there, and has to be told whom that wakes.
+inline bool nodes_share_sockets = false;
+
+inline void connect_local_socket(Thread& thread, const Channel& socket) {
+    if (execute(thread, SYS_connect) < 0) return;
+    pid_t listener = socket.option<ucred>(SO_PEERCRED).pid;  // 0 for the bench
+    auto& own = thread.node().processes;
+    auto is_listener = [&](const Process& process) { return process.id == listener; };
+    if (listener && std::none_of(own.begin(), own.end(), is_listener)) nodes_share_sockets = true;
+}
+
 inline void connect_socket(Thread& thread, Channel& socket) {
+    if (socket.option<int>(SO_DOMAIN) == AF_UNIX) return connect_local_socket(thread, socket);
     if (!is_internet(socket)) return;
     send_without_delay(socket);
     Address own{};
