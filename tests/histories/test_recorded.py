@@ -65,7 +65,7 @@ def test_all_of_them_in_one_call(real_data: Path, capsys: pytest.CaptureFixture[
     verdicts = {str(Path(each["history"]).relative_to(real_data)): each["verdict"] for each in found}
     unanswered = [f"knossos/cas-register/good/mongodb-v0-ack-rollback-{number}.edn" for number in (9, 10)]
     expected = {file: "valid" if valid else "invalid" for file, valid in listed.items()}
-    assert verdicts == expected | dict.fromkeys(unanswered, "unknown")  # nothing at all was ok there
+    assert verdicts == expected | dict.fromkeys(unanswered, "vacuous")  # nothing at all was ok there
     assert sum(each["grade"] == "vacuous" for each in found) == len(unanswered)
 
 
