@@ -1,7 +1,7 @@
 """The constant readings of formats that are known exactly. Native code reads their files if these are plain."""
 
 from array import array
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Sequence
 from contextlib import suppress
 from itertools import compress
 from typing import TYPE_CHECKING, Any, Final
@@ -60,8 +60,9 @@ def history_of(table: "Table", unused: Iterable[str] = ()) -> History:
 def is_complete(history: History, data: bytes) -> bool:
     """Whether the constant reading, by which the history was made of these bytes, explains all of them."""
     columns, reading = history.columns, history.reading or Reading()
-    if not all(_are_parts(value, kind) for kind in ("cas", "transfer") for value in _inputs(columns, kind)):
-        return False
+    for kind, inputs in _inputs(columns, ("cas", "transfer")).items():
+        if not all(_are_parts(each, kind) for each in inputs):
+            return False
     unused = [each for each in reading.fields["none"] if each not in _OF_CLIENTS or reading.format == "paired"]
     read_inputs = {} if reading.format == "jepsen" else _read_inputs(columns)
     if not unused and not read_inputs:
@@ -72,18 +73,21 @@ def is_complete(history: History, data: bytes) -> bool:
     return not needs_inference(Glance(data, reading.format, columns, unused, read_inputs), reading.records)
 
 
-def _inputs(columns: Columns, kind: str) -> list[Any]:
-    """The distinct inputs of the operations of this kind."""
-    numbers = {each for each in distinct(columns.f) if operation(str(columns.values[each])) == kind}
-    inputs = distinct(picked(columns.input, rows_with(columns.f, numbers))) if numbers else ()
-    return [columns.values[each] for each in inputs]
+def _inputs(columns: Columns, kinds: Container[str]) -> dict[str, list[Any]]:
+    """The distinct inputs of the operations of each of these kinds."""
+    found: dict[str, list[Any]] = {}
+    for f in distinct(columns.f):
+        if (kind := operation(str(columns.values[f]))) in kinds:
+            numbers = distinct(picked(columns.input, rows_with(columns.f, {f})))
+            found.setdefault(kind, []).extend(map(columns.values.__getitem__, numbers))
+    return found
 
 
 def _read_inputs(columns: Columns) -> dict[str, list[Any]]:
     """For each kind of read that has inputs, the distinct ones. Go writes an empty text for none."""
-    kinds = ("read", "get", "dequeue", "pop")
-    found = {kind: [each for each in _inputs(columns, kind) if each is not None] for kind in kinds}
-    return {kind: inputs for kind, inputs in found.items() if inputs not in ([], [""])}
+    found = _inputs(columns, ("read", "get", "dequeue", "pop"))
+    found = {kind: [each for each in inputs if each is not None] for kind, inputs in found.items()}
+    return {kind: inputs for kind, inputs in found.items() if any(each != "" for each in inputs)}
 
 
 def _are_parts(value: Any, kind: str) -> bool:

@@ -30,7 +30,7 @@ from .unnamed_values import as_value, fills_answers, fit_as_answer, lacks_answer
 
 
 def account_for_the_rest(sample: Sample) -> None:
-    """Give each field that is left a meaning, or `none`. The likeliest field for answers comes first."""
+    """`color=red`: each field that is left gets a meaning, or `none`. The likeliest field for answers comes first."""
     for field in sorted(sample.free(), key=lambda each: fit_as_answer(sample, each), reverse=True):
         _account(sample, field)
 

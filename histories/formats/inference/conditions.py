@@ -19,7 +19,7 @@ _OF_ONE_OBJECT: Final = ("etag", "generation", "versionid", "modrevision", "reso
 
 
 def infer_conditions(sample: Sample) -> None:
-    """Give the meanings `ifabsent`, `ifmatch` and `tag`."""
+    """`put if_match=t1`: give the meanings `ifabsent`, `ifmatch` and `tag`."""
     if not sample.draft.having("versionfound") and not sample.present.isdisjoint(_CHANGES):
         for rule in RULES:
             rule(sample)

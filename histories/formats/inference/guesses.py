@@ -3,7 +3,7 @@
 from dataclasses import replace
 from typing import Final
 
-from . import accounting, conditions, qualifiers, unnamed_values, values
+from . import accounting, argument_lists, conditions, qualifiers, unnamed_values, values
 from .glance import Glance
 from .rules import any_holds
 
@@ -11,7 +11,7 @@ RULES: Final = (
     accounting.guess_unknown_field,
     accounting.guess_named_field_of_jepsen,
     accounting.guess_lacking_field_of_jepsen,
-    values.guess_keys_in_arguments,
+    argument_lists.guess_keys_in_arguments,
     values.guess_answers_in_inputs,
     conditions.guess_tags,
     qualifiers.guess_condition,

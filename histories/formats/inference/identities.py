@@ -18,7 +18,7 @@ _IN_URL: Final = Doubt("a key, a value or a condition", "record it in a field of
 
 
 def infer_identities(sample: Sample) -> None:
-    """Give the meanings `client`, `key` and `node`."""
+    """`worker=3 register=x`: give the meanings `client`, `key` and `node`."""
     for rule in RULES:
         rule(sample)
 

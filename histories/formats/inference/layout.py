@@ -1,19 +1,15 @@
 """Infers whether records are events or whole operations: first by known names, then by their values alone."""
 
-from collections.abc import Mapping, Sequence
-from typing import Any
-
 from splitbrain.errors import HistoryError
 
 from ..application.layout import functions_of
-from ..application.urls import holds_urls
-from ..field_names import OFFICIAL, named, stem, suggested
+from ..field_names import named, suggested
 from ..notations.times import is_time
 from ..rows.table import Table, picked
-from ..vocabulary import OPERATIONS, UNITS, known_meaning, normal, operation
+from ..vocabulary import UNITS, normal
 from .draft import Draft
 from .events import SAMPLE, Events
-from .signs import invokes, types
+from .function_field import infer_function_field
 
 
 def infer_layout(draft: Draft, table: Table) -> None:
@@ -22,7 +18,7 @@ def infer_layout(draft: Draft, table: Table) -> None:
         raise table.source.torn
     _take_options(draft, table)
     search = Events(draft, table)
-    _find_function(draft, search.columns)
+    infer_function_field(draft, search.columns)
     f = functions_of(draft.reading(), table)
     if not any(f):
         raise search.missing("what was done", "f=NAME")
@@ -40,30 +36,6 @@ def infer_layout(draft: Draft, table: Table) -> None:
             why = f"`{field}` is {strange[0]!r}, which is no time that is known"
             raise table.blame(rows[0], f"{why}: write numbers, or dates as in 2024-05-31T12:00:00.5Z")
     raise search.missing("when operations began and ended", "call=NAME,return=NAME, or for events type=NAME")
-
-
-def _find_function(draft: Draft, columns: Mapping[str, Sequence[Any]]) -> None:
-    """Find the field that names the operation: by an official name, else by the most known operations."""
-    ranked = []
-    for field in draft.free(columns):
-        rank = suggested(field).get("f")
-        said = {*columns[field][: SAMPLE if rank is None else None]} - {None}
-        texts = [each for each in said if isinstance(each, str) and (rank is not None or len(said) <= 20)]
-        known = sum(operation(each) in OPERATIONS or ("f", each) in draft.options for each in texts)
-        are_types = known < len(texts) and any(map(invokes, texts)) and stem(field) != "f" and known <= 1
-        are_types = (are_types and any(map(known_meaning, texts))) or (not known and said <= {"ok", "fail", "info"})
-        is_named = rank is not None and (known or stem(field) not in ("name", "call"))
-        is_alike = 2 * known >= len(said) > 1 and (known > 1 or not suggested(field))
-        if (is_named or is_alike) and types(said) <= {str, int, bool} and not are_types:
-            is_official = is_named and stem(field) in OFFICIAL and texts
-            may_be_types = len(said) == 2 and any(map(invokes, texts))  # `send` and `recv`
-            may_be_key = holds_urls(field, texts)  # `/kv/a/get`
-            ranked.append((not is_official, not known, may_be_types or may_be_key, -known, not texts, rank or 0, field))
-    for _, is_unknown, *_, field in sorted(ranked):  # `op.op` is in `op`, and `request.op` may be `op` in completions
-        first = next(iter(draft.having("f")), field)
-        is_kin = f"{field}.".startswith(f"{first}.") or first.startswith(f"{field}.")
-        if is_kin or (stem(field) == stem(first) and not is_unknown):
-            draft.give("f", field)
 
 
 def _take_options(draft: Draft, table: Table) -> None:

@@ -15,7 +15,7 @@ _HTTP: Final = frozenset((200, 201, 204, 304, 404, 409, 412, 500, 503, 504))
 
 
 def infer_outcome_fields(sample: Sample) -> None:
-    """Give the meanings `found`, `swapped`, `unknown`, `outcome`, `error` and `remark`."""
+    """`status=ok`: give the meanings `found`, `swapped`, `unknown`, `outcome`, `error` and `remark`."""
     draft = sample.draft
     for meaning in ("found", "swapped", "unknown"):
         _give_flag(sample, meaning)

@@ -13,8 +13,17 @@ from .signs import types
 Choices: TypeAlias = list[dict[str, str]]
 
 
-def infer_parts(sample: Sample, *, is_last: bool = False) -> None:
-    """Find the inputs of each such operation. The last try raises `HistoryError` if it finds none."""
+def parts_before_other_inputs(sample: Sample) -> None:
+    """`cas compare=1 value=2`. The parts are taken before a field of writes, such as `val`, becomes a rival."""
+    _infer_parts(sample, is_last=False)
+
+
+def parts_after_other_inputs(sample: Sample) -> None:
+    """`cas pair=[1, 2]`, or a part in the field of written values. Raises `HistoryError` if there are no inputs."""
+    _infer_parts(sample, is_last=True)
+
+
+def _infer_parts(sample: Sample, *, is_last: bool) -> None:
     draft = sample.draft
     for kind in sorted(PARTS.keys() & sample.present):
         if _take_list(sample, kind, is_last=is_last) or all(map(draft.having, PARTS[kind])):

@@ -8,6 +8,7 @@ from ...reading import Doubt
 from ..field_names import HARMLESS, LONGEST_GROUP, MACHINES, head, names_transaction
 from ..vocabulary import CHANGING, known_meaning, words
 from .glance import Glance
+from .rules import any_holds
 from .sample import Field, Sample
 
 CONDITION: Final = Doubt(
@@ -61,28 +62,63 @@ def guess_argument_of_jepsen(glance: Glance) -> bool:
 
 def _groups(sample: Sample, field: Field) -> bool:
     """Whether each value of the field marks a few consecutive operations of a client."""
-    rows = zip(sample.invoked, sample.joined(sample.draft.having("client")), field.asked, strict=True)
-    timed = [(client, value) for _, client, value in sorted(rows, key=lambda row: row[0] or 0)]
-    by_client: defaultdict[Any, list[Any]] = defaultdict(list)
-    for client, value in timed:
-        by_client[client or value].append(value)  # without clients, the statements of transactions interleave
-    runs = [(c, value, len([*run])) for c, values in by_client.items() for value, run in groupby(values)]
-    runs = [each for each in runs if each[1] not in (None, ())]
-    sizes, values = [size for _, _, size in runs], {value for _, value, _ in runs}
-    if max(sizes, default=0) <= 1 or not sample.present.isdisjoint(_LOCKING):
+    runs = _Runs(sample, field)
+    if max(runs.sizes, default=0) <= 1 or not sample.present.isdisjoint(_LOCKING):
         return False
-    if names_transaction(field.name):
-        return True
-    are_consecutive = len({(client, value) for client, value, _ in runs}) == len(runs)
-    if not are_consecutive or len({*field.asked}) == 1 or sum(sizes) > LONGEST_GROUP * len(sizes):
+    return any_holds(TRANSACTION_RULES, runs)
+
+
+class _Runs:
+    """The runs of consecutive operations of a client that have one value in a field."""
+
+    def __init__(self, sample: Sample, field: Field) -> None:
+        self.sample, self.field = sample, field
+        rows = zip(sample.invoked, sample.joined(sample.draft.having("client")), field.asked, strict=True)
+        self.timed = [(client, value) for _, client, value in sorted(rows, key=lambda row: row[0] or 0)]
+        self.by_client: defaultdict[Any, list[Any]] = defaultdict(list)
+        for client, value in self.timed:
+            self.by_client[client or value].append(value)  # without clients, the statements of transactions interleave
+        runs = [(c, value, len([*run])) for c, values in self.by_client.items() for value, run in groupby(values)]
+        self.owners = [(client, value) for client, value, _ in runs if value not in (None, ())]
+        """The client and the value of each run."""
+        self.sizes = [size for _, value, size in runs if value not in (None, ())]
+
+    @property
+    def are_short(self) -> bool:
+        """Whether the field varies, no client returns to an earlier value, and the runs are short enough."""
+        is_short = sum(self.sizes) <= LONGEST_GROUP * len(self.sizes)
+        return is_short and len({*self.owners}) == len(self.owners) and len({*self.field.asked}) > 1
+
+    @property
+    def are_shared(self) -> bool:
+        """Whether two clients have the same value."""
+        return len({value for _, value in self.owners}) < len(self.owners)
+
+
+def _named_like_transactions(runs: _Runs) -> bool:
+    """`txn=1` on two operations of a client in a row."""
+    return names_transaction(runs.field.name)
+
+
+def _values_of_one_client_each(runs: _Runs) -> bool:
+    """`batch=a` twice, then `batch=b` twice. Under a known name such as `trace`, a client needs several runs."""
+    field = runs.field
+    has_several = len(runs.owners) > len(dict(runs.owners))
+    is_of_test = field.is_circumstance or field.suggests("node", "remark", "time") or len(runs.by_client) == 1
+    return runs.are_short and not runs.are_shared and (not _is_known(field) or (has_several and not is_of_test))
+
+
+def _numbers_that_each_client_counts(runs: _Runs) -> bool:
+    """`round=1` twice, then `round=2` twice, for each client at its own pace. It is no phase of the whole test."""
+    sample, field = runs.sample, runs.field
+    if not runs.are_short or not runs.are_shared or _is_known(field):
         return False
-    if len(values) == len(runs):  # no value is shared by two clients
-        has_several = len(runs) > len({client for client, _, _ in runs})
-        is_of_test = field.is_circumstance or field.suggests("node", "remark", "time") or len(by_client) == 1
-        return not _is_known(field) or (has_several and not is_of_test)
-    is_phase = len([*groupby(value for _, value in timed)]) == len({*field.asked})
+    is_phase = len([*groupby(value for _, value in runs.timed)]) == len({*field.asked})
     is_of_keys = sample.determines(sample.draft.having("key"), field.name)
-    return not (is_phase or is_of_keys or _is_known(field)) and 2 * sum(size > 1 for size in sizes) >= len(sizes)
+    return not is_phase and not is_of_keys and 2 * sum(size > 1 for size in runs.sizes) >= len(runs.sizes)
+
+
+TRANSACTION_RULES: Final = (_named_like_transactions, _values_of_one_client_each, _numbers_that_each_client_counts)
 
 
 def guess_transaction(glance: Glance) -> bool:

@@ -10,7 +10,9 @@ from .signs import is_negative, types
 
 
 def infer_value_field(sample: Sample) -> None:
-    """Decide whether the field holds the answers of changes, or keys too."""
+    """`write value=OK`: decide whether the field holds the answers of changes, or keys too."""
+    if not sample.draft.having("value") or sample.draft.invocations or sample.draft.is_given("value"):
+        return
     field = _ValueField(sample)
     sample.draft.choose(f"what `{field.name}` is", first(RULES, field) or [])
 

@@ -1,0 +1,71 @@
+"""Infers the field that names the operation: by an official name, else by the most known operations."""
+
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+from ..application.urls import holds_urls
+from ..field_names import OFFICIAL, stem, suggested
+from ..vocabulary import OPERATIONS, known_meaning, operation
+from .draft import Draft
+from .events import SAMPLE
+from .rules import any_holds
+from .signs import invokes, types
+
+
+def infer_function_field(draft: Draft, columns: Mapping[str, Sequence[Any]]) -> None:
+    """Give the meaning `f` to the best field, and to its kin in other maps."""
+    candidates = [_Candidate(draft, field, columns[field]) for field in draft.free(columns)]
+    fitting = [each for each in candidates if any_holds(RULES, each) and not any_holds(EXCLUDING_RULES, each)]
+    for candidate in sorted(fitting, key=_Candidate.doubtfulness):
+        field, best = candidate.field, next(iter(draft.having("f")), candidate.field)
+        is_nested = f"{field}.".startswith(f"{best}.") or best.startswith(f"{field}.")  # `op.op` is in `op`
+        if is_nested or (stem(field) == stem(best) and candidate.known):  # `request.op` may be `op` in completions
+            draft.give("f", field)
+
+
+class _Candidate:
+    """A field with its distinct values. `known` counts those that are names of known operations."""
+
+    def __init__(self, draft: Draft, field: str, column: Sequence[Any]) -> None:
+        self.field, self.rank = field, suggested(field).get("f")
+        self.said = {*column[: SAMPLE if self.rank is None else None]} - {None}
+        may_be_names = self.rank is not None or len(self.said) <= 20
+        self.texts = [each for each in self.said if isinstance(each, str) and may_be_names]
+        self.known = sum(operation(each) in OPERATIONS or ("f", each) in draft.options for each in self.texts)
+
+    def doubtfulness(self) -> tuple[Any, ...]:
+        """The less, the likelier the field names the operation."""
+        is_official = _named_like_operations(self) and stem(self.field) in OFFICIAL and self.texts
+        may_be_types = len(self.said) == 2 and any(map(invokes, self.texts))  # `send` and `recv`
+        has_other_use = may_be_types or holds_urls(self.field, self.texts)
+        return not is_official, not self.known, has_other_use, -self.known, not self.texts, self.rank or 0, self.field
+
+
+def _named_like_operations(candidate: _Candidate) -> bool:
+    """`method=frob`. A field called `name` or `call` needs a known operation."""
+    return candidate.rank is not None and (candidate.known > 0 or stem(candidate.field) not in ("name", "call"))
+
+
+def _mostly_known_operations(candidate: _Candidate) -> bool:
+    """`did=write`, `did=read`: at least half of the values are known operations."""
+    return 2 * candidate.known >= len(candidate.said) > 1 and (candidate.known > 1 or not suggested(candidate.field))
+
+
+RULES: Final = (_named_like_operations, _mostly_known_operations)
+
+
+def _no_names(candidate: _Candidate) -> bool:
+    """`command=["write", 5]`: lists and fractions name no operation."""
+    return not types(candidate.said) <= {str, int, bool}
+
+
+def _types_of_events(candidate: _Candidate) -> bool:
+    """`op=invoke`, `op=ok`: these are the types of events."""
+    texts, known = candidate.texts, candidate.known
+    if not known and candidate.said <= {"ok", "fail", "info"}:
+        return True
+    has_both = any(map(invokes, texts)) and any(map(known_meaning, texts))
+    return has_both and known <= 1 and known < len(texts) and stem(candidate.field) != "f"
+
+
+EXCLUDING_RULES: Final = (_no_names, _types_of_events)
