@@ -52,12 +52,12 @@ class Expansion:
         *,
         phantoms: bool,
     ) -> None:
-        """Without `phantoms`, a scan reads only the rows that it returned.
+        """Without `phantoms`, a scan reads only the rows that it returned, and `exists` need not repeat a read.
 
         Raises OperationError, and TooLongError once `spent()`.
         """
         self.initial, self.initial_of, self.outcomes = initial, of_keys(initial), outcomes
-        self.omitted = ""
+        self.phantoms, self.omitted = phantoms, ""
         plain = [[*_unconditional(*each)] for each in zip(until_spent(steps, spent), outcomes, rows, strict=True)]
         self.lists = {step[1] for each in plain for step in each if step[0] == APPEND}
         self.repeated = self._repeated(plain)
@@ -156,6 +156,9 @@ class Expansion:
                 continue
             own, read = self._known(given, places[key], at)
             fitting = [each for each in own[::-1] or read if self._explains(each, found)]
+            if fitting and type(found) is _Matched and not (own or self.phantoms):
+                steps[at] = f, key, self._chosen(t, key, found)  # under read committed, an update finds the latest row
+                continue
             value = fitting[0] if fitting else self._chosen(t, key, found)
             steps[at] = f, key, replace(value, is_internal=True) if type(value) is OpenRead and (own or read) else value
         if self.lists and any(type(given[at][2]) in _VAGUE and given[at][1] in self.lists for at in doubtful):

@@ -107,7 +107,11 @@ def _assembled(history: History, spent: Callable[[], bool], *, phantoms: bool, e
     if not history.is_whole:  # the operations of a part keep their numbers
         rows = [each.index for each in history.at(rows)]
     given = assembly.transactions(read.steps.__getitem__, rows)
-    items = partial(_assembled, history, lambda: False, phantoms=False) if phantoms and SCAN in read.kinds else None
+    items = (
+        partial(_assembled, history, lambda: False, phantoms=False)
+        if phantoms and read.kinds & {SCAN, EXISTS}
+        else None
+    )
     return replace(
         given, omitted=read.omitted, coarse=history.coarse, expanded=read.expanded, items=items, unsure=read.unsure
     )

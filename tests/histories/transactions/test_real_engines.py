@@ -96,7 +96,11 @@ def mariadb(_wanted: None) -> Iterator[Engine]:
 @pytest.mark.servers
 @pytest.mark.parametrize(
     ("setting", "promised"),
-    [("serializable", "serializable"), ("repeatable read", "snapshot-isolation"), ("read committed", "read-committed")],
+    [
+        ("serializable", "serializable"),
+        ("repeatable read", "snapshot-isolation"),
+        ("read committed", "monotonic-atomic-view"),
+    ],
 )
 def test_postgres(setting: str, promised: str, postgres: Engine, tmp_path: Path) -> None:
     compare(postgres, setting, promised, 40, tmp_path)

@@ -171,6 +171,15 @@ def test_a_commit_without_an_answer_brings_its_reads_if_its_write_is_seen(last: 
     assert of_sql(skew, answers="uncommitted-reads=false") == grade
 
 
+def test_an_update_may_find_a_newer_row_than_an_earlier_read_of_its_transaction(of_sql: Grade) -> None:
+    text = (
+        "1 begin | 1 select v from t where id = 1 => 10 | 2 update t set v = 5 where id in (1, 2) => 2 | "
+        "1 select v from t where id = 2 => 5 | 1 update t set v = 12 where id = 1 => 1 | 1 commit"
+    )
+    assert of_sql(text, level="monotonic-atomic-view") == "valid"
+    assert of_sql(text, level="read-atomic") == "invalid"
+
+
 def test_a_commit_without_an_answer_is_no_free_explanation_of_an_absence(of_sql: Grade) -> None:
     """Only the delete of 2 can explain the last read, but 2 has read a value that was gone."""
     text = (
