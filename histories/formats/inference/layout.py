@@ -1,6 +1,6 @@
 """Infers whether records are events or whole operations: first by known names, then by their values alone."""
 
-from splitbrain.errors import HistoryError
+from splitbrain.errors import HistoryError, NoTimesError
 
 from ..application.layout import functions_of
 from ..field_names import named, suggested
@@ -35,7 +35,10 @@ def infer_layout(draft: Draft, table: Table) -> None:
         if strange and len(suggested(field)) == 1:
             why = f"`{field}` is {strange[0]!r}, which is no time that is known"
             raise table.blame(rows[0], f"{why}: write numbers, or dates as in 2024-05-31T12:00:00.5Z")
-    raise search.missing("when operations began and ended", "call=NAME,return=NAME, or for events type=NAME")
+    if draft.is_given("call") and not draft.having("call", "return", "duration", "type"):
+        return  # `--fields call=` says that the lines are the order
+    error = search.missing("when operations began and ended", "call=NAME,return=NAME, or for events type=NAME")
+    raise NoTimesError(error.reason, error.path)
 
 
 def _take_options(draft: Draft, table: Table) -> None:
