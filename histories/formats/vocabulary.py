@@ -19,7 +19,7 @@ CONNECT_ERROR: Final = "connect-error"
 OPERATIONS: Final = {
     "read": "r rd smembers members elements load fetch query lookup select retrieve balances getbalances readbalances",
     "write": "w wr set store update upsert overwrite",
-    "delete": "del remove erase evict unset",
+    "delete": "del remove erase evict unset deleteobject",
     "cas": "compareandset compareandswap compareandexchange compareexchange cmpxchg setifequal conditionalput",
     "create": "setnx putifabsent setifabsent putifnotexists setifnotexists createifabsent createonly",
     "put-if": "putifmatch",
@@ -35,8 +35,8 @@ OPERATIONS: Final = {
     "release": RELEASES,
     "txn": "transaction tx",
     "transfer": "move pay sendmoney",
-    "get": "getnowait hget",
-    "put": "putnowait hset",
+    "get": "getnowait hget getobject",
+    "put": "putnowait hset putobject",
     **dict.fromkeys(("append", "drain", "generate", "push", "pop", "take", "insert", "compare-exchange"), ""),
 }
 """For each operation of our models, other names for it."""

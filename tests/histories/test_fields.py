@@ -143,3 +143,16 @@ def test_statuses_of_http() -> None:
 )
 def test_values_that_say_their_type(time: dict[str, Any]) -> None:
     assert without_variants({"start": time}) == {"start": 5_000_000_007}
+
+
+def test_an_empty_start_is_named_with_its_line(tmp_path):
+    (tmp_path / "h.csv").write_text("client,op,value,start,end\n1,write,5,1,2\n1,read,5,,4\n1,read,5,5,6\n")
+    with pytest.raises(HistoryError, match=r"h\.csv:3: `start` is empty"):
+        check(tmp_path / "h.csv", level="causal")
+
+
+def test_lines_without_times_are_enough_for_a_level_that_uses_none(tmp_path):
+    (tmp_path / "h.csv").write_text("client,op,key,value\n1,PUTOBJECT,x,5\n2,GETOBJECT,x,5\n2,GETOBJECT,x,\n")
+    assert check(tmp_path / "h.csv", level="causal").validity == "invalid"
+    with pytest.raises(HistoryError, match="no field says when"):
+        check(tmp_path / "h.csv")

@@ -1,5 +1,7 @@
 """Infers whether records are events or whole operations: first by known names, then by their values alone."""
 
+from collections.abc import Sequence
+
 from splitbrain.errors import HistoryError, NoTimesError
 
 from ..application.layout import functions_of
@@ -30,15 +32,26 @@ def infer_layout(draft: Draft, table: Table) -> None:
             return
         if not is_whole and search.events(f, by_word=by_name):
             return
-    for field in named("call", search.columns)[:1]:
-        strange = [each for each in picked(table.column(field), rows) if each and not is_time(each)]
-        if strange and len(suggested(field)) == 1:
-            why = f"`{field}` is {strange[0]!r}, which is no time that is known"
-            raise table.blame(rows[0], f"{why}: write numbers, or dates as in 2024-05-31T12:00:00.5Z")
     if draft.is_given("call") and not draft.having("call", "return", "duration", "type"):
         return  # `--fields call=` says that the lines are the order
+    for field in named("call", search.columns)[:1]:
+        _blame_times(table, field, rows)
     error = search.missing("when operations began and ended", "call=NAME,return=NAME, or for events type=NAME")
     raise NoTimesError(error.reason, error.path)
+
+
+def _blame_times(table: Table, field: str, rows: Sequence[int]) -> None:
+    """Raises `HistoryError` for the first cell that keeps a field such as `start` from holding the times."""
+    if len(suggested(field)) > 1:
+        return
+    cells = dict(zip(rows, picked(table.column(field), rows), strict=True))
+    for row, cell in cells.items():
+        if cell and not is_time(cell):
+            why = f"`{field}` is {cell!r}, which is no time that is known"
+            raise table.blame(row, f"{why}: write numbers, or dates as in 2024-05-31T12:00:00.5Z")
+    empty = [row for row, cell in cells.items() if cell is None]
+    if 0 < 2 * len(empty) < len(rows):
+        raise table.blame(empty[0], f"`{field}` is empty: write the time at which the operation began")
 
 
 def _take_options(draft: Draft, table: Table) -> None:
