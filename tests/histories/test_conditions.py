@@ -224,3 +224,32 @@ def test_small_versions_are_no_truths(rows, validity):
         for n, (f, given, answer) in enumerate(rows)
     ]
     assert check(pairs).validity == validity
+
+
+@pytest.mark.parametrize(("tag", "validity"), [("t2", "valid"), ("t1", "invalid")])
+def test_a_head_that_is_not_modified(tag, validity):
+    assert check(records(CREATED, REPLACED, ("HEAD", None, 304, {"if_none_match": tag}))).validity == validity
+
+
+@pytest.mark.parametrize(("tag", "validity"), [("t2", "valid"), ("t1", "invalid")])
+def test_not_modified_as_an_error_of_jepsen(tag, validity):
+    events = []
+    for value, etag in (("a", "t1"), ("b", "t2")):
+        put = {"process": 0, "f": "put", "key": "k", "value": value}
+        events += [put | {"type": "invoke"}, put | {"type": "ok", "etag": etag}]
+    get = {"process": 0, "f": "get", "key": "k"}
+    events += [get | {"type": "invoke", "if_none_match": tag}, get | {"type": "fail", "error": "not-modified"}]
+    assert check(events).validity == validity
+
+
+def test_a_tag_that_no_write_was_given():
+    rows = records(("put", "a", 200, {"etag": "t1"}), ("get", "a", 200, {"etag": "t9"}))
+    assert "invalid: --fields tag=etag" in check(rows).reason
+
+
+def test_tags_as_the_answers_of_writes():
+    def puts(expected):
+        return records(("put", "a", 200, {"result": 4}), ("put", "b", 200, {"if_version": expected, "result": 8}))
+
+    assert check(puts(4))
+    assert "invalid: --fields tag=result" in check(puts(7)).reason

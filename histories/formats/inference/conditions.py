@@ -8,7 +8,7 @@ from typing import Any, Final
 from ...reading import word
 from ..application.conditions import PUTS, is_set, tag_of
 from ..field_names import TAGS, stem
-from ..vocabulary import CONDITIONAL, READING, stems
+from ..vocabulary import CONDITIONAL, READING, known_meaning, stems
 from .glance import Glance
 from .sample import Field, Sample
 
@@ -50,9 +50,16 @@ def _tags_that_conditions_name(sample: Sample) -> None:
         return
     named, wanted = _named_tags(sample), _tags_in(sample.having("ifmatch").inputs())
     sharing = [each for each in named or sample.free() if wanted & _tags_in(each.answers())]
+    sharing += [] if named else filter(_answers_tags, map(sample.field, sample.draft.having("output")))
     sample.draft.choose(
         "which field holds the tags", [{"tag": each} for each in _joined(sharing or named, bool(named))]
     )
+
+
+def _answers_tags(field: Field) -> bool:
+    """Whether only changes answer in a field such as `result`, and not just with words or with 0 and 1."""
+    tags = (each for each in field.answers(_CHANGES) if each not in (0, 1) and not known_meaning(each))
+    return any(tags) and not field.answers(READING)
 
 
 def _joined(fields: list[Field], are_named: bool) -> list[str]:
@@ -94,7 +101,7 @@ def _condition_that_is_no_tag(sample: Sample) -> None:
 
 def _condition_of_reads(sample: Sample) -> None:
     """`get if_none_match=t1` asks for the content only if the object has another tag by now."""
-    fields = [each for each in sample.free("ifabsent") if each.inputs(READING) and not each.inputs(_CHANGES)]
+    fields = [each for each in sample.free("ifabsent") if each.inputs() and not each.inputs(_CHANGES)]
     if not sample.draft.having("ifabsent"):
         sample.give("ifabsent", fields[:1])
 
@@ -114,11 +121,13 @@ def _tags_without_expected_tags(sample: Sample) -> None:
 
 
 def _reads_show_tags_of_writes(sample: Sample, field: Field) -> bool:
-    """Whether at least half of the tags that reads show were given to writes of the same key."""
+    """Whether reads and writes have tags. Under a vague name, half of those of reads must be known from writes."""
     rows = [*zip(sample.joined(sample.draft.having("key")), map(tag_of, field.answered), sample.kinds, strict=True)]
     given = {(key, tag) for key, tag, kind in rows if tag and kind in _CHANGES}
     shown = {(key, tag) for key, tag, kind in rows if tag and kind not in _CHANGES}
-    is_constant = len(field.answers()) == 1 and field.stem not in _OF_ONE_OBJECT  # the version of the recorder
+    if field.stem in _OF_ONE_OBJECT:
+        return bool(given and shown)
+    is_constant = len(field.answers()) == 1  # it may be the version of the recorder
     return 2 * len(shown & given) >= len(shown) > 0 and not is_constant
 
 
