@@ -243,7 +243,7 @@ def test_not_modified_as_an_error_of_jepsen(tag, validity):
 
 
 def test_a_tag_that_no_write_was_given():
-    rows = records(("put", "a", 200, {"etag": "t1"}), ("get", "a", 200, {"etag": "t9"}))
+    rows = records(("put", "a", 200, {"etag": "t1"}), *(("get", "a", 200, {"etag": f"t{n}"}) for n in (1, 8, 9)))
     assert "invalid: --fields tag=etag" in check(rows).reason
 
 
