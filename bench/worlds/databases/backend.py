@@ -78,8 +78,8 @@ class Backend(ABC):
         chosen, newer = chosen_programs(programs, dict(test.binaries), test.upgrade)
         return find(programs, chosen), newer
 
-    def report_moments(self, fire: Callable[[Moment, str, Named], None]) -> None:  # noqa: B027
-        """Call `fire` at the moments of triggers within the servers, if the back end can see any."""
+    def begin(self, fire: Callable[[Moment, str, Named], None]) -> None:  # noqa: B027
+        """The servers are set up. From now on call `fire` at the moments within them that the back end can see."""
 
     def completed(self, record: WorldRecord) -> WorldRecord:
         """The world's record with the observations of the back end."""

@@ -73,7 +73,9 @@ class VirtualTime(Backend):
         self.clock.sleep(-simulation.now % SECOND / SECOND)
         return launcher
 
-    def report_moments(self, fire: Callable[[Moment, str, Named], None]) -> None:
+    def begin(self, fire: Callable[[Moment, str, Named], None]) -> None:
+        """The set-up becomes durable, as it would if it were long ago. So a power failure loses no table."""
+        self._simulation.tracer.sync()
         self._simulation.fire = fire
 
     def completed(self, record: WorldRecord) -> WorldRecord:

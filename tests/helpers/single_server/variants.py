@@ -55,6 +55,11 @@ class Unprepared(Registerd):
         raise ValueError("no settings")
 
 
+class Hasty(Registerd):
+    def commands(self, site: Site) -> list[list[str]]:
+        return [[word.replace("registerd.py", "hasty.py") for word in super().commands(site)[0]]]
+
+
 class Wordy(Registerd):
     def differences(self, sites: Sequence[Site]) -> str:
         return sites[0].options["padding"].upper()
@@ -68,6 +73,7 @@ plain = system
 daemon = replace(system, database=Daemon())
 misplaced = replace(system, database=Misplaced())
 unprepared = replace(system, database=Unprepared())
+hasty = replace(system, database=Hasty())
 wordy = replace(system, database=Wordy(), options={"padding": ("", "x" * 1_000_000)})
 sharing = replace(system, database=Sharing())
 forgetful = replace(system, database=Scripted("rm -f registers.json; exec {server}"))

@@ -55,9 +55,9 @@ struct Entry {
 struct Names {
     std::vector<Entry> entries;
     ino_t synced = 0;
-    ino_t removed = 0;              // the file that has got a hidden link
-    Descriptor removed_directory;   // is held open, so that no new directory gets its inode
-    size_t weight = 0;              // the bytes that are kept for these two
+    std::optional<Inode> removed;  // the file that has got a hidden link
+    Descriptor removed_directory;  // is held open, so that no new directory gets its inode
+    size_t weight = 0;             // the bytes that are kept for these two
 };
 
 // Why a slice has ended early: the bench may want to kill the node here.
@@ -68,10 +68,10 @@ struct DiskErrors {
     Word syncs = 0, writes = 0, count = 0;
 };
 
+// Files are known by their inodes alone. If one of another device has the same, a sync of it only keeps more.
 class Disk {
 public:
     std::string directory;
-    dev_t device = 0;
     bool has_journal = false;  // whether each sync makes all earlier changes of names durable
     Random random;
     DiskErrors errors;
@@ -90,7 +90,7 @@ public:
 
     void add(Word change, Names names) {
         bytes_ += names.weight;
-        if (names.removed) hidden_links[{device, names.removed}]++;
+        if (names.removed) hidden_links[*names.removed]++;
         names_.emplace(change, std::move(names));
         write_back();
     }
@@ -156,14 +156,14 @@ private:
         while (!names_.empty() && names_.begin()->first < until) {
             auto oldest = names_.extract(names_.begin());
             bytes_ -= oldest.mapped().weight;
-            if (ino_t file = oldest.mapped().removed) drop_link(file, removed_path(oldest.key()));
+            if (auto file = oldest.mapped().removed) drop_link(*file, removed_path(oldest.key()));
         }
     }
 
-    void drop_link(ino_t file, const std::string& path) {
-        if (struct stat status; lstat(path.c_str(), &status) == 0 && status.st_nlink == 1) keep_writes(file);
+    void drop_link(Inode file, const std::string& path) {
+        if (struct stat status; lstat(path.c_str(), &status) == 0 && status.st_nlink == 1) keep_writes(file.second);
         unlink(path.c_str());
-        if (--hidden_links[{device, file}] == 0) hidden_links.erase({device, file});
+        if (--hidden_links[file] == 0) hidden_links.erase(file);
     }
 };
 
@@ -195,14 +195,11 @@ inline Disk* disk_with(const Descriptor& file) {
 // Begins a life of a node's disk. All that is in the directory now is durable.
 inline void mount_disk(Disk& disk, const std::string& directory, bool has_journal, Word seed) {
     Descriptor root(check(open(directory.c_str(), O_PATH | O_CLOEXEC), directory + " cannot be opened"));
-    struct stat status;
-    check(fstat(*root, &status), directory + " cannot be examined");
     mkdir(removed_files, 0700);
     disk.keep_all();
     DiskErrors errors = disk.errors;
     disk = {};
     disk.directory = real_path(root) + "/";
-    disk.device = status.st_dev;
     disk.has_journal = has_journal;
     disk.random = {seed};
     disk.errors = errors;

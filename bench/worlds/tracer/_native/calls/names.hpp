@@ -63,7 +63,7 @@ inline bool keep_removed(const Name& name, Word change, Names& names) {
         return bool(names.removed_directory);
     }
     if (linkat(*name.directory, name.name.c_str(), AT_FDCWD, removed_path(change).c_str(), 0) < 0) return false;
-    names.removed = name.before.st_ino;
+    names.removed = {name.before.st_dev, name.before.st_ino};
     names.weight = name.before.st_size;
     return true;
 }

@@ -48,8 +48,7 @@ inline void sync(Thread& thread, std::function<void(Disk&, Word)> finish) {
 
 // Writes to a file that may be durable now, although they were not synced. In doubt they are kept.
 inline void keep_writes(const struct stat& file) {
-    for (auto& [number, disk] : disks)
-        if (disk.device == file.st_dev) disk.keep_writes(file.st_ino);
+    for (auto& [number, disk] : disks) disk.keep_writes(file.st_ino);
 }
 
 // fsync and fdatasync. The descriptor is held until the end, so that no other file gets the inode.
@@ -59,7 +58,7 @@ inline void on_fsync(Thread& thread) {
     if (Disk* owner = disk_with(channel->copy); owner && owner != disk_of(thread.node())) owner->keep_all();
     sync(thread, [channel](Disk& disk, Word began) {
         const struct stat& file = channel->status;
-        if (file.st_dev == disk.device) disk.finish_sync(file.st_ino, S_ISDIR(file.st_mode), began);
+        disk.finish_sync(file.st_ino, S_ISDIR(file.st_mode), began);
     });
 }
 

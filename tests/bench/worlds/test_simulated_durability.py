@@ -1,0 +1,99 @@
+"""Kills and power failures of traced programs find the stores that break their promise, and no others."""
+
+import shlex
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+from traced import PROGRAMS, needs_tracer
+
+from splitbrain import Fault, RunResult, Trigger, run
+from splitbrain.support.units import MILLISECOND, SECOND
+
+pytestmark = [needs_tracer, pytest.mark.slow]
+
+STORE = PROGRAMS / "durable_store.py"
+SERVER = Path(__file__).resolve().parents[2] / "helpers" / "single_server"
+MOMENTS = [("after_send", "write_ok"), ("sync_start", ""), ("sync_done", ""), ("writes", "other")]
+
+
+@pytest.fixture(autouse=True)
+def variants(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.syspath_prepend(SERVER)
+    monkeypatch.chdir(tmp_path)
+
+
+def faults(family: Any, moments: list[tuple[Any, str]], apart: int) -> list[Fault]:
+    triggers = [
+        Trigger(moment=moment, type=type_, n=1 + number % 3, after=(number + 1) * apart)
+        for number, (moment, type_) in enumerate(moments)
+    ]
+    delay = MILLISECOND if family == "power" else 0
+    return [Fault(family=family, on="all", at=trigger, delay=delay, lasts=10 * MILLISECOND) for trigger in triggers]
+
+
+def store(way: str, family: str = "kill", **options: Any) -> RunResult:
+    program = shlex.join([sys.executable, "-IS", str(STORE), way])
+    schedule = faults(family, MOMENTS * 3, 200 * MILLISECOND)
+    given = {"workload": "lin_kv", "servers": 1, "keys": 2, "time": "3s", "rate": 100, "timeout": "50ms", **options}
+    binaries = {"node": program}
+    return run(
+        "maelstrom_restarts", world="simulated", seed=1, binaries=binaries, schedule=schedule, trials=False, **given
+    )
+
+
+@pytest.mark.parametrize("way", ["correct", "sqlite-journal", "sqlite-wal"])
+def test_a_maelstrom_program_that_syncs_survives_kills(way: str) -> None:
+    result = store(way)
+    assert result.grade == "valid", result.record.sentence
+    assert sum(effect.count for effect in result.record.effects) >= 9
+    assert any("unsynced changes of n0/" in effect.detail for effect in result.record.effects)
+
+
+@pytest.mark.parametrize("way", ["correct", "sqlite-journal", "sqlite-wal"])
+def test_it_also_survives_writes_that_are_reordered_and_torn(way: str) -> None:
+    result = store(way, "disk.torn", beyond_tolerance=True)
+    assert result.grade == "valid", result.record.sentence
+
+
+@pytest.mark.parametrize(
+    "way", ["answers-first", "no-sync", "no-sync-of-content", "no-sync-of-name", "in-place", "sqlite-wal-normal"]
+)
+def test_a_maelstrom_program_that_promises_too_much_is_found(way: str) -> None:
+    result = store(way)
+    assert result.grade == "invalid", result.record.sentence
+
+
+def test_a_seed_loses_the_same_changes_in_each_run() -> None:
+    first, again = (store("sqlite-wal-normal", "disk.reorder", beyond_tolerance=True).record for _ in range(2))
+    assert (first.event_log, first.effects) == (again.event_log, again.effects)
+
+
+def test_a_maelstrom_program_can_lose_its_whole_disk() -> None:
+    assert store("correct", "disk.loss", beyond_tolerance=True).grade == "invalid"
+
+
+def database(variant: str, schedule: list[Fault], **options: Any) -> RunResult:
+    given = {"world": "simulated", "seed": 1, "time": "3s", "rate": 50, "keys": 1, "trials": False}
+    return run(f"variants:{variant}", schedule=schedule, beyond_tolerance=True, **given | options)
+
+
+@pytest.mark.parametrize(("family", "grade"), [("kill", "valid"), ("power", "invalid")])
+def test_a_database_loses_unsynced_writes_only_with_the_power(family: str, grade: str) -> None:
+    result = database("plain", faults(family, [("complete", "write")] * 3, SECOND * 2 // 3))
+    assert result.grade == grade, result.record.sentence
+
+
+def test_a_kill_falls_between_the_answer_of_a_database_and_its_write() -> None:
+    result = database("hasty", faults("kill", [("writes", "after_send")] * 3, SECOND * 2 // 3))
+    assert result.grade == "invalid", result.record.sentence
+
+
+def test_writes_find_no_space_while_the_disk_is_full() -> None:
+    full = Fault(family="files.full", on="n1", at=SECOND, lasts=SECOND, rate=1.0)
+    result = database("plain", [full])
+    [effect] = result.record.effects
+    failed = [op for op in result.history.operations if op.outcome != "ok"]
+    assert effect.count >= len(failed) > 0
+    assert all(op.f != "read" and SECOND <= op.completed < 2.1 * SECOND for op in failed)

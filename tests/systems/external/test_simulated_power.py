@@ -1,0 +1,61 @@
+"""Real databases judge the simulated disk: they survive power failures if they sync, and lose writes if they do not."""
+
+from collections.abc import Callable
+from pathlib import Path
+from typing import NamedTuple
+
+import pytest
+
+from splitbrain import Fault, RunResult, run
+from splitbrain.support.units import SECOND
+
+pytestmark = [pytest.mark.servers, pytest.mark.slow]
+
+Installed = Callable[[str], dict[str, str]]
+
+
+class Settings(NamedTuple):
+    """The arguments of `program` with which it syncs, and with which it does not. `"$@"` are those of the adapter."""
+
+    program: str
+    safe: str
+    weak: str
+    servers: int
+    restart: int
+    """Seconds in which the servers start again and serve some operations."""
+
+
+SETTINGS = {
+    "etcd": Settings("etcd", '"$@"', '"$@" --unsafe-no-fsync', servers=3, restart=3),
+    "redis": Settings("redis-server", '"$@" --appendfsync always', '"$@" --appendfsync no', servers=1, restart=2),
+    "postgres": Settings("postgres", '"$@"', '"$@" --fsync=off', servers=1, restart=2),
+    "zookeeper": Settings("java", '"$@"', '-Dzookeeper.forceSync=no "$@"', servers=3, restart=4),
+}
+
+
+def with_power_failures(system: str, arguments: str, installed: Installed, folder: Path, seed: int = 1) -> RunResult:
+    """All servers lose power three times, after their disks have stood still for a moment or for a while."""
+    settings = SETTINGS[system]
+    script = folder / settings.program
+    script.write_text(f"#!/bin/sh\nexec {installed(system)[settings.program]} {arguments}\n")
+    script.chmod(0o755)
+    apart = settings.restart * SECOND
+    schedule = [
+        Fault(family="power", on="all", at=SECOND + number * apart, delay=delay, lasts=SECOND // 2)
+        for number, delay in enumerate(("1ms", "20ms", "300ms"))
+    ]
+    given = {"binaries": {settings.program: str(script)}, "servers": settings.servers, "time": 2 * (SECOND + apart)}
+    return run(system, workload="set", world="simulated", seed=seed, rate=20, schedule=schedule, trials=False, **given)
+
+
+@pytest.mark.parametrize("system", SETTINGS)
+def test_a_database_that_syncs_survives(system: str, installed: Installed, tmp_path: Path) -> None:
+    result = with_power_failures(system, SETTINGS[system].safe, installed, tmp_path)
+    assert result.grade == "valid", result.record.sentence
+    assert [effect.count for effect in result.record.effects] == [SETTINGS[system].servers] * 3
+
+
+@pytest.mark.parametrize("system", SETTINGS)
+def test_a_database_that_does_not_sync_loses_writes(system: str, installed: Installed, tmp_path: Path) -> None:
+    result = with_power_failures(system, SETTINGS[system].weak, installed, tmp_path)
+    assert result.grade in ("invalid", "crashed"), result.record.sentence
