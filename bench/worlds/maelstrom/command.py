@@ -22,12 +22,8 @@ def command_of(program: str, chosen: Mapping[str, str]) -> list[str]:
     words = _words_of(chosen[program])
     if not words:
         raise UsageError(f"--bin is empty: {HINT}")
-    if _builds_first(words):
-        builder = f"{Path(words[0]).name} run"
-        raise UsageError(
-            f"--bin: `{builder}` would build the program in each node's own directory: build it first "
-            f"({BUILDS[builder]}), and give the result to --bin"
-        )
+    if (advice := advice_to_build(words)) and not _names_its_sources(words):
+        raise UsageError(f"--bin: each node runs in a directory of its own, which lacks your sources: {advice}")
     path = shutil.which(words[0]) or shutil.which(f"./{words[0]}")
     if path is None and Path(words[0]).is_file():
         raise UsageError(
@@ -36,6 +32,12 @@ def command_of(program: str, chosen: Mapping[str, str]) -> list[str]:
     if path is None:
         raise UsageError(f"--bin: {chosen[program]} is not a program that can be run: is it there, and executable?")
     return [str(Path(path).absolute()), *map(_from_the_root, words[1:])]
+
+
+def advice_to_build(command: Sequence[str]) -> str:
+    """What to do in place of a command that builds the program whenever it runs, such as `go run`; else ""."""
+    build = BUILDS.get(" ".join([Path(command[0]).name, *command[1:2]]))
+    return f"build it first ({build}), and give the result to --bin" if build else ""
 
 
 def fingerprint(command: Sequence[str]) -> str:
@@ -57,12 +59,9 @@ def _words_of(command: str) -> list[str]:
         raise UsageError(f"--bin: {command} cannot be split into words ({str(error).lower()}): {HINT}") from None
 
 
-def _builds_first(words: Sequence[str]) -> bool:
-    """Whether the command builds the project of the working directory, which nodes do not have."""
-    if " ".join([Path(words[0]).name, *words[1:2]]) not in BUILDS:
-        return False
-    names_its_sources = any(word.endswith((".go", ".toml", "proj")) or "@" in word or word == "-C" for word in words)
-    return not names_its_sources and "--project" not in words
+def _names_its_sources(words: Sequence[str]) -> bool:
+    """Whether a command that builds a program works in any directory."""
+    return any(word.endswith((".go", ".toml", "proj")) or "@" in word or word in ("-C", "--project") for word in words)
 
 
 def _from_the_root(word: str) -> str:

@@ -12,6 +12,7 @@ from splitbrain.support.units import SECOND
 from ..kind import Setting
 from ..tracer.simulation import Simulation, require_tracer
 from ..world import WorldRecord
+from .command import advice_to_build
 from .flood import FloodLimit
 from .traced_nodes import TracedNodes
 from .world import MaelstromWorld
@@ -40,7 +41,10 @@ class VirtualTimeWorld(MaelstromWorld):
         """The warnings name what was not simulated. The hash is of all that the nodes have written, and when."""
         seen, digest = super().record(), self._traced.digest.hexdigest()
         trace = replace(seen.trace, count=self._router.sent, hash=digest, forced=self._simulation.forced)
-        return replace(seen, trace=trace, warnings=(*seen.warnings, *self._simulation.remarks))
+        warnings = [*seen.warnings, *self._simulation.remarks]
+        if advice := advice_to_build(self._command):
+            warnings.append(f"the compiler is part of this run, so a replay may differ: {advice}")
+        return replace(seen, trace=trace, warnings=tuple(warnings))
 
     def _start(self) -> None:
         for name in self._traced.seen:

@@ -173,6 +173,13 @@ def test_a_wrong_command_is_told_what_to_do(program: str, options: dict[str, Any
         simulated(program, **options)
 
 
+def test_a_program_that_is_built_in_the_run_gets_a_warning() -> None:
+    Path("go").write_text(f"#!{sys.executable} -S" + ECHO % "body['echo']")
+    Path("go").chmod(0o755)
+    (warning,) = simulated("./go run main.go", servers=1).record.warnings
+    assert "a replay may differ: build it first" in warning
+
+
 def test_an_emitted_test_finds_its_program_from_another_folder(monkeypatch: pytest.MonkeyPatch) -> None:
     result, file = simulated(echoing("-1"), servers=1), Path("tests/test_echo.py").absolute()
     file.parent.mkdir()

@@ -264,6 +264,11 @@ static std::map<std::string, void (*)()> cases = {
         for (int polls = 0, set = epoll_create1(0); polls < 3000; polls++) epoll_wait(set, &event, 1, 0);
         say("done");
     }},
+    {"some looks at a file", [] {
+        struct stat file;
+        for (int looks = 0; looks < 3000; looks++) stat(".", &file), fstat(ends[0], &file), fstat(ends[0], &file);
+        say("done");
+    }},
     {"some naps", [] {
         for (int naps = 0; naps < 1000; naps++) usleep(50);
         say("done");
