@@ -57,7 +57,8 @@ def measure(prepared: Prepared, played: Played) -> Measured:
     writes = acknowledged_writes(operations, prepared.workload.checkers)
     servers = played.world.servers
     roles = played.world.roles if servers is None else servers.roles
-    away = min((each.started for each in played.effects if each.started and each.started > end), default=inf)
+    after_heal = [each for each in played.effects if each.started and each.started > end]
+    away = min((each.started or 0 for each in after_heal), default=inf)
     leaders = Leaders([span for span in roles if span.start <= away], prepared.deployment.groups)
     units = {unit.fault.unit: unit for unit in summary.units}
     on_leaders = [each for each in effective if each.unit in units and leaders.taken_away(units[each.unit], each)]
@@ -85,16 +86,27 @@ def measure(prepared: Prepared, played: Played) -> Measured:
         faults = f"{counted(len(effective), 'fault')} in {duration(active.length)}"
         advice = "let faults last longer, or let clients send more operations (--rate)"
         objection = "inert", f"no operation ran while a fault was active ({faults}): {advice}"
-    elif effective and not _is_any_tested(effective, end, played.history.operations, prepared):
+    elif effective and not _is_any_tested(effective, after_heal, end, played.history.operations, prepared):
         objection = "vacuous", UNTESTED.format(families=tested.families)
-    elif "partition" in tested.episodes and prepared.test.servers > 1 and not tested.succeeded_during_faults:
+    elif _could_split(prepared, tested) and not tested.succeeded_during_faults and active.turns_away(operations):
         objection = "vacuous", NO_SPLIT_BRAIN.format(families=tested.families)
     return Measured(tested, objection, caveat, errors)
 
 
-def _is_any_tested(effects: Iterable[Effect], end: int, operations: Sequence[Operation], prepared: Prepared) -> bool:
+def _could_split(prepared: Prepared, tested: Tested) -> bool:
+    return "partition" in tested.episodes and prepared.test.servers > 1
+
+
+def _is_any_tested(
+    effects: Iterable[Effect],
+    after_heal: Iterable[Effect],
+    end: int,
+    operations: Sequence[Operation],
+    prepared: Prepared,
+) -> bool:
     """The writes of the warm-up count here, because a later read shows that they have survived."""
     spans = [(each.started or 0, _stop(each, end)) for each in effects]
+    spans += [(each.started or 0, each.stopped) for each in after_heal if each.count and each.stopped is not None]
     succeeded = [each for each in operations if each.outcome == "ok"]
     return is_any_tested(spans, succeeded, acknowledged_writes(operations, prepared.workload.checkers))
 
@@ -125,6 +137,10 @@ class _Active:
     def answers(self, operations: Iterable[Operation]) -> int:
         """How many of the operations were completed at one of these times."""
         return sum(self._overlaps(each.completed, each.completed) for each in operations if each.completed is not None)
+
+    def turns_away(self, operations: Iterable[Operation]) -> bool:
+        """Whether an operation that was invoked at one of these times did not succeed."""
+        return any(self._overlaps(each.invoked, each.invoked) for each in operations if each.outcome != "ok")
 
     def _overlaps(self, start: int, stop: int) -> bool:
         last = bisect_left(self._starts, stop) - 1

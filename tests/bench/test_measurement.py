@@ -191,3 +191,14 @@ def test_partitions_during_which_nothing_succeeded_are_no_pass() -> None:
     record = run(Test(system="raft", bug="reads-locally", seed=2)).record
     assert (record.grade, record.tested.succeeded_during_faults) == ("vacuous", 0)
     assert "(7 partition, 1 kill, 1 pause)" in record.sentence
+
+
+def test_partitions_that_turn_all_clients_away_prove_nothing() -> None:
+    result = run("raft", bug="reads-locally", seed=2)
+    assert (result.grade, result.record.tested.succeeded_during_faults) == ("vacuous", 0)
+
+
+def test_a_fault_after_the_heal_counts_as_tested() -> None:
+    """Every operation is answered late, but in time. Then clients are served while a server is away."""
+    result = run("primary_backup", seed=7, time="3s", timeout="1s", operations=20)
+    assert (result.grade, result.record.tested.succeeded_during_faults) == ("valid", 0)

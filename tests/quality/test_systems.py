@@ -14,7 +14,7 @@ SEEDS = 12
 FOUND = table()
 FIRST = [f"{name}/{next(iter(system(name).bugs))}" for name in SYSTEMS if system(name).bugs]
 OTHERS = [bug for name in SYSTEMS for each in system(name).bugs if (bug := f"{name}/{each}") not in FIRST]
-UNSERVED = {("raft", 2), ("raft", 56), ("raft_membership", 2)}
+UNSERVED = {("raft", 2), ("raft_membership", 2)}
 """With these seeds the leaders are pursued so closely that no operation succeeds during a fault."""
 
 
