@@ -206,7 +206,8 @@ LOST = {
     "sync of its directory": "os.write(opened(), b'newer'); sync_folder('d')",
     "sync before": "os.fsync(f := opened()); os.write(f, b'newer')",
     "write during the sync": """
-f = opened(); threading.Thread(target=os.fsync, args=[f]).start(); time.sleep(0.00001); os.write(f, b'newer')""",
+os.write(f := opened(), b'older'); threading.Thread(target=os.fsync, args=[f]).start()
+time.sleep(0.00001); os.pwrite(f, b'newer', 0)""",
     "mapped for reading": "m = mmap.mmap(f := opened(), 5, prot=mmap.PROT_READ); os.write(f, b'newer')",
     "rename": "os.write(f := opened(os.O_CREAT, 'x'), b'newer'); os.fsync(f); os.rename('x', 'd/b')",
     "removed tree": "os.unlink('d/b'); os.rmdir('d/e'); os.rmdir('d'); os.mkdir('d'); sync_folder('d')",
@@ -239,11 +240,15 @@ def test_a_slice_ends_where_a_kill_matters(moment: object, written: bytes, durab
     assert machine.cut()["d/b"] == durable
 
 
-def test_syncs_take_different_times(start: Start) -> None:
-    program = "for _ in range(50): t = time.monotonic_ns(); sync_folder('.'); print(time.monotonic_ns() - t)"
-    times = [int(line) for line in start("-c", PRELUDE + program).run().split()]
-    assert 0.1 * MILLISECOND < min(times) < 0.3 * MILLISECOND
-    assert 2 * MILLISECOND < max(times) < 4 * MILLISECOND
+def test_syncs_take_different_times_unless_they_have_nothing_to_do(start: Start) -> None:
+    program = """
+f = opened()
+for data in [b'x', b''] * 50:
+    os.write(f, data); t = time.monotonic_ns(); os.fsync(f); print(time.monotonic_ns() - t)"""
+    times = [int(line) / MILLISECOND for line in start("-c", PRELUDE + program).run().split()]
+    assert 0.1 < min(times[::2]) < 0.3
+    assert 2 < max(times[::2]) < 3.3
+    assert max(times[1::2]) < 0.01
 
 
 @pytest.mark.parametrize("call", ["os.fsync(opened())", "os.write(opened(os.O_DSYNC), b'newer')", "os.sync()"])

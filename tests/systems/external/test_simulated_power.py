@@ -58,4 +58,4 @@ def test_a_database_that_syncs_survives(system: str, installed: Installed, tmp_p
 @pytest.mark.parametrize("system", SETTINGS)
 def test_a_database_that_does_not_sync_loses_writes(system: str, installed: Installed, tmp_path: Path) -> None:
     result = with_power_failures(system, SETTINGS[system].weak, installed, tmp_path)
-    assert result.grade in ("invalid", "crashed"), result.record.sentence
+    assert result.record.sentence.startswith("lost")

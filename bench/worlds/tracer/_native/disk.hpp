@@ -100,6 +100,12 @@ public:
         while (by_file_.count(file) && by_file_[file].front() < until) drop_write(by_file_[file].front());
     }
 
+    // Whether a sync of this file or directory would have nothing to do.
+    bool is_clean(ino_t inode, bool is_directory) const {
+        bool covers_names = has_journal || is_directory;
+        return !by_file_.count(inode) && !mapped.count(inode) && !(covers_names && !names_.empty());
+    }
+
     // A sync of a file or directory has ended. It covers only the changes before it began.
     void finish_sync(ino_t inode, bool is_directory, Word began) {
         keep_writes(inode, began);

@@ -52,10 +52,13 @@ inline void keep_writes(const struct stat& file) {
 }
 
 // fsync and fdatasync. The descriptor is held until the end, so that no other file gets the inode.
+// A sync with nothing to do takes no time: PostgreSQL syncs each of its files after a crash.
 inline void on_fsync(Thread& thread) {
     auto channel = std::make_shared<Channel>(thread);
     if (!channel->is_file()) return;
-    if (Disk* owner = disk_with(channel->copy); owner && owner != disk_of(thread.node())) owner->keep_all();
+    Disk *owner = disk_with(channel->copy), *own = disk_of(thread.node());
+    if (owner && owner != own) owner->keep_all();
+    if (own && own->is_clean(channel->status.st_ino, S_ISDIR(channel->status.st_mode))) return answer(thread, 0);
     sync(thread, [channel](Disk& disk, Word began) {
         const struct stat& file = channel->status;
         disk.finish_sync(file.st_ino, S_ISDIR(file.st_mode), began);
