@@ -22,7 +22,9 @@ def written(path: Path, rows: list[tuple[object, str, object, str]], *, paired: 
     return path
 
 
-@pytest.mark.parametrize(("client", "paired"), [("a", False), (1, False), (1, True)])
+@pytest.mark.parametrize(
+    ("client", "paired"), [("a", False), (1, False), (1, True), (-3, False), (2**40 + 2**31, False)]
+)
 @pytest.mark.parametrize("timeouts", [1, 3])
 @pytest.mark.parametrize(("last", "validity"), [(1, "valid"), (None, "invalid")])
 def test_monotonic_reads_span_a_timeout(tmp_path, client, paired, timeouts, last, validity) -> None:

@@ -14,7 +14,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from ...column_functions import distinct, rows_with
+from ...column_functions import distinct, kinds, picked, rows_with
 from ...columns import OUTCOMES
 from ...history import History
 from ..vocabulary import READING, TAKING
@@ -32,22 +32,33 @@ def with_whole_sessions(history: History, names: Mapping[str, str]) -> History:
     reading = {each for each in distinct(columns.f) if names.get(str(columns.values[each])) in _READS}
     if not (reads := [row for row in unknown if columns.f[row] in reading]):
         return history
-    successors = _successors(columns.process, clients, reads)
-    session: dict[int, int] = {}
+    halves = array("i", columns.process.tobytes())  # native passes take 32 bits, and a process has 64
+    places, first_rows = kinds(halves[::2], halves[1::2])
+    begins = {columns.process[row]: row for row in first_rows}
+    successors = _successors(columns.process, begins, clients, reads)
+    session = {each: each for each in begins}
     for row, successor in successors.items():
-        session[successor] = session.get(columns.process[row], columns.process[row])
-    process = array("q", map(session.get, columns.process, columns.process))
+        session[successor] = session[columns.process[row]]
+    process = _spread([*session.values()], places)
     for row, successor in successors.items():
         process[row] = successor
     warnings = [each for each in history.warnings if len(reads) < len(unknown) or AFTER_UNKNOWN not in each]
     return history.with_columns(replace(columns, process=process)).with_warnings(warnings)
 
 
-def _successors(process: "array[int]", clients: Mapping[int, int | str], rows: list[int]) -> dict[int, int]:
-    """For each of the rows, the next process that its client begins, if there is one."""
-    begins = dict(zip(reversed(process), reversed(range(len(process))), strict=True))
+def _spread(numbers: list[int], places: "array[int]") -> "array[int]":
+    """The number at each of these places, as a column of 64 bits."""
+    halves, found = array("i", array("q", numbers).tobytes()), array("i", [0]) * (2 * len(places))
+    found[::2], found[1::2] = picked(halves[::2], places), picked(halves[1::2], places)
+    return array("q", found.tobytes())
+
+
+def _successors(
+    process: "array[int]", begins: Mapping[int, int], clients: Mapping[int, int | str], rows: list[int]
+) -> dict[int, int]:
+    """For each of the rows, the next process that its client begins, if any. `begins` has their first rows."""
     waiting = defaultdict[int | str, deque[int]](deque)
-    for each in sorted(begins, key=begins.__getitem__):
+    for each in begins:
         waiting[clients.get(each, each)].append(each)
     found = {}
     for row in rows:
