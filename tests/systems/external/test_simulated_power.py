@@ -26,7 +26,7 @@ class Settings(NamedTuple):
 
 
 SETTINGS = {
-    "etcd": Settings("etcd", '"$@"', '"$@" --unsafe-no-fsync', servers=3, restart=3),
+    "etcd": Settings("etcd", '"$@"', "", servers=3, restart=3),  # with --unsafe-no-fsync it never starts again
     "redis": Settings("redis-server", '"$@" --appendfsync always', '"$@" --appendfsync no', servers=1, restart=2),
     "postgres": Settings("postgres", '"$@"', '"$@" --fsync=off', servers=1, restart=2),
     "zookeeper": Settings("java", '"$@"', '-Dzookeeper.forceSync=no "$@"', servers=3, restart=4),
@@ -55,7 +55,7 @@ def test_a_database_that_syncs_survives(system: str, installed: Installed, tmp_p
     assert [effect.count for effect in result.record.effects] == [SETTINGS[system].servers] * 3
 
 
-@pytest.mark.parametrize("system", SETTINGS)
+@pytest.mark.parametrize("system", [name for name, settings in SETTINGS.items() if settings.weak])
 def test_a_database_that_does_not_sync_loses_writes(system: str, installed: Installed, tmp_path: Path) -> None:
     result = with_power_failures(system, SETTINGS[system].weak, installed, tmp_path)
     assert result.record.sentence.startswith("lost")
