@@ -1,8 +1,8 @@
 """One run from end to end: prepare the system, drive it through the faults, judge what happened, and keep all of it."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from dataclasses import replace as replace_data
 from functools import cached_property
 from os import PathLike
@@ -17,7 +17,7 @@ from splitbrain.checkers.checker import Budget, budget_of
 from splitbrain.checkers.verdict import Validity, Verdict
 from splitbrain.errors import ContractError, RunDirectoryError, UsageError
 from splitbrain.histories.argument_errors import mistaken
-from splitbrain.histories.event import Event
+from splitbrain.histories.event import Event, Invocation
 from splitbrain.histories.history import History
 from splitbrain.nemesis.fault import Fault
 from splitbrain.reports.record import Grade, RunRecord
@@ -72,6 +72,18 @@ class Recording:
     minimal: bool = False
 
 
+@dataclass(frozen=True)
+class Timing:
+    """The times that a test with fixed requests needs to repeat a run, and that the history lacks (nanoseconds).
+
+    `warm_up` is how long the faults waited for the warm-up. `requested` is when each operation was given to its client,
+    by its number, if the history has the client's own times.
+    """
+
+    warm_up: int = 0
+    requested: Mapping[int, int] = field(default_factory=dict)
+
+
 @dataclass(frozen=True, repr=False)
 class RunResult:
     """A run that has ended.
@@ -90,6 +102,7 @@ class RunResult:
     next: str = ""
     interrupted: bool = False
     events: int = 0
+    timing: Timing = field(default_factory=Timing)
 
     def __bool__(self) -> bool:
         """Whether it is valid, so that `assert run(test)` says what it seems to say."""
@@ -276,6 +289,7 @@ class _Driven:
     events: Sequence[Event]
     warnings: tuple[str, ...]
     watch: Watch | None
+    timing: Timing
 
 
 def _drive(
@@ -316,7 +330,9 @@ def _drive(
             *warnings_of(test, system, played, watch, watched),
             *lints(history, understood=has_bundled_client(test.system, system)),
         )
-    return _Driven(played, events.events, warnings, watch)
+        invocations = (each for each in events.events if isinstance(each, Invocation)) if seen.spans else ()
+        timing = Timing(summary.faults_from - summary.started_at, {each.operation: each.time for each in invocations})
+    return _Driven(played, events.events, warnings, watch, timing)
 
 
 class _Analysis:
@@ -428,6 +444,7 @@ class _Analysis:
             next=judged.next,
             interrupted=judged.interrupted,
             events=played.world.trace.count,
+            timing=self._driven.timing,
         )
 
 

@@ -30,8 +30,10 @@ from ..campaign.words import counted, last_line, totals
 from ..definition.catalogue import SYSTEMS
 from ..definition.test import Test
 from ..directories.directory import link_latest, place
+from ..driving.preparation import provenance_of
 from ..exits import BAD_INPUT, INVALID, NOT_A_PASS, worst
 from ..run import Progress, RunResult
+from ..worlds.choice import kind_of_test
 from . import completion
 from .common_options import draw_seed, runs_dir, shrinking
 from .explain import explain_run
@@ -159,8 +161,12 @@ def run_many(job: Job, series: "Series", runs: Path, drawn: str) -> None:
             progress.label = f"{test.system}, seed {test.seed + series.count} ({done} of {seeds})"
             return not here.interrupted and not series.has_failed
 
-        many = seeds > FEW and not job.alone
-        work_off(islice(jobs, 1 if many else None), here, tell, more)  # what is wrong with all of them is told at once
+        costly = kind_of_test(test).costly
+        many = seeds > (1 if costly else FEW) and not job.alone
+        if many and costly:
+            provenance_of(test)  # Bad options and missing programs are told at once, without a run on one core.
+        else:
+            work_off(islice(jobs, 1 if many else None), here, tell, more)  # What is wrong with all is told at once.
         if many and more():
             progress(Progress("running", 0, 0))
             own = test.system in SYSTEMS and ":" not in test.workload  # other code may have threads or connections

@@ -20,7 +20,7 @@ from ..keeper import results_of
 from ..run import Recording, RunResult, run
 from ..worlds.choice import kind_of_test
 from .simulator_hint import simulator_hint
-from .terminal import Reporter, reporter, rows, show, shown_path
+from .terminal import Reporter, announce, reporter, rows, show, shown_path
 from .verbosity import verbosity
 
 
@@ -40,7 +40,8 @@ def run_and_show(
     """Run a test, and show it. `spare` is the number of rows that the caller prints besides.
 
     The run becomes the latest one in the folder `latest_in` before it is shrunk, which may take long.
-    With `-v` the verdict is printed as soon as it is known. After the verdict neither Ctrl-C nor a reader that has
+    With `-v`, and for a costly failure, the verdict is printed as soon as it is known.
+    After the verdict neither Ctrl-C nor a reader that has
     gone away changes the result.
     """
     told: list[RunResult] = []
@@ -54,6 +55,9 @@ def run_and_show(
                     show([headline(result.record)])
             except OSError as error:
                 failed.append(error)
+        elif not told and result.found_by and kind_of_test(test).costly:
+            with progress.silent():
+                announce_verdict(result.record)
         progress.label = label if verbose else f"{label} is {result.record.grade}"
         told.append(result)
 
@@ -125,17 +129,29 @@ def shrunk(
     result: RunResult, directory: Path, seconds: float, progress: Reporter
 ) -> tuple[JudgedRun | None, list[Line]]:
     """Shrink a failing run. Returns the smallest run, and remarks for the user if the search did not end."""
-    from ..shrinking.smallest import keep_smallest  # A valid run does without it.
+    from ..campaign.pool import cores  # A valid run does without these.
+    from ..shrinking.smallest import keep_smallest
 
     try:
-        small, finished = keep_smallest(result, directory, seconds, progress)
+        small, finished = keep_smallest(result, directory, seconds, progress, cores())
     except KeyboardInterrupt:
         small, finished = None, False
     except SplitbrainError as error:
         return None, [Line(f"note: the run was not shrunk: {error}", "unsure")]
-    advice = Line(f"Shrinking stopped early. To finish it: {replay_command(directory, 'shrink')}", "command")
     smallest = None if small is None else JudgedRun(small.record, small.history, small.verdicts)
-    return smallest, [] if finished else [advice]
+    return smallest, [] if finished else [shrink_hint(result.test, directory)]
+
+
+def announce_verdict(record: RunRecord) -> None:
+    """Say at once that a costly run has failed. Its explanation follows after the run was repeated."""
+    announce(headline(record).text)
+
+
+def shrink_hint(test: Test, directory: Path) -> Line:
+    """The command that shrinks a run without a time limit."""
+    stopped = "Shrinking stopped early. To finish it"
+    advice = "To shrink it, which may take minutes" if kind_of_test(test).costly else stopped
+    return Line(f"{advice}: {replay_command(directory, 'shrink')}", "command")
 
 
 def explain_hint(record: RunRecord, directory: Path) -> list[Line]:

@@ -11,8 +11,11 @@ from splitbrain.reports.cause import cause
 from splitbrain.reports.explain import explain
 from splitbrain.reports.judged_run import shrinkage
 from splitbrain.reports.summary import Line
+from splitbrain.reports.words import counted
 from splitbrain.support import output_file
+from splitbrain.support.units import SECOND
 
+from ..campaign.pool import cores
 from ..definition.test import Test
 from ..directories.directory import HISTORY, find_run, link_latest, place, read_plan
 from ..driving.driver import Progress
@@ -30,7 +33,7 @@ from .help import Command
 from .json_output import Output, json_option, path_of, result_document
 from .recorded_runs import recorded_here
 from .run_output import run_and_show
-from .terminal import reporter, show, shown_path
+from .terminal import announce, reporter, show, shown_path
 from .verbosity import verbosity_options
 
 CAMPAIGN = "shrunk"
@@ -74,15 +77,19 @@ def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budge
 
         def tell(result: RunResult) -> None:
             progress(Progress("looking for a smaller test", result.record.ended_at, len(result.history)))
+            if kind_of_test(test).costly:
+                with progress.silent():
+                    announce(_progress(result))
 
-        before = run(test, recording=None if faults is None else Recording(faults, ""))
+        before = run(test, progress=progress, recording=None if faults is None else Recording(faults, ""))
         if before.record.grade == "interrupted":
             raise KeyboardInterrupt
         if not before.found_by:
             raise UsageError(f"{shown_path(path)} does not fail with this code: it is {before.record.grade}")
-        shrunk = shrink(before, plan_of(test) if faults is None else faults, cause, tell=tell)
+        tell(before)
+        shrunk = shrink(before, plan_of(test) if faults is None else faults, cause, tell=tell, processes=cores())
     if shrunk.result is not None:
-        test = (shrunk.result if emit_test is None else renumbered(shrunk.result, cause)).test
+        test = (shrunk.result if emit_test is None or shrunk.interrupted else renumbered(shrunk.result, cause)).test
         faults = test.schedule
     where = place(runs_dir, CAMPAIGN, test)
     again = Recording(plan_of(test) if faults is None else faults, replay_command(where), shrunk.minimal)
@@ -119,6 +126,12 @@ def _history(path: Path, test: Test, runs: Path, budget: Budget) -> Output:
     files = {"recorded": shown_path(path), "history": shown_path(where)}
     grade = {"grade": "invalid", "verdict": "invalid"}
     return INVALID, lambda: {"kind": "history", **grade, "operations": len(small), **files}
+
+
+def _progress(result: RunResult) -> str:
+    """The size of the smallest run so far."""
+    operations, faults = counted(len(result.history), "operation"), counted(result.record.faults_begun, "fault")
+    return f"it fails with {operations} and {faults} in {result.test.time / SECOND:.1f} s"
 
 
 def _compared(before: RunResult, after: RunResult, runs: int) -> str:

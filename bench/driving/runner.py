@@ -101,6 +101,8 @@ class Summary:
     """For how long faults waited until clients were served again (nanoseconds)."""
     started_at: int = 0
     warmed_at: int = 0  # the end of the warm-up, if there was one
+    faults_from: int = 0
+    """The time from which the times of the plan count. That is after any warm-up."""
     left: frozenset[int] = frozenset()
     """The units that it did not come to, or whose moment never came."""
     awaited: Mapping[int, int] = field(default_factory=dict)
@@ -125,6 +127,7 @@ class Runner:
         "_crashes",
         "_drawn",
         "_faults",
+        "_faults_from",
         "_findings",
         "_free",
         "_healed_at",
@@ -176,7 +179,7 @@ class Runner:
         self._probes = self._by_each(probes)
         self._faults, requests = fault_phase(test, system, workload, calls, plan)
         self._phases = self._plan_phases(test, calls, requests)
-        self._warmed_at = 0
+        self._warmed_at = self._faults_from = 0
         self._warm_up = warm_up(test, system, workload, calls, promised)
         if self._warm_up is not None:
             self._phases.insert(0, Phase("warm-up", self._warm_up, self._warm_up.deadline))
@@ -199,7 +202,7 @@ class Runner:
 
     def begin(self, now: int) -> None:
         """The run begins at this time of the world's clock, in place of 0: its nodes were not ready before."""
-        self._begun = self._now = now
+        self._begun = self._faults_from = self._now = now
         self._faults.begin(now)
 
     def expect(self, recovery: int) -> None:
@@ -245,6 +248,7 @@ class Runner:
             waited=self._faults.waited,
             started_at=self._begun,
             warmed_at=self._warmed_at,
+            faults_from=self._faults_from,
             left=self._faults.left,
             awaited=self._patience.counts,
             warnings=self._faults.warnings,
@@ -440,6 +444,7 @@ class Runner:
             if self._warm_up.problem and not (self._crashes or self._lost):
                 raise UsageError(self._warm_up.problem)
             self._warmed_at = self._now if self._warm_up.is_extra else 0
+            self._faults_from = self._now
             self._faults.begin(self._now)
         if ended.name == "faults":
             self._healing = True

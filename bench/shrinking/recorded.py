@@ -32,9 +32,13 @@ def chosen(result: RunResult, plan: Sequence[Fault]) -> Iterator[Test]:
     last = [_request(test, each) for each in after[len(probes) :]]
     effects = {effect.unit: effect for effect in record.effects if effect.started is not None}
     absences = [_unconditional(fault) for fault in plan if fault.after_heal and fault.unit in effects]
-    timeline = _without_outages([fault for fault in plan if not fault.after_heal], effects, began, healed)
+    timeline = _without_outages([fault for fault in plan if not fault.after_heal], effects, result, healed)
     faults = tuple(_begun(timeline, effects, began))
-    under_faults = [_request(test, each, each.invoked - began) for each in before]
+
+    def on_time(operation: Operation) -> Request:
+        return _request(test, operation, result.timing.requested.get(operation.index, operation.invoked) - began)
+
+    under_faults = list(map(on_time, before))
 
     def until(time: int, requests: list[Request], schedule: tuple[Fault, ...] = faults) -> Iterator[Test]:
         if requests:
@@ -55,14 +59,17 @@ def chosen(result: RunResult, plan: Sequence[Fault]) -> Iterator[Test]:
     yield from until(healed, under_faults + last)
     timed = (*faults, *(_timed(fault, effects[fault.unit], began) for fault in absences if effects[fault.unit].count))
     ended = tuple(replace(fault, lasts=_lasted(effects[fault.unit], record.ended_at)) for fault in timed)
-    more = [_request(test, each, each.invoked - began) for each in probes]
+    more = list(map(on_time, probes))
     begun = min((each.invoked for each in after[len(probes) :]), default=record.ended_at)
     yield from until(begun, under_faults + more + last, ended)
 
 
-def _without_outages(plan: Sequence[Fault], effects: Mapping[int, Effect], began: int, healed: int) -> list[Fault]:
-    """The plan with each outage as a plain fault at its time, and the faults after it as late as they came."""
-    plain, late = {}, 0
+def _without_outages(
+    plan: Sequence[Fault], effects: Mapping[int, Effect], result: RunResult, healed: int
+) -> list[Fault]:
+    """The plan with each outage as a plain fault at its time. Faults are as late as a warm-up or outage made them."""
+    began = result.record.started_at
+    plain, late = {}, result.timing.warm_up
     for fault in sorted(plan, key=lambda fault: (fault.begins, fault.unit)):
         at = fault.at + late if isinstance(fault.at, int) else replace(fault.at, after=fault.at.after + late)
         plain[fault.unit] = replace(fault, at=at, by=fault.by and fault.by + late)

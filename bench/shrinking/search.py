@@ -1,20 +1,23 @@
 """Looks for the smallest test that fails as a run did."""
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import closing, suppress
+from copy import copy
 from dataclasses import dataclass
 from functools import partial
+from itertools import chain, islice, tee
 from typing import Final
 
 from msgspec.structs import replace
 
-from splitbrain.checkers.checker import Budget
-from splitbrain.errors import SplitbrainError
 from splitbrain.nemesis.fault import Fault
 
 from ..definition.test import Test
 from ..driving.preparation import deploy, resolve
-from ..run import RunResult, run
+from ..run import RunResult
+from ..worlds.choice import kind_of_test
 from ..worlds.simulated.programs import Programs
+from .cuts import clients_of_same_servers, excerpts, plain_faults, requests_near_evidence, shorter_run
 from .recorded import chosen
 from .steps import (
     FINE,
@@ -25,10 +28,14 @@ from .steps import (
     around,
     earlier_end,
     fewer_faults,
+    fewer_requests,
     later_begin,
+    much_fewer_faults,
     numbered_faults,
+    simpler_values,
     timed_faults,
 )
+from .workers import Workers
 
 Cause = Callable[[RunResult], object]
 
@@ -53,8 +60,8 @@ POLISH: Final = 15
 """How many times as many come on top of that for what only makes the test easier to read."""
 TRY: Final = 100
 """So many events cost as much as whatever else belongs to a try."""
-CONFIGURATIONS: Final = 100_000
-"""What judging one try may take. There is no limit in seconds: it would not give the same result each time."""
+OTHER_SEEDS: Final = 4
+"""How many other seeds the first cut of a costly run is tried with."""
 
 
 @dataclass(frozen=True)
@@ -75,7 +82,13 @@ class Search:
     """Runs tests, until they have had `events` events in all. `over` and `tell` are as in `shrink`."""
 
     def __init__(
-        self, cause: Cause, wanted: object, events: int, over: Callable[[], bool], tell: Callable[[RunResult], None]
+        self,
+        cause: Cause,
+        wanted: object,
+        events: int,
+        over: Callable[[], bool],
+        tell: Callable[[RunResult], None],
+        workers: Workers,
     ) -> None:
         self.runs = 0
         self.interrupted = False
@@ -85,6 +98,7 @@ class Search:
         self.left = events
         self.out_of_time = over
         self._tell = tell
+        self._workers = workers
         self._tried: dict[Test, set[int]] = {}
 
     @property
@@ -94,44 +108,58 @@ class Search:
 
     def first(self, tests: Iterable[Test], noise: int) -> bool:
         """Whether one of the tests fails: the search goes on with the first that does."""
-        return any(self.fails(test, noise) for test in tests)
+        (left,) = tee(tests, 1)  # which can be copied
+        return any(self.fails(test, noise, partial(copy, left)) for test in left)
 
     def improve(self, steps: Sequence[Step], noise: int) -> None:
-        """Take these steps, one after the other."""
-        for step in (self._timed_faults, *steps):
-            if self.result is None:
-                return
-            proposals = step(self.result.test)
-            proposal = next(proposals, None)
-            while proposal is not None and not self.over:
-                try:
-                    proposal = proposals.send(self.fails(proposal, noise))
-                except StopIteration:
-                    proposal = None
+        """Give faults their times, and take these steps, one after the other."""
+        self.take(_timed_faults, noise)
+        for step in steps:
+            self.take(_of_test(step), noise)
 
-    def _timed_faults(self, test: Test) -> Proposals:
+    def take(self, step: Callable[[RunResult], Proposals], noise: int) -> None:
+        """Try the proposals of one step for the smallest run so far."""
         if self.result is None:
-            return timed_faults(test, ())
-        return timed_faults(test, self.result.record.effects, self.result.record.started_at)
+            return
+        begin, answers = partial(step, self.result), list[bool]()
+        proposals, later = begin(), partial(_after_a_pass, begin, answers)
+        proposal = next(proposals, None)
+        while proposal is not None and not self.over:
+            answers.append(self.fails(proposal, noise, later))
+            try:
+                proposal = proposals.send(answers[-1])
+            except StopIteration:
+                proposal = None
 
-    def fails(self, test: Test, noise: int) -> bool:
-        """Whether the test fails for the same cause, with the seed of the last one that did or one of the others."""
-        seed = test.seed if self.result is None else self.result.test.seed
-        tried = self._tried.setdefault(replace(test, seed=0), set())
-        for each in (seed, *range(noise)):
-            if each not in tried:
-                tried.add(each)
-                if self._fails(replace(test, seed=each)):
-                    return True
+    def fails(self, test: Test, noise: int, later: Callable[[], Iterable[Test]] = tuple) -> bool:
+        """Whether the test fails for the same cause, with the seed of the last one that did or one of the others.
+
+        `later` gives the tests that will be tried if it does not.
+        """
+
+        def upcoming() -> Iterator[Test]:
+            for each in chain([test], later()):
+                yield from (replace(each, seed=seed) for seed in self._untried(each, noise)[0])
+
+        seeds, tried = self._untried(test, noise)
+        for seed in seeds:
+            tried.add(seed)
+            if self._fails(replace(test, seed=seed), upcoming()):
+                return True
         return False
 
-    def _fails(self, test: Test) -> bool:
+    def _untried(self, test: Test, noise: int) -> tuple[list[int], set[int]]:
+        """The seeds with which the test is still to be tried, and those with which it was."""
+        seed = test.seed if self.result is None else self.result.test.seed
+        tried = self._tried.setdefault(replace(test, seed=0), set())
+        return [each for each in dict.fromkeys((seed, *range(noise))) if each not in tried], tried
+
+    def _fails(self, test: Test, later: Iterable[Test]) -> bool:
         if self.over:
             return False
         self.runs += 1
-        try:
-            result = run(test, budget=Budget(None, CONFIGURATIONS))
-        except SplitbrainError:  # such as for a number of servers that the system cannot have
+        result = self._workers.result(test, later)
+        if result is None:
             self.left -= TRY
             return False
         self.left -= result.events + TRY
@@ -151,11 +179,13 @@ def shrink(
     over: Callable[[], bool] = lambda: False,
     hurry: Callable[[], bool] = lambda: False,
     tell: Callable[[RunResult], None] = lambda _: None,
+    processes: int = 1,
 ) -> Shrunk:
     """Look for the smallest test that fails for the same cause as the run, whose faults were planned so.
 
     The same run gives the same test, unless `over` ends the search before its time. `tell` is given each result that is
-    smaller than those before. Once `hurry` is true, the search only removes faults that are not needed.
+    smaller than those before. Once `hurry` is true, the search only removes faults that are not needed. Trials that
+    cost seconds run in so many `processes`. After Ctrl-C the smallest run so far is returned.
     """
     system, workload = resolve(result.test)
     if result.test.trace or workload.script:
@@ -164,31 +194,80 @@ def shrink(
     is_service = isinstance(deployment.platform, Programs)
     if is_service and any(crash.node not in ("", *deployment.servers) for crash in result.record.crashes):
         return Shrunk(None, 0, False)  # The session is wrong, and its traceback says where.
-    cost = result.events + TRY
-    search = Search(cause, cause(result), EVENTS * cost, lambda: over() or hurry(), tell)
-    rounds = _rounds_of_a_service(result) if is_service else ROUNDS
-    for steps, noise in rounds:
-        if search.result is not None or search.first(chosen(result, plan), noise):
-            search.improve(steps, noise)
-    size = None
-    while search.result is not None and size != (size := _size(search.result.test)) and not search.over:
-        search.improve(*rounds[-1])
-    search.left = POLISH * cost
-    search.improve(FINE, min(4, rounds[-1][1]))
-    search.left, search.out_of_time, test = POLISH * cost, over, None
-    while search.result is not None and test != (test := search.result.test):
-        search.improve((fewer_faults,), 0)
+    cost, is_costly = result.events + TRY, kind_of_test(result.test).costly
+    with closing(Workers(processes if is_costly else 1)) as workers:
+        search = Search(cause, cause(result), EVENTS * cost, lambda: over() or hurry(), tell, workers)
+        try:
+            if is_costly:
+                _in_few_trials(search, result, plan)
+            else:
+                _in_rounds(search, result, plan, _rounds_of_a_service(result) if is_service else ROUNDS)
+            search.left, search.out_of_time, test = POLISH * cost, over, None
+            while search.result is not None and test != (test := search.result.test):
+                search.improve((fewer_faults,), 0)
+        except KeyboardInterrupt:
+            return Shrunk(search.result, search.runs, True)
     return Shrunk(search.result, search.runs, search.interrupted, minimal=test is not None and not search.over)
 
 
 def renumbered(result: RunResult, cause: Cause) -> RunResult:
     """The run with its faults numbered by their positions, if it then fails for the same cause; else the run itself.
 
-    The number of a fault is part of its random draws, so other seeds are tried too.
+    The number of a fault is part of its random draws, so other seeds are tried too, where trials are cheap.
     """
-    search = Search(cause, cause(result), POLISH * (result.events + TRY), lambda: False, lambda _: None)
-    search.first(numbered_faults(result.test), ROUNDS[-1][1])
+    search = Search(cause, cause(result), POLISH * (result.events + TRY), lambda: False, lambda _: None, Workers())
+    search.first(numbered_faults(result.test), 0 if kind_of_test(result.test).costly else ROUNDS[-1][1])
     return result if search.result is None else search.result
+
+
+def _in_rounds(
+    search: Search, result: RunResult, plan: Sequence[Fault], rounds: Sequence[tuple[Sequence[Step], int]]
+) -> None:
+    """The search where trials are cheap."""
+    for steps, noise in rounds:
+        if search.result is not None or search.first(chosen(result, plan), noise):
+            search.improve(steps, noise)
+    size = None
+    while search.result is not None and size != (size := _size(search.result.test)) and not search.over:
+        search.improve(*rounds[-1])
+    search.left = POLISH * (result.events + TRY)
+    search.improve(FINE, min(4, rounds[-1][1]))
+
+
+def _in_few_trials(search: Search, result: RunResult, plan: Sequence[Fault]) -> None:
+    """The search where a trial costs seconds: the largest cuts come first, and most are tried with one seed only.
+
+    Another seed elects another leader, and so it seldom helps once few clients are left.
+    """
+    cut = [each for whole in islice(chosen(result, plan), 1) for each in excerpts(result, whole)]
+    attempts = (cut[:-1], OTHER_SEEDS), (chain(cut, chosen(result, plan)), 0), (chosen(result, plan), OTHER_SEEDS)
+    if not any(search.first(tests, noise) for tests, noise in attempts):
+        return
+    size = None
+    while search.result is not None and size != (size := _size(search.result.test)) and not search.over:
+        for step in (shorter_run, plain_faults, _of_test(much_fewer_faults), requests_near_evidence):
+            search.take(step, 0)
+    for step in (_of_test(fewer_requests), clients_of_same_servers, _of_test(simpler_values)):
+        search.take(step, 0)
+
+
+def _of_test(step: Step) -> Callable[[RunResult], Proposals]:
+    return lambda result: step(result.test)
+
+
+def _timed_faults(result: RunResult) -> Proposals:
+    return timed_faults(result.test, result.record.effects, result.record.started_at)
+
+
+def _after_a_pass(begin: Callable[[], Proposals], answers: Sequence[bool]) -> Iterator[Test]:
+    """What a step proposes later if no more test fails. A generator cannot be copied, so the step is taken again."""
+    proposals = begin()
+    with suppress(StopIteration):
+        next(proposals)
+        for answer in answers:
+            proposals.send(answer)
+        while True:
+            yield proposals.send(False)
 
 
 def _rounds_of_a_service(result: RunResult) -> Sequence[tuple[Sequence[Step], int]]:

@@ -12,27 +12,36 @@ from splitbrain.reports.page import render
 from splitbrain.support import output_file
 from splitbrain.support.processor_time import processor_time
 
+from ..definition.test import Test
 from ..directories.directory import explained, read_plan, read_servers
 from ..directories.names import REPORT, SMALLEST
 from ..driving.driver import Progress
 from ..driving.preparation import plan_of
 from ..driving.replay_command import replay_command
 from ..run import Recording, RunResult, run
+from ..worlds.choice import kind_of_test
 from .search import shrink
 
 EVENTS_PER_SECOND: Final = 10_000
 """A run with more events for each second of the time limit is not shrunk: too few attempts would fit in."""
+OPERATIONS_PER_SECOND: Final = 25
+"""The same for the operations of a costly run."""
+
+
+def is_too_costly(test: Test, operations: int, seconds: float) -> bool:
+    """Whether too few repeats of a run of real servers fit into so many seconds of processor time."""
+    return kind_of_test(test).costly and operations > seconds * OPERATIONS_PER_SECOND
 
 
 def keep_smallest(
-    result: RunResult, directory: Path, seconds: float, progress: Callable[[Progress], None]
+    result: RunResult, directory: Path, seconds: float, progress: Callable[[Progress], None], processes: int = 1
 ) -> tuple[RunResult | None, bool]:
     """The smallest run found within `seconds` of processor time, and whether the search ended before that limit.
 
     The run is kept in `smallest/` of the directory, and the report there is written again to show it. Raises
     RunDirectoryError if that is not possible.
     """
-    if result.events > seconds * EVENTS_PER_SECOND:
+    if result.events > seconds * EVENTS_PER_SECOND or is_too_costly(result.test, len(result.history), seconds):
         return None, False
 
     def tell(smaller: RunResult) -> None:
@@ -43,7 +52,13 @@ def keep_smallest(
     plan = plan_of(result.test) if plan is None else plan
     soon = end - seconds / 5
     shrunk = shrink(
-        result, plan, cause, over=lambda: processor_time() > end, hurry=lambda: processor_time() > soon, tell=tell
+        result,
+        plan,
+        cause,
+        over=lambda: processor_time() > end,
+        hurry=lambda: processor_time() > soon,
+        tell=tell,
+        processes=processes,
     )
     finished = processor_time() <= soon and not shrunk.interrupted
     if shrunk.result is None or (not finished and _size(shrunk.result) == _size(result)):

@@ -82,29 +82,29 @@ def later_begin(test: Test) -> Proposals:
         requests = tuple(each for each in test.requests if each.at is None or each.at >= begin)
         schedule = tuple(fault for fault in test.schedule if fault.begins >= begin)
         if requests and begin > STARTED:
-            last = replace(test, requests=requests, schedule=_whole(schedule))
+            last = replace(test, requests=requests, schedule=whole(schedule))
             if (yield _sooner(last, begin, begin - STARTED)):
                 return
 
 
 def much_fewer_requests(test: Test) -> Proposals:
     """Clients ask a good deal less."""
-    yield from _fewer(test.requests, partial(_with_requests, test), PARTS)
+    yield from fewer(test.requests, partial(_with_requests, test), PARTS)
 
 
 def much_fewer_faults(test: Test) -> Proposals:
     """A good many faults are left out."""
-    yield from _fewer(test.schedule, partial(_with_schedule, test), PARTS)
+    yield from fewer(test.schedule, partial(_with_schedule, test), PARTS)
 
 
 def fewer_requests(test: Test) -> Proposals:
     """Clients ask less."""
-    yield from _fewer(test.requests, partial(_with_requests, test))
+    yield from fewer(test.requests, partial(_with_requests, test))
 
 
 def fewer_faults(test: Test) -> Proposals:
     """Faults are left out, with those that follow them."""
-    yield from _fewer(test.schedule, partial(_with_schedule, test))
+    yield from fewer(test.schedule, partial(_with_schedule, test))
 
 
 def fewer_clients(test: Test) -> Proposals:
@@ -124,16 +124,16 @@ def fewer_servers(test: Test) -> Proposals:
     system = resolve(test)[0]
     named = [name for name in deploy(system, test).servers if any(each.input == name for each in test.requests)]
     for servers in range(1, test.servers):
-        fewer = replace(test, servers=servers)
+        smaller = replace(test, servers=servers)
         try:
-            left = list(deploy(system, fewer).servers) if named else []
+            left = list(deploy(system, smaller).servers) if named else []
         except SplitbrainError:
             continue  # The system cannot have this number of servers.
         gone, free = [name for name in named if name not in left], [name for name in left if name not in named]
         for chosen in islice(permutations(free, len(gone)), RENAMINGS):
             names: dict[Value, Value] = dict(zip(gone, chosen, strict=True))
             requests = tuple(changed(each, input=names.get(each.input, each.input)) for each in test.requests)
-            if (yield replace(fewer, requests=requests)):
+            if (yield replace(smaller, requests=requests)):
                 return
 
 
@@ -274,7 +274,7 @@ FINE: Final[Sequence[Step]] = (
 """What makes the rest easy to read."""
 
 
-def _fewer(items: tuple[T, ...], make: Callable[[tuple[T, ...]], Test | None], parts: int | None = None) -> Proposals:
+def fewer(items: tuple[T, ...], make: Callable[[tuple[T, ...]], Test | None], parts: int | None = None) -> Proposals:
     """The test without all of the items, without halves of them, quarters, … and each one, the last first.
 
     With `parts`, none is left out that is smaller than one of so many.
@@ -284,19 +284,26 @@ def _fewer(items: tuple[T, ...], make: Callable[[tuple[T, ...]], Test | None], p
     while size >= least:
         end = len(items)
         while end > 0:
-            fewer = (*items[: max(0, end - size)], *items[end:])
-            proposal = make(fewer)
+            left = (*items[: max(0, end - size)], *items[end:])
+            proposal = make(left)
             if proposal is not None and (yield proposal):
-                items = fewer
+                items = left
             end -= size
         size = min(size, len(items) + 1) // 2
+
+
+def whole(schedule: tuple[Fault, ...]) -> tuple[Fault, ...]:
+    """The faults without those that refer to one that is missing."""
+    units = {fault.unit for fault in schedule}
+    left = tuple(fault for fault in schedule if units.issuperset(fault.refers_to))
+    return schedule if len(left) == len(schedule) else whole(left)
 
 
 def _until(time: int, test: Test) -> Test:
     """The test without the faults and requests that are planned for that time or later."""
     requests = tuple(each for each in test.requests if each.at is None or each.at < time)
     schedule = tuple(each for each in test.schedule if each.begins < time)
-    return replace(test, time=min(time, test.time), requests=requests, schedule=_whole(schedule))
+    return replace(test, time=min(time, test.time), requests=requests, schedule=whole(schedule))
 
 
 def _with_requests(test: Test, requests: tuple[Request, ...]) -> Test | None:
@@ -304,7 +311,7 @@ def _with_requests(test: Test, requests: tuple[Request, ...]) -> Test | None:
 
 
 def _with_schedule(test: Test, schedule: tuple[Fault, ...]) -> Test:
-    return replace(test, schedule=_whole(schedule))
+    return replace(test, schedule=whole(schedule))
 
 
 def _sooner(test: Test, since: int, by: int) -> Test:
@@ -321,13 +328,6 @@ def _sooner(test: Test, since: int, by: int) -> Test:
         each if each.at is None or each.at < since else changed(each, at=each.at - by) for each in test.requests
     )
     return replace(test, time=test.time - by, requests=tuple(requests), schedule=tuple(map(moved, test.schedule)))
-
-
-def _whole(schedule: tuple[Fault, ...]) -> tuple[Fault, ...]:
-    """The faults without those that refer to one that is missing."""
-    units = {fault.unit for fault in schedule}
-    whole = tuple(fault for fault in schedule if units.issuperset(fault.refers_to))
-    return schedule if len(whole) == len(schedule) else _whole(whole)
 
 
 def _with_fault(test: Test, place: int, fault: Fault) -> Test:

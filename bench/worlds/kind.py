@@ -57,6 +57,8 @@ class WorldKind:
     open: Callable[[Setting], AbstractContextManager[World]]
     repeatable: bool = False
     """Whether time is virtual, and equal tests give equal runs. Only then are runs repeated and shrunk."""
+    costly: bool = False
+    """Whether even a short repeatable run takes seconds of CPU time. Then repeats are few, and use all cores."""
     inspect: Callable[[Setting], AbstractContextManager[InspectedWorld]] | None = None
     """Opens a world whose nodes are objects of this process: monitors watch them, and their steps can be recorded."""
     can_be_simulated: bool = False

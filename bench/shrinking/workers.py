@@ -1,0 +1,108 @@
+"""Runs the trials of a search: in this process, or side by side in copies of it.
+
+The search needs one result at a time. Most trials do not fail, so the other cores run the trials that would then come
+next. The search gets the same results in the same order on any number of cores, and so ends with the same test.
+"""
+
+import os
+import signal
+from collections.abc import Iterable
+from itertools import chain, islice
+from multiprocessing.connection import Connection, Pipe, wait
+from typing import Final, NoReturn
+
+from splitbrain.checkers.checker import Budget
+from splitbrain.errors import SplitbrainError
+from splitbrain.support.interrupts import PRESSES, blocked, unblocked
+
+from ..definition.test import Test
+from ..run import RunResult, run
+from ..worlds.processes.workspace import die_with
+
+CONFIGURATIONS: Final = 100_000
+"""What judging one trial may take. There is no limit in seconds: it would not give the same result each time."""
+AHEAD: Final = 2
+"""How many trials for each process may begin before they are needed. So a long trial leaves no core idle."""
+
+
+class Workers:
+    """Runs at most `processes` trials at once. More than one needs `os.fork`."""
+
+    def __init__(self, processes: int = 1) -> None:
+        self._processes = processes
+        self._running: dict[Test, _Fork] = {}
+        self._done: dict[Test, RunResult | None] = {}
+
+    def result(self, test: Test, later: Iterable[Test]) -> RunResult | None:
+        """The run of the test; None if it cannot run. `later` are the tests that follow if this one does not fail."""
+        if self._processes == 1:
+            return _trial(test)
+        wanted = list(islice(chain([test], later), AHEAD * self._processes))
+        self._keep_only(wanted)
+        while test not in self._done:
+            for each in wanted:
+                has_room = len(self._running) < self._processes or each is test
+                if has_room and each not in self._running and each not in self._done:
+                    with blocked():
+                        self._running[each] = _Fork(each)
+            self._collect()
+        return self._done.pop(test)
+
+    def close(self) -> None:
+        """End all trials."""
+        with PRESSES.held():
+            self._keep_only([])
+
+    def _keep_only(self, wanted: list[Test]) -> None:
+        self._done = {test: result for test, result in self._done.items() if test in wanted}
+        for test in [test for test in self._running if test not in wanted]:
+            self._running.pop(test).end()
+
+    def _collect(self) -> None:
+        """Wait until a trial is over."""
+        ready = wait([fork.answer for fork in self._running.values()])
+        test = next(test for test, fork in self._running.items() if fork.answer in ready)
+        try:
+            self._done[test] = self._running[test].answer.recv()
+        except (EOFError, OSError):  # The copy was killed, or has raised an error that the user must see.
+            self._done[test] = _trial(test)
+        self._running.pop(test).end()
+
+
+class _Fork:
+    """A copy of this process that runs one trial, and sends the result to `answer`."""
+
+    def __init__(self, test: Test) -> None:
+        self.answer, sender = Pipe(duplex=False)
+        parent = os.getpid()
+        self._pid = os.fork()
+        if not self._pid:
+            _serve(test, sender, parent)
+        sender.close()
+
+    def end(self) -> None:
+        """Interrupt it, so that it removes its files and waits for its servers. Only then their CPU time counts."""
+        os.kill(self._pid, signal.SIGINT)
+        with self.answer:
+            while os.read(self.answer.fileno(), 1 << 16):  # It may be sending a result that nobody needs.
+                pass
+        os.waitpid(self._pid, 0)
+
+
+def _serve(test: Test, sender: Connection, parent: int) -> NoReturn:
+    try:
+        os.setsid()  # Ctrl-C is for the parent
+        die_with(parent)
+        signal.signal(signal.SIGINT, signal.default_int_handler)
+        with unblocked():
+            result = _trial(test)
+        sender.send(result)
+    finally:
+        os._exit(0)
+
+
+def _trial(test: Test) -> RunResult | None:
+    try:
+        return run(test, budget=Budget(None, CONFIGURATIONS))
+    except SplitbrainError:  # such as for a number of servers that the system cannot have
+        return None
