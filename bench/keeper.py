@@ -1,5 +1,6 @@
 """Writes the run directory file by file, so that an error in one file does not lose the other files."""
 
+import shutil
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from types import TracebackType
@@ -106,6 +107,13 @@ class Keeper:
         """Nothing more happens."""
         if self._place is not None:
             self._place.journal.close()
+
+    def discard(self) -> None:
+        """Remove the directory, and write nothing more."""
+        if self._place is not None:
+            self.close()
+            shutil.rmtree(self._place.path, ignore_errors=True)
+            self._place = None
 
     def logs(self) -> Path | None:
         """The directory for what nodes log, for worlds that write it themselves."""

@@ -224,13 +224,16 @@ def run(
     _require_meant(directory, progress, tell)
     prepared = prepare(test, None if recording is None else recording.faults, pcap=pcap, keep_data=keep_data)
     wanted = None if directory is None else Path(directory)
-    late = not keep_valid and prepared.kind.repeatable
+    only_failures = not keep_valid and prepared.kind.repeatable
+    late = only_failures and not prepared.kind.costly  # Real servers write their logs while they run.
     say = progress or (lambda _: None)
     PRESSES.taken()  # Ctrl-C that nobody has taken yet was meant for the run before
     with Keeper(wanted, lambda: _recorded(prepared), late=late) as keeper:
         driven = _drive(prepared, keeper, progress, pcap, keep_data)
         judging = _Analysis(prepared, driven, keeper, say, tell, recording)
         left = judging.judge(budget_of(budget))
+        if only_failures and not judging.result.exit_code:
+            keeper.discard()
         servers = judging.explain(left, tried=keep_valid and trials) if keeper.path is not None else None
         result = judging.result
         say(Progress("writing the report", result.record.ended_at, driven.played.summary.operations))
@@ -393,10 +396,7 @@ class _Analysis:
                 events = () if trace.compressed else trace.events()
                 servers = servers_of(tuple(prepared.deployment.servers), events, steps)
             elif self.result.found_by:
-                from .inquiry.messages import story_of  # A valid run does without its many modules.
-
-                minimal = self._recording is not None and self._recording.minimal
-                story = story_of(played, self._driven.events, verdicts, minimal=minimal)
+                story = self._story_of_programs()
                 if prepared.kind.repeatable and not trace.forced:
                     self._repeat()
             story = story or outline(played.history, verdicts, servers)
@@ -418,6 +418,17 @@ class _Analysis:
         with PRESSES.held():
             self._keep(msgspec.structs.replace(self.result.record, again=promise), self.judged)
         return story, inquiry.steps
+
+    def _story_of_programs(self) -> Story | None:
+        """The story of a failure where the bench cannot look into the nodes."""
+        from .inquiry.connections import story_of_servers  # A valid run does without their many modules.
+        from .inquiry.messages import story_of
+
+        played, verdicts = self._driven.played, self.judged.verdicts
+        minimal = self._recording is not None and self._recording.minimal
+        if played.world.trace.transfers:
+            return story_of_servers(played, verdicts, minimal=minimal)
+        return story_of(played, self._driven.events, verdicts, minimal=minimal)
 
     def _repeat(self) -> None:
         """Repeat a failed run of programs, before anybody is told that it replays exactly."""

@@ -202,7 +202,7 @@ class _Worker:
     def begin(self, job: Job) -> None:
         """Tell it to run a test."""
         self.job, self.begun, self.chances = job, time.monotonic(), CHANCES
-        self._cpu = cpu_of(self._process.pid)
+        self._cpu = cpu_of(self._process.pid, ended_children=True)
         self._log.seek(0)  # for both processes
         self._log.truncate()
         with suppress(OSError):  # it has ended, which its answers will tell
@@ -217,8 +217,12 @@ class _Worker:
             self._process.send_signal(signal.SIGINT)
 
     def cpu(self) -> float:
-        """The seconds of the processor that the test has taken, 0 where the system does not tell."""
-        return cpu_of(self._process.pid) - self._cpu
+        """The seconds of the processor that the test has taken with its programs, 0 where the system does not tell."""
+        if sys.platform != "linux":
+            return 0.0
+        from ..worlds.processes.throttling import tree  # It needs Unix.
+
+        return sum(cpu_of(each.pid, ended_children=True) for each in tree(self._process.pid)) - self._cpu
 
     def memory(self) -> int:
         """The bytes that it takes, 0 where the system does not tell."""

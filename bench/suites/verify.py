@@ -26,6 +26,7 @@ from ..driving.replay_command import replay_command
 from ..run import Recording, RunResult, keep, run
 from ..shrinking.emit import subject
 from ..shrinking.search import shrink
+from ..shrinking.smallest import is_too_costly
 from ..worlds.choice import kind_of_test
 from .seeds import EMPTY
 
@@ -150,7 +151,7 @@ def _shown(result: RunResult) -> Iterator[str]:
 
 def _smaller(result: RunResult) -> RunResult:
     """The smallest case that can be had in time: itself if there is none, or somebody chose its operations."""
-    if result.test.requests:
+    if result.test.requests or is_too_costly(result.test, len(result.history), SECONDS):
         return result
     end = time.monotonic() + SECONDS
     shrunk = shrink(result, plan_of(result.test), cause, over=lambda: time.monotonic() > end)

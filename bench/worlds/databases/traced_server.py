@@ -12,6 +12,7 @@ from splitbrain.systems.database import Database, Site
 
 from ..processes.clients.launcher import Caller
 from ..tracer.disk import TracedDisk
+from ..tracer.log_times import LogTimes
 from ..tracer.machine import Machine
 from ..tracer.relay import Relay
 from ..tracer.simulation import Simulation
@@ -48,6 +49,8 @@ class TracedServer(Server):
         super().__init__(database, site, log)
         self.machine = Machine(simulation, site.name, self._ran, site.address)
         self.disk = TracedDisk(simulation, self.machine.number, site.name, has_journal=True)
+        self.log_times: LogTimes | None = None
+        """Is set if the log is kept."""
         self._directory = directory
         self._simulation = simulation
         self._relay = relay
@@ -112,3 +115,5 @@ class TracedServer(Server):
 
     def _ran(self, done: Slice, lasts: int) -> None:
         self._relay.collect(self._simulation.now + lasts, self.machine.wake)
+        if self.log_times is not None:
+            self.log_times.look(self._simulation.now + lasts)

@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from functools import partial
 from ipaddress import IPv4Address
+from itertools import islice
 from pathlib import Path
 from typing import Final
 
@@ -10,13 +11,16 @@ from msgspec.structs import replace
 
 from splitbrain.nemesis.fault import Moment
 from splitbrain.nemesis.injector import Named
+from splitbrain.reports.server_record import LogLine
 from splitbrain.support.units import SECOND
 from splitbrain.systems.database import Site
 
 from ..kind import Setting
 from ..processes.clients.launcher import Launcher, Processes
 from ..processes.clients.worker import Adapter, Place
+from ..processes.recorder import LONGEST_LINE, MOST_LINES
 from ..processes.workspace import Workspace
+from ..tracer.log_times import LogTimes
 from ..tracer.machine import Machine
 from ..tracer.relay import Relay
 from ..tracer.simulation import WORKSPACE, Simulation, require_tracer
@@ -48,10 +52,12 @@ class VirtualTime(Backend):
         self._simulation = Simulation(workspace.path, setting.test.seed)
         self._simulation.tracer.name_hosts(self._addresses)
         self.clock = SimulatedClock(self._simulation)
-        self.network = Relay(self._simulation, self._addresses, lambda node: self._machines[node].wake())
+        self.network = Relay(self._simulation, self._addresses, lambda node: self._machines[node].wake(), setting.trace)
         self.mailbox = SimulatedMailbox(self.clock)
         self._machines: dict[str, Machine] = {}
         """The machine that runs the programs of each node. All clients are workers."""
+        self._log_times: dict[str, LogTimes] = {}
+        self._keeps_logs = setting.logs is not None
         self._log = (setting.logs or workspace.path) / "adapter.log"
 
     def server(self, site: Site, log: Path) -> Server:
@@ -59,6 +65,8 @@ class VirtualTime(Backend):
         directory.mkdir()
         server = TracedServer(self.database, site, log, directory, self._simulation, self.network, caller)
         self._machines[site.name] = server.machine
+        if self._keeps_logs:
+            server.log_times = self._log_times[site.name] = LogTimes(log)
         return server
 
     def place(self, node: str) -> Place:
@@ -81,8 +89,11 @@ class VirtualTime(Backend):
     def completed(self, record: WorldRecord) -> WorldRecord:
         """The warnings name what was not simulated. The hash is of all packets, with their times."""
         relay, simulation = self.network, self._simulation
-        trace = Trace(count=relay.packets, hash=relay.digest.hexdigest(), forced=simulation.forced)
-        return replace(record, trace=trace, warnings=(*record.warnings, *simulation.remarks))
+        origin = simulation.now - self.clock.now  # The history begins when the servers are ready.
+        transfers = [each._replace(sent=each.sent - origin, arrived=each.arrived - origin) for each in relay.transfers]
+        trace = Trace(count=relay.packets, hash=relay.digest.hexdigest(), forced=simulation.forced, transfers=transfers)
+        servers = record.servers and replace(record.servers, logs=self._log_lines(origin))
+        return replace(record, trace=trace, servers=servers, warnings=(*record.warnings, *simulation.remarks))
 
     def close(self) -> None:
         self.clock.close()
@@ -90,3 +101,11 @@ class VirtualTime(Backend):
         super().close()
         if self._log.exists() and not self._log.stat().st_size:
             self._log.unlink()
+
+    def _log_lines(self, origin: int) -> tuple[LogLine, ...]:
+        """The lines that the servers wrote from this time of the simulation on. Their own clocks may be wrong."""
+        lines: list[LogLine] = []
+        for server, log in self._log_times.items():
+            own = (LogLine(server, time - origin, text[:LONGEST_LINE]) for time, text in log.lines() if time >= origin)
+            lines += islice(own, MOST_LINES)
+        return tuple(sorted(lines, key=lambda line: line.time))

@@ -103,15 +103,15 @@ def start_of(pid: int) -> int | None:
     return None if fields[0] in "ZX" else int(fields[19])
 
 
-def cpu_of(pid: int) -> float:
+def cpu_of(pid: int, *, ended_children: bool = False) -> float:
     """The seconds of the processor that a process has taken; 0 if it is gone, and on other systems than Linux."""
     if not sys.platform.startswith("linux"):
         return 0.0
     try:
-        user, system = _fields(pid)[11:13]
+        ticks = sum(map(int, _fields(pid)[11 : 15 if ended_children else 13]))  # user and system, then the children's
     except (OSError, ValueError):
         return 0.0
-    return (int(user) + int(system)) / os.sysconf("SC_CLK_TCK")
+    return ticks / os.sysconf("SC_CLK_TCK")
 
 
 def state(pid: int) -> str:

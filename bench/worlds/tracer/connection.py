@@ -15,7 +15,7 @@ from splitbrain.support.units import SECOND
 
 from ..processes.networks.link import CHUNK
 from .simulation import Simulation
-from .wire import Flag, Packet, Wire
+from .wire import Connection, Flag, Packet, Wire
 
 WINDOW: Final = 4 << 20
 """How many bytes may be under way in one direction, before the sender has to wait."""
@@ -44,6 +44,7 @@ class End:
     """`wire` leads to the `peer`, and `wake` has the program at this end run."""
 
     peer: "End"
+    connection: Connection
 
     def __init__(self, ends: Ends, joined: socket.socket, wire: Wire, wake: Callable[[], None]) -> None:
         joined.setblocking(False)
@@ -64,7 +65,7 @@ class End:
         ends.open[joined.fileno()] = self
 
     def send(self, flag: Flag, sent: int, data: bytes = b"") -> None:
-        self._wire.send(Packet(self.peer, flag, data), sent)
+        self._wire.send(Packet(self.peer, flag, data, sent), sent)
 
     def receive(self, flag: Flag, data: bytes) -> None:
         """A packet from the peer has arrived."""

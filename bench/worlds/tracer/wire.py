@@ -26,11 +26,21 @@ class Flag(Enum):
     RST = b"R"
 
 
+class Connection(NamedTuple):
+    """The `number`-th connection of a run. The node `dialler` has called this port of another node."""
+
+    number: int
+    dialler: str
+    port: int
+
+
 class Receiver(Hashable, Protocol):
     """An end of a connection."""
 
     latest: int
     """When the latest packet for it arrives. No packet overtakes another."""
+
+    connection: Connection
 
     def receive(self, flag: Flag, data: bytes) -> None: ...
 
@@ -39,6 +49,7 @@ class Packet(NamedTuple):
     receiver: Receiver
     flag: Flag
     data: bytes = b""
+    sent: int = 0
 
     @property
     def is_handshake(self) -> bool:
@@ -46,10 +57,20 @@ class Packet(NamedTuple):
 
 
 class Wire(Link):
-    """`latencies` draws how long packets take; a wire within one machine has none. `note` is told each arrival."""
+    """`latencies` draws how long packets take; a wire within one machine has none.
 
-    def __init__(self, timers: Timers, latencies: Random | None, note: Callable[[bytes], None]) -> None:
+    `note` is told each arrival. `carried` is given the packets of connections that arrive with data.
+    """
+
+    def __init__(
+        self,
+        timers: Timers,
+        latencies: Random | None,
+        note: Callable[[bytes], None],
+        carried: Callable[[Packet], None] | None = None,
+    ) -> None:
         super().__init__()
+        self._carried = carried
         self._timers = timers
         self._latencies = latencies
         self._note = note
@@ -132,4 +153,6 @@ class Wire(Link):
 
     def _deliver(self, packet: Packet) -> None:
         self._note(packet.flag.value + packet.data)
+        if self._carried is not None and packet.data:
+            self._carried(packet)
         packet.receiver.receive(packet.flag, packet.data)

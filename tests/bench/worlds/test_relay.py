@@ -1,6 +1,7 @@
 """Faults on the network between two traced programs. Each prints what it sees, with the virtual time."""
 
 import json
+import re
 import sys
 from collections.abc import Iterator
 from contextlib import closing
@@ -10,11 +11,14 @@ from typing import Any
 import pytest
 from traced import needs_tracer
 
-from splitbrain import Fault
+from splitbrain import Fault, History
 from splitbrain.bench.worlds.tracer.machine import Machine
 from splitbrain.bench.worlds.tracer.relay import Relay
 from splitbrain.bench.worlds.tracer.simulation import Simulation
 from splitbrain.nemesis.family import Family
+from splitbrain.reports.server_record import ServerRecord
+from splitbrain.reports.story.connections import with_connections
+from splitbrain.reports.story.story import Story
 from splitbrain.support.units import MILLISECOND, SECOND
 
 pytestmark = needs_tracer
@@ -56,7 +60,7 @@ class Pair:
 
     def __init__(self, simulation: Simulation, folder: Path) -> None:
         self.simulation, self.folder = simulation, folder
-        self.relay = Relay(simulation, ADDRESSES, lambda name: self.machines[name].wake())
+        self.relay = Relay(simulation, ADDRESSES, lambda name: self.machines[name].wake(), trace=True)
         self.machines = {name: self._machine(name) for name in ADDRESSES}
         self.start("server", ECHO)
 
@@ -99,6 +103,21 @@ def test_a_cut_keeps_back_data_and_handshakes_until_it_is_mended(pair: Pair) -> 
         pair.relay.mend("client", "server", second)
     assert pair.run(5) == [["echoed", 2], ["in", 4]]
     assert pair.relay.take_counts() == {1: 1, 3: 1}
+
+
+def test_a_story_names_the_bytes_that_a_hold_has_kept_back(pair: Pair) -> None:
+    pair.start("client", "at(0.5); end = dial(); echo(end); at(1.5); end.sendall(b'abc'); end.recv(3); at(9)")
+    pair.run(1)
+    pair.disturb("links.hold")
+    pair.run(2)
+    pair.relay.mend("client", "server", 0)
+    pair.run(3)
+    servers = ServerRecord(names=tuple(ADDRESSES), asked={}, roles=(), logs=())
+    story = with_connections(Story(sentences=()), History(()), servers, pair.relay.transfers, 0, 3 * SECOND)
+    assert [re.sub(r"(\.\d)\d\d s", r"\1 s", event.text) for event in story.events] == [
+        "Connection 1, from client to server:7000, carries 4 bytes there and 4 back until 2.0 s",
+        "server receives 3 bytes late from client, on connection 1: sent from 1.5 s on, and complete at 2.0 s",
+    ]
 
 
 def test_a_handshake_under_a_cut_times_out_as_on_linux(pair: Pair) -> None:

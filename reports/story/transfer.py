@@ -1,0 +1,21 @@
+"""What the simulator sees of the traffic between real servers."""
+
+from typing import NamedTuple
+
+
+class Transfer(NamedTuple):
+    """Bytes of a TCP connection, from `src` to `dst`. Times are nanoseconds.
+
+    Connections are numbered in the order in which a node, the `dialler`, has called a `port` of the other one.
+    `is_late` says that a fault has held or delayed the bytes.
+    """
+
+    connection: int
+    dialler: str
+    port: int
+    src: str
+    dst: str
+    size: int
+    sent: int
+    arrived: int
+    is_late: bool

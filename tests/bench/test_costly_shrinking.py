@@ -1,0 +1,99 @@
+"""The search for runs whose trials cost seconds. Bundled systems stand in for real servers, because they are quick."""
+
+import os
+import sys
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from splitbrain import RunResult, Test, run
+from splitbrain.bench.driving.preparation import plan_of
+from splitbrain.bench.shrinking import search, workers
+from splitbrain.bench.shrinking.cuts import clients_of_same_servers, excerpts
+from splitbrain.bench.shrinking.recorded import chosen
+from splitbrain.bench.shrinking.search import shrink
+from splitbrain.bench.worlds.choice import kind_of_test
+from splitbrain.bench.worlds.processes.throttling import tree
+from splitbrain.reports.cause import cause
+
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="only the tracer has costly runs")
+
+
+@pytest.fixture(autouse=True)
+def costly(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(search, "kind_of_test", lambda test: replace(kind_of_test(test), costly=True))
+
+
+@pytest.fixture(scope="module")
+def stale() -> RunResult:
+    results = (run(Test("raft", bug="reads-locally", seed=seed, operations=40)) for seed in range(50))
+    return next(result for result in results if "stale read" in cause(result))
+
+
+@pytest.mark.slow
+def test_any_number_of_processes_finds_the_same_small_test(stale: RunResult, monkeypatch: pytest.MonkeyPatch) -> None:
+    alone = shrink(stale, plan_of(stale.test), cause)
+    assert alone.result is not None
+    assert (cause(alone.result), alone.minimal) == (cause(stale), True)
+    assert len(alone.result.history) <= 10
+    here: list[Test] = []
+    monkeypatch.setattr(workers, "run", lambda test, budget: here.append(test) or run(test, budget=budget))
+    together = shrink(stale, plan_of(stale.test), cause, processes=3)
+    assert together.result is not None
+    assert (together.result.test, together.runs) == (alone.result.test, alone.runs)
+    assert not here
+
+
+def test_ctrl_c_keeps_the_smallest_run_so_far_and_leaves_no_process(stale: RunResult) -> None:
+    told: list[RunResult] = []
+
+    def tell(result: RunResult) -> None:
+        told.append(result)
+        raise KeyboardInterrupt
+
+    before = tree(os.getpid())
+    shrunk = shrink(stale, plan_of(stale.test), cause, tell=tell, processes=2)
+    assert (shrunk.result, shrunk.interrupted, shrunk.minimal) == (told[0], True, False)
+    assert {*tree(os.getpid())} <= {*before}
+
+
+def test_trials_run_side_by_side(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Opening a named pipe waits for the other side, so neither trial can end alone."""
+    os.mkfifo(pipe := tmp_path / "pipe")
+
+    def meet(test: Test, budget: object) -> int:
+        with pipe.open("rw"[test.seed]):
+            return test.seed
+
+    monkeypatch.setattr(workers, "run", meet)
+    first, second = (Test("raft", seed=seed) for seed in (0, 1))
+    pool = workers.Workers(2)
+    assert [pool.result(first, [second]), pool.result(second, [])] == [0, 1]
+
+
+def test_an_error_in_a_trial_is_raised_in_the_search(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(workers, "run", lambda test, budget: 1 / 0)
+    pool = workers.Workers(2)
+    with pytest.raises(ZeroDivisionError):
+        pool.result(Test("raft", seed=0), [])
+    pool.close()
+
+
+def test_an_excerpt_has_the_evidence_and_nothing_after_it(stale: RunResult) -> None:
+    whole = next(chosen(stale, plan_of(stale.test)))
+    evidence = stale.verdicts[0].evidence[0].operations
+    *_, from_start = cuts = list(excerpts(stale, whole))
+    assert len(from_start.requests) < len(whole.requests)
+    for cut in cuts:
+        asked = {(each.f, each.key, each.input) for each in cut.requests}
+        assert {(each.f, each.key, each.input) for each in evidence} <= asked
+        assert all(0 <= fault.begins < cut.time for fault in cut.schedule)
+
+
+def test_fewer_clients_ask_the_same_servers(stale: RunResult) -> None:
+    request = next(chosen(stale, plan_of(stale.test))).requests[0]
+    requests = [replace(request, thread=thread) for thread in (4, 9, 13, 4)]
+    test = Test("raft", seed=0, servers=3, clients=15, requests=requests)
+    (fewer,) = clients_of_same_servers(replace(stale, test=test))
+    assert ([each.thread for each in fewer.requests], fewer.clients) == ([1, 0, 4, 1], 5)

@@ -1,0 +1,77 @@
+"""What exact runs of a real server are for: shrinking, stories, emitted tests and series. The server is a small one."""
+
+import json
+import runpy
+from pathlib import Path
+
+import pytest
+from traced import needs_tracer
+
+from splitbrain import Fault, RunResult, run
+from splitbrain.bench.cli.main import run as command
+from splitbrain.bench.shrinking.recorded import chosen
+from splitbrain.support.units import MILLISECOND, SECOND
+
+pytestmark = [needs_tracer, pytest.mark.slow]
+
+SERVER = Path(__file__).resolve().parents[2] / "helpers" / "single_server"
+FAULTS = (
+    Fault(unit=0, family="pause", at=100 * MILLISECOND, lasts=100 * MILLISECOND, on="n1"),
+    Fault(unit=1, family="kill", at=SECOND, lasts=200 * MILLISECOND, on="n1"),
+)
+
+
+@pytest.fixture(autouse=True)
+def variants(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.syspath_prepend(SERVER)
+    monkeypatch.chdir(tmp_path)
+
+
+def simulated(variant: str, directory: str | None = None, faults: tuple[Fault, ...] = FAULTS) -> RunResult:
+    options = {"world": "simulated", "seed": 1, "time": "2s", "rate": 20, "clients": 2, "keys": 1}
+    return run(f"variants:{variant}", directory, schedule=faults, **options)
+
+
+def test_the_first_trial_repeats_the_run_although_it_has_no_warm_up() -> None:
+    recorded = simulated("plain")
+    repeat = run(next(chosen(recorded, FAULTS)))
+    assert len(repeat.history) > 20
+    assert repeat.history.operations == recorded.history.operations[: len(repeat.history)]
+
+
+def test_a_failure_shrinks_to_a_test_that_passes_with_the_correct_server(capsys: pytest.CaptureFixture[str]) -> None:
+    assert simulated("forgetful", "recorded").grade == "invalid"
+    assert command(["shrink", "recorded", "--emit-test", "test_it.py", "--json"]) == 1
+    printed = capsys.readouterr()
+    explanation = json.loads(printed.out)["explanation"]
+    assert [each["fault"] for each in explanation["needs_faults"]] == ["kill"]
+    emitted = runpy.run_path("test_it.py")
+    assert len(emitted["TEST"].requests) <= 10
+    (test,) = (function for name, function in emitted.items() if name.startswith("test_"))
+    with pytest.raises(AssertionError, match="See it again"):
+        test()
+    Path("test_it.py").write_text(Path("test_it.py").read_text().replace("import forgetful", "import plain"))
+    runpy.run_path("test_it.py")[test.__name__]()
+
+
+def test_the_story_has_connections_and_log_lines_without_time_stamps() -> None:
+    story = simulated("talkative", "recorded", FAULTS[1:]).record.story
+    assert story is not None
+    killed, back = (each.time for each in story.events if each.kind == "fault")
+    (line,) = (each for each in story.events if each.kind == "log")
+    assert line.text == "n1 logs: starting afresh"
+    assert killed < back <= line.time < back + 50 * MILLISECOND
+    assert any("to n1:7000, carries" in each.text for each in story.events)
+    assert "n1 logs: starting afresh" in Path("recorded/report.html").read_text()
+
+
+def test_a_series_keeps_the_logs_of_failures_and_nothing_else(capsys: pytest.CaptureFixture[str]) -> None:
+    Path("kill.json").write_text(json.dumps([{"family": "kill", "on": "n1", "at": SECOND, "lasts": SECOND // 2}]))
+    options = ["--world=simulated", "--seed=1", "--seeds=2", "--faults=kill.json", "--time=2s", "--rate=20", "--keys=1"]
+    options += ["--clients=2"]
+    assert command(["run", "variants:plain", *options]) == 0
+    assert not list(Path("runs").glob("*/*/*"))
+    assert command(["run", "variants:talkative", *options]) == 1
+    logs = [path.read_text() for path in Path("runs/default").glob("*/nodes/n1.log")]
+    assert logs
+    assert all("starting afresh" in text for text in logs)
