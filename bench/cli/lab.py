@@ -149,9 +149,10 @@ def grade(handed_in: Path, secret: Path, out: Path, one: bool, own: Path | None,
         entries = [handed_in if handed_in.name not in ("", "..") else handed_in.resolve()]
     else:
         entries = _entries(handed_in, others)
+    may_hold_solutions = [each for each in entries if each.is_dir() or each.suffix.lower() in submissions.CARRIERS]
     for entry in entries:
         ungraded = _ungraded(entry, exam.lab.name, others)
-        if ungraded and len(entries) == 1 and not one:
+        if ungraded and len(may_hold_solutions) == 1 and not one:
             raise UsageError(_may_be_a_class(entry, ungraded))
         submission = submissions.name_of(entry)
         show([Line(f"warning: {file} in {submission} is not graded", "unsure") for file in ungraded])

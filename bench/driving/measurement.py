@@ -1,7 +1,7 @@
 """Measures what a run has tested, and says in words where that is too little."""
 
 from bisect import bisect_left
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from itertools import takewhile
@@ -16,7 +16,7 @@ from splitbrain.nemesis.fault import Effect
 from splitbrain.reports.record import Grade
 from splitbrain.reports.tested import Tested
 from splitbrain.reports.words import counted, duration
-from splitbrain.systems.database import Database
+from splitbrain.systems.database import READS, Database
 
 from ..definition.catalogue import bundled
 from .driver import Played
@@ -33,6 +33,9 @@ NO_SPLIT_BRAIN: Final = (
     "no operation succeeded during a fault ({families}), so the partitions could not show a split brain; "
     "try other seeds (--seeds 20)"
 )
+
+NEVER_REFUSED: Final = frozenset({*READS, "write", "put", "set", "append", "add", "enqueue"})
+"""A system that serves these operations has no reason to refuse them. A `cas` or a `dequeue` may rightly fail."""
 
 
 @dataclass(frozen=True)
@@ -82,6 +85,8 @@ def measure(prepared: Prepared, played: Played) -> Measured:
         objection = "vacuous", _no_write([each for each in operations if each.invoked < end], writes)
     elif unserved := _unserved(operations, end, bool(effective)):
         objection = "vacuous", unserved
+    elif dead := _dead_kind(operations, end, bool(effective)):
+        objection = "vacuous", dead
     elif effective and not any(map(active.meets, operations)):
         faults = f"{counted(len(effective), 'fault')} in {duration(active.length)}"
         advice = "let faults last longer, or let clients send more operations (--rate)"
@@ -166,6 +171,25 @@ def _unserved(operations: Sequence[Operation], healed_at: int, had_faults: bool)
     if had_faults:
         advice += "; if they need more time to recover, state `liveness`, or raise --timeout"
     return f"the system stopped serving, and none of the last {counted(unanswered, 'operation')} succeeded: {advice}"
+
+
+def _dead_kind(operations: Sequence[Operation], healed_at: int, had_faults: bool) -> str:
+    """The sentence on a kind of operation, or on one key, that the system has stopped serving; "" if there is none.
+
+    The other operations would hide it: a store whose disk is full answers reads for ever.
+    """
+    unserved: defaultdict[tuple[str, str], list[Operation]] = defaultdict(list)
+    for each in operations:
+        is_served = each.outcome == "ok" or (each.outcome == "fail" and each.f not in NEVER_REFUSED)
+        for group in {(each.f, ""), (each.f, "" if each.key is None else f" on key {each.key}")}:
+            if is_served:
+                unserved.pop(group, None)
+            else:
+                unserved[group].append(each)
+    for (f, on_key), last in sorted(unserved.items(), key=lambda item: (-len(item[1]), item[0])):
+        if len(last) >= ENOUGH and (not had_faults or last[-1].invoked >= healed_at):
+            return f"the system stopped serving {f}{on_key}: none of the last {len(last):,} succeeded; see its logs"
+    return ""
 
 
 def _no_write(before_heal: list[Operation], after_heal: list[Operation] | None) -> str:

@@ -154,7 +154,7 @@ class _Check(Struct, frozen=True):
         try:
             choice = self._choose(history, given.reading, of_maelstrom)
         except NoModelError as why:
-            yield replace(self._undecided(history, reading, str(why)), record=record)
+            yield self._as_recorded(replace(self._undecided(history, reading, str(why)), record=record))
             return
         if asked.initial is not None and history.initial is not None:
             choice = with_first_values(choice, history, asked.engine)
@@ -162,7 +162,21 @@ class _Check(Struct, frozen=True):
             choice = at_level(choice, asked.level)
         is_unfinished = self.run is not None and record is None
         for stage in _verdicts_of(choice, self.budget):
-            yield CheckResult(self.name, history, choice, stage, self.budget, record, reading, is_unfinished)
+            result = CheckResult(self.name, history, choice, stage, self.budget, record, reading, is_unfinished)
+            yield self._as_recorded(result)
+
+    def _as_recorded(self, result: CheckResult) -> CheckResult:
+        """A guessed model does not overrule the run's own checkers: a user's `write` may add to a sum."""
+        if self.run is None or not result.choice.guessed or all(result.verdicts):
+            return result
+        record = result.record
+        if record is not None and record.grade in ("invalid", "crashed"):
+            return result
+        if record is None or record.grade in ("unknown", "interrupted"):
+            why = "its own checkers have not decided, and are not loaded: name its --workload, or a --model"
+            return replace(result, stage=_unknown(why))
+        own = Verdict("of the run", Validity.VALID, f"its own checkers said so: {record.sentence}")
+        return replace(result, stage=Verdicts((own,)))
 
     def _record(self) -> "RunRecord | None":
         """The record of the history's run."""

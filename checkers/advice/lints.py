@@ -78,13 +78,13 @@ def _doubtful(columns: Columns) -> set[int]:
 def failures_at_the_deadline(columns: Columns) -> Iterator[str]:
     """Other failures that took the same, long time have run into a deadline, whatever their error says.
 
-    Of a read it does not matter.
+    Of a read it does not matter, nor of a request that was never sent.
     """
     doubtful, reads = _doubtful(columns), _reads(columns)
     rows = zip(columns.f, columns.outcome, columns.error, columns.invoked, columns.completed, strict=True)
     took: dict[int, list[int]] = {OK: [], FAIL: []}
     for f, outcome, error, invoked, completed in rows if FAIL in columns.outcomes else ():
-        is_harmless = outcome == FAIL and f in reads
+        is_harmless = outcome == FAIL and (f in reads or str(columns.values[error]).startswith(NOTHING_SENT))
         if outcome in took and error not in doubtful and completed != NO_TIME and not is_harmless:
             took[outcome].append(completed - invoked)
     longest = max(took[FAIL], default=0)

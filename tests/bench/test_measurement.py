@@ -202,3 +202,51 @@ def test_a_fault_after_the_heal_counts_as_tested() -> None:
     """Every operation is answered late, but in time. Then clients are served while a server is away."""
     result = run("primary_backup", seed=7, time="3s", timeout="1s", operations=20)
     assert (result.grade, result.record.tested.succeeded_during_faults) == ("valid", 0)
+
+
+class Access(Message, frozen=True):
+    f: str
+    key: str
+    value: int | None
+
+
+class Tiring(Node):
+    """A register for each key. After ten requests it refuses some for good."""
+
+    def __init__(self, refuses):
+        self.refuses, self.requests, self.values = refuses, 0, {}
+
+    def on_Access(self, ctx, src, msg: Access):
+        self.requests += 1
+        is_refused = self.requests > 10 and self.refuses in (msg.f, msg.key)
+        if msg.f == "write" and not is_refused:
+            self.values[msg.key] = msg.value
+        ctx.send(src, Access("fail" if is_refused else "ok", msg.key, self.values.get(msg.key)))
+
+
+class Accessor(ClientNode):
+    def on_invoke(self, ctx, op):
+        self.op = op
+        ctx.send("s1", Access(op.f, op.key, op.input))
+
+    def on_Access(self, ctx, src, msg: Access):
+        ctx.complete(self.op, msg.f, msg.value if (self.op.f, msg.f) == ("read", "ok") else None)
+
+
+TIRING = System(
+    name="tiring",
+    summary="serves only some operations in the end",
+    deploy=lambda servers, bug: Deployment({"s1": lambda: Tiring(bug)}, {"s1": "server"}, Accessor),
+    fault_model=FaultModel({"server": Tolerance()}, None, "promises no recovery"),
+    workloads=("read_write",),
+    servers=1,
+    bugs={name: name for name in ("write", "read", "y")},
+)
+
+
+@pytest.mark.parametrize(("bug", "dead"), [("write", "write:"), ("read", "read:"), ("y", " on key y:")])
+def test_a_system_that_stops_serving_one_kind_or_one_key_does_not_pass(bug: str, dead: str) -> None:
+    assert run(TIRING, faults="none", operations=300)
+    result = run(TIRING, bug=bug, faults="none", operations=300)
+    assert result.grade == "vacuous"
+    assert dead in result.record.sentence

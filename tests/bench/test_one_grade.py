@@ -162,3 +162,10 @@ def test_a_run_without_time_for_its_check_gets_its_grade_later(places, later, ca
     places.shown.clear()
     places.checks("runs/latest")
     places.all_show(later)
+
+
+def test_a_guessed_model_does_not_overrule_the_checkers_of_a_run(places):
+    """By this workload's model a read may return anything, so the bug is none."""
+    places.command("run", *described({"bug": "forgets", "workload": "graded_register:lenient"})[2])
+    places.checks("runs/latest")
+    places.all_show("valid")

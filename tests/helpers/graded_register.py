@@ -1,8 +1,22 @@
 """A register on one server, with a bug for each way in which a run can fail to pass."""
 
+from dataclasses import replace
 from functools import partial
 
-from splitbrain import Broken, ClientNode, Deployment, FaultModel, Message, Node, System, Tolerance
+from splitbrain import (
+    ANY,
+    Broken,
+    ClientNode,
+    Deployment,
+    FaultModel,
+    Message,
+    Model,
+    Node,
+    System,
+    Tolerance,
+    linearizable,
+)
+from splitbrain.bench.workloads.register import READ_WRITE
 
 HEALTHY = 8
 """The number of requests after which most bugs begin."""
@@ -75,3 +89,6 @@ def _with_liveness(liveness):
 
 system = _with_liveness(None)
 live = _with_liveness("2s")
+
+_ANYTHING = Model("anything", frozenset({"read", "write"}), None, lambda state, op: ((ANY, state),))
+lenient = replace(READ_WRITE, name="lenient", checkers=(linearizable(_ANYTHING),))

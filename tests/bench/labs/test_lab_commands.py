@@ -189,6 +189,7 @@ def test_a_solution_in_utf_16_is_told_to_use_utf_8(encoding: str) -> None:
         ("class", ["solution.py", "anna.py", "ben.py", "cleo/main.py"], "anna.py, ben.py, cleo/main.py"),
         ("class.zip", ["Anna/solution.py", "Ben/1/solution.py", "Cleo/lab.zip"], "Ben/1/solution.py, Cleo/lab.zip"),
         ("class", ["Lab 1/Anna/solution.py", "Lab 1/Ben/1/solution.py"], "Ben/1/solution.py"),
+        ("class", ["export/ann/solution.py", "export/bob/solution.py", "list.csv"], "bob/solution.py"),
         ("class", ["Lab 1/anna.py", "Lab 1/ben.tar.gz"], "ben.tar.gz"),
     ],
 )
