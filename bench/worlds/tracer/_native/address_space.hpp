@@ -36,7 +36,9 @@ inline void shift_heap_and_mappings(Thread& thread) {
 // names the vDSO, and has 16 random bytes. Returns all these words, as the program is to see them.
 inline std::vector<Word> start_of_stack(Thread& thread) {
     std::vector<Word> words;
-    auto take = [&] { return words.emplace_back(load<Word>(thread, thread.registers.rsp + sizeof(Word) * words.size())); };
+    auto take = [&] {
+        return words.emplace_back(load<Word>(thread, thread.registers.rsp + sizeof(Word) * words.size()));
+    };
     take();
     while (take()) continue;
     while (take()) continue;

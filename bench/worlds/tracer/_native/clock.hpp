@@ -42,7 +42,9 @@ inline bool is_wall_clock(clockid_t clock) {
 }
 
 // Other numbers than those of the table are clocks of processor time.
-inline Time origin(clockid_t clock) { return page->origins[Word(clock) < clock_count ? clock : CLOCK_THREAD_CPUTIME_ID]; }
+inline Time origin(clockid_t clock) {
+    return page->origins[Word(clock) < clock_count ? clock : CLOCK_THREAD_CPUTIME_ID];
+}
 
 inline Time shown_by(clockid_t clock) { return now() + origin(clock); }
 

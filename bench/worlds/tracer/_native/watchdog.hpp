@@ -19,7 +19,7 @@ struct Killed {};
 
 // The signal does nothing but interrupt `waitpid`.
 inline void start_watchdog() {
-    struct sigaction action {};
+    struct sigaction action{};
     action.sa_handler = [](int) {};
     itimerval period{to_timeval(watchdog_period), to_timeval(watchdog_period)};
     sigset_t alarm;
@@ -46,10 +46,10 @@ inline char kernel_state(const Thread& thread) {
 // The call in which the thread sleeps: the name of one that is known to block, or else its number.
 inline std::string kernel_call(const Thread& thread) {
     static const std::map<long, std::string> names = {
-        {SYS_open, "open"},         {SYS_openat, "openat"},     {SYS_connect, "connect"}, {SYS_recvfrom, "recvfrom"},
-        {SYS_recvmsg, "recvmsg"},   {SYS_sendmsg, "sendmsg"},   {SYS_sendmmsg, "sendmmsg"}, {SYS_semop, "semop"},
-        {SYS_msgrcv, "msgrcv"},     {SYS_msgsnd, "msgsnd"},     {SYS_vmsplice, "vmsplice"}, {SYS_ioctl, "ioctl"},
-        {SYS_preadv2, "preadv2"},   {SYS_pwritev2, "pwritev2"},
+        {SYS_open, "open"},       {SYS_openat, "openat"},     {SYS_connect, "connect"},   {SYS_recvfrom, "recvfrom"},
+        {SYS_recvmsg, "recvmsg"}, {SYS_sendmsg, "sendmsg"},   {SYS_sendmmsg, "sendmmsg"}, {SYS_semop, "semop"},
+        {SYS_msgrcv, "msgrcv"},   {SYS_msgsnd, "msgsnd"},     {SYS_vmsplice, "vmsplice"}, {SYS_ioctl, "ioctl"},
+        {SYS_preadv2, "preadv2"}, {SYS_pwritev2, "pwritev2"},
     };
     long number = std::atol(read_file("/proc/" + std::to_string(thread.id) + "/syscall").c_str());
     return names.count(number) ? names.at(number) : std::to_string(number);

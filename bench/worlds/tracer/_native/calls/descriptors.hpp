@@ -1,4 +1,4 @@
-// Follows the descriptors in whose place a program has an eventfd, timerfds and signalfds, as it copies and closes them.
+// Follows timerfds and signalfds, in whose place a program has eventfds, as it copies and closes them.
 #pragma once
 #include "../tracee.hpp"
 
@@ -11,7 +11,8 @@ inline bool is_followed(const Process& process, int descriptor) {
 template <class Condition>
 void forget_descriptors(Process& process, Condition is_closed) {
     auto forget = [&](auto& files) {
-        for (auto file = files.begin(); file != files.end();) file = is_closed(file->first) ? files.erase(file) : ++file;
+        for (auto file = files.begin(); file != files.end();)
+            file = is_closed(file->first) ? files.erase(file) : ++file;
     };
     forget(process.timer_files);
     forget(process.signal_files);

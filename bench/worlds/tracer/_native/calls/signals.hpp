@@ -10,7 +10,8 @@ inline Word bit_of(int signal) { return Word{1} << (signal - 1); }
 template <class Visit>
 void visit_pending(const Thread& thread, bool of_process, Visit visit) {
     siginfo_t signals[32];
-    __ptrace_peeksiginfo_args range{0, of_process ? uint32_t(PTRACE_PEEKSIGINFO_SHARED) : 0, int32_t(std::size(signals))};
+    __ptrace_peeksiginfo_args range{0, of_process ? uint32_t(PTRACE_PEEKSIGINFO_SHARED) : 0,
+                                    int32_t(std::size(signals))};
     long count = trace(PTRACE_PEEKSIGINFO, thread.id, &range, signals);
     std::for_each(signals, signals + count, visit);
 }
@@ -21,7 +22,9 @@ inline Word pending_signals(const Thread& thread, bool of_process) {
     return pending;
 }
 
-inline Word pending_signals(const Thread& thread) { return pending_signals(thread, false) | pending_signals(thread, true); }
+inline Word pending_signals(const Thread& thread) {
+    return pending_signals(thread, false) | pending_signals(thread, true);
+}
 
 struct Dispositions {
     Word caught, ignored;

@@ -6,9 +6,15 @@ namespace tracer {
 
 // The values that Linux has until a program sets them. Other options begin as 0.
 inline const Options default_options = {
-    {{SOL_SOCKET, SO_DOMAIN}, AF_INET},  {{SOL_SOCKET, SO_PROTOCOL}, IPPROTO_TCP}, {{SOL_SOCKET, SO_SNDBUF}, send_buffer},
-    {{IPPROTO_TCP, TCP_KEEPIDLE}, 7200}, {{IPPROTO_TCP, TCP_KEEPINTVL}, 75},       {{IPPROTO_TCP, TCP_KEEPCNT}, 9},
-    {{IPPROTO_TCP, TCP_MAXSEG}, 1448},   {{IPPROTO_TCP, TCP_SYNCNT}, 6},           {{IPPROTO_IP, IP_TTL}, 64},
+    {{SOL_SOCKET, SO_DOMAIN}, AF_INET},
+    {{SOL_SOCKET, SO_PROTOCOL}, IPPROTO_TCP},
+    {{SOL_SOCKET, SO_SNDBUF}, send_buffer},
+    {{IPPROTO_TCP, TCP_KEEPIDLE}, 7200},
+    {{IPPROTO_TCP, TCP_KEEPINTVL}, 75},
+    {{IPPROTO_TCP, TCP_KEEPCNT}, 9},
+    {{IPPROTO_TCP, TCP_MAXSEG}, 1448},
+    {{IPPROTO_TCP, TCP_SYNCNT}, 6},
+    {{IPPROTO_IP, IP_TTL}, 64},
 };
 
 inline int option_of(const Endpoint& end, int level, int name) {
