@@ -119,15 +119,32 @@ UNSURE: Final = r"(?i)time[d _-]*out|connection|unknown|indeterminate|ambiguous|
 DUPLICATE: Final = r"(?i)duplicate|unique.?(?:constraint|violation)|already.?exists|\b(?:1062|23505)\b"
 """The parts of a database's error which say that it did nothing, that nobody knows, and that a key has a row."""
 
+NO_ROWS: Final = (
+    r"(?i)\bno (?:rows? (?:in result|(?:was |were )?(?:found|returned))|data found|entity found)|returned no rows"
+    r"|NoRows|NoResult|RowNotFound|RecordNotFound|NoDataFound|EmptyResult|matching query does not exist|ORA-01403"
+)
+MAYBE_NO_ROWS: Final = r"(?i)\bno (?:such )?(?:row|record|result|data|match|key)|not.?found|does.?not.?exist|empty"
+"""The errors with which drivers report a result without rows, and the words of other errors that may do so."""
+
+NOTICE: Final = (
+    r"(?is)(?!.*\b(?:error|fatal|panic)\b)\W*(?:(?:sql ?)?warn(?:ing)?\b|(?:notice|note|info|hint|log) ?[:(])"
+)
+"""The beginning of a message that a database sends beside an answer."""
+
+_STATES: Final = r"(?:40001|40P01|25P02|23505|55P03)\b"
 _REACHES: Final = {
     "transaction": r"deadlock found|record has changed since last read|^\W*(?:error )?(?:1213|1020)\b",
+    "statement": r"duplicate entry|lock wait timeout exceeded|constraint failed|database (?:table )?is locked"
+    r"|SQLITE_BUSY|^\W*(?:error )?1062\b|transaction within a transaction|already a transaction in progress",
     "until the end": r"could not serialize|deadlock detected|violates \w+(?:[ -]\w+)? constraint|transaction is aborted"
     r"|canceling statement due to|could not obtain lock|SerializationFailure|UniqueViolation|DeadlockDetected"
-    r"|InFailedSqlTransaction|LockNotAvailable|^\W*(?:error:? |sqlstate:? )?(?:40001|40P01|25P02|23505|55P03)\b",
-    "statement": r"duplicate entry|lock wait timeout exceeded|constraint failed|database (?:table )?is locked"
-    r"|SQLITE_BUSY|^\W*(?:error )?1062\b",
+    r"|InFailedSqlTransaction|LockNotAvailable|restart transaction|TransactionRetry"
+    rf"|(?:^\W*(?:error:? )?|(?:sql.?state|code)\W*){_STATES}|[(\[]{_STATES}[)\]]",
 }
-"""Errors of MariaDB that end a transaction, those of PostgreSQL, and the others of MariaDB and of SQLite."""
+"""MariaDB's errors that end a transaction; its others, and SQLite's; those of PostgreSQL and CockroachDB.
+
+The first match counts, because MariaDB's drivers also give the SQLSTATE 40001 for a lock wait timeout.
+"""
 
 _COUNT: Final = (
     r"(?i)(?:insert \d+|update|delete|select) (\d+)|(?:query ok, )?\(?(\d+) rows?(?:\(s\))?"

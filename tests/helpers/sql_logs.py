@@ -38,8 +38,11 @@ class Entry:
         return self.sql.replace("?", "{}").format(*self.parameters)
 
 
-def interleaving(engine: Engine, level: str, random: Random) -> list[Entry]:
-    """The log of a few sessions that take turns at random. A session that waits for a lock loses its turns."""
+def interleaving(engine: Engine, level: str, random: Random, *, begins: bool = True) -> list[Entry]:
+    """The log of a few sessions that take turns at random. A session that waits for a lock loses its turns.
+
+    Without `begins`, the driver begins the transactions.
+    """
     clock, log = count(1), list[Entry]()
 
     def execute(session: int, sql: str, *parameters: int) -> None:
@@ -51,10 +54,14 @@ def interleaving(engine: Engine, level: str, random: Random) -> list[Entry]:
         execute(0, "drop table if exists test")
         execute(0, "create table test (id int primary key, value int)")
         execute(0, "insert into test values (?, ?), (?, ?), (?, ?)", *(cell for row in FIRST.items() for cell in row))
+        if not begins:
+            execute(0, "commit")
         for session in range(SESSIONS) if engine.setting else ():
             execute(session, engine.setting.format(level))
         values = count(100, 10)
         scripts = {session: _script(engine, random, values, session, log) for session in range(SESSIONS)}
+        if not begins:
+            scripts = {session: (each for each in scripts[session] if each != ("begin",)) for session in scripts}
         running: dict[int, Future[None]] = {}
         while scripts:
             ready = [session for session in scripts if session not in running or running[session].done()]
@@ -111,7 +118,9 @@ def _script(
                 end = "rollback"
                 break
         yield (end,)
-        if last().state == "open" and random.random() < 0.5:  # SQLite keeps a transaction whose commit was refused
+        while last().state == "open" and random.random() < 0.7:  # SQLite keeps a transaction whose commit was refused
+            if random.random() < 0.6:
+                yield _statement(engine, random, values)
             yield ("commit",)
         if last().state == "open":
             yield ("rollback",)

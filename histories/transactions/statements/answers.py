@@ -15,7 +15,17 @@ from msgspec import Struct
 from ...formats.inference.draft import Draft
 from ...formats.inference.signs import is_negative
 from ...formats.notations.forms import value_of
-from ...formats.vocabulary import REFUSED, UNSURE, count_in, is_blank, known_meaning, reach_of
+from ...formats.vocabulary import (
+    MAYBE_NO_ROWS,
+    NO_ROWS,
+    NOTICE,
+    REFUSED,
+    UNSURE,
+    count_in,
+    is_blank,
+    known_meaning,
+    reach_of,
+)
 from ...operation import Outcome
 from ...reading import ALL, word
 from ..columns import DELETE, SCAN
@@ -30,8 +40,6 @@ class Answer(Struct, gc=False):
 
     count: int | None = None
     result: Any = None
-    is_tag: bool = False
-    """Whether the count is from a tag of PostgreSQL, such as `UPDATE 0`."""
 
 
 class Answers:
@@ -94,20 +102,29 @@ class Answers:
         """Find the outcome and the count in the words. A refusal counts unless another word leaves it open."""
         troubles: dict[str, str] = {}
         for place, value in said:
-            meaning = self._meaning(place, statement.kind, value_of(value))
+            is_remark = place == "error" and self._is_answered(statement.kind, answer, said)
+            meaning = self._meaning("remark" if is_remark else place, statement.kind, value_of(value))
             if meaning in ("fail", "info"):
                 is_open = meaning == "info" and re.search(UNSURE, str(value))
                 troubles[str(value)] = "open" if is_open else meaning
             elif meaning == "absent":
                 answer.count = 0
             elif isinstance(value, str) and (count := count_in(value)) is not None:
-                answer.count, answer.is_tag = count, value.isupper()
+                answer.count, statement.has_tag = count, value.isupper()
         if troubles:
             outcome: Outcome = "fail" if "fail" in troubles.values() and "open" not in troubles.values() else "info"
             statement.outcome, statement.error = outcome, ": ".join(troubles)
 
+    def _is_answered(self, kind: str, answer: Answer, said: Sequence[tuple[str, Any]]) -> bool:
+        """Whether the log has rows, a count or a word for success. Recorders also write `[]` and 0 after an error."""
+        words = (value for place, value in said if place != "error" and isinstance(value, str))
+        return bool(answer.result or answer.count) or any(_known(each, kind) == "ok" for each in words)
+
     def _meaning(self, place: str, kind: str, value: Any) -> str:
-        """The meaning of a word in an `error`, an `outcome`, a `result`, or in place of what a `read` found."""
+        """The meaning of a word in an `error`, an `outcome`, a `result`, or in place of what a `read` found.
+
+        A `remark` is an error beside an answer.
+        """
         key = place, kind, type(value), value
         if key not in self.meanings:
             self.meanings[key] = self._decided(place, kind, value)
@@ -118,15 +135,18 @@ class Answers:
         if given := self.draft.given_meaning(f, said):
             self.draft.outcomes.setdefault(f, {})[said] = given
             return given
-        meanings = self._of_read(kind, value) if place == "read" else self._of_word(place, kind, value)
+        if place == "remark":
+            meanings = self._of_remark(kind, value)
+        else:
+            meanings = self._of_read(kind, value) if place == "read" else self._of_word(place, kind, value)
         if len(meanings) == 1:
             return meanings[0]
         if said not in self.asked and len(self.asked) >= WORDS:
-            if place == "error":  # free text, which never says that nothing was done
-                return meanings[0]
+            if place == "error" and {*meanings} == {"info", "fail"}:  # free text never says that nothing was done
+                return "info"
             return self.draft.given_meaning(f, ALL) or self.draft.meaning(ALL, meanings, f)
         self.asked.add(said)
-        return self.draft.meaning(said, meanings, "" if isinstance(value, str) else f)
+        return self.draft.meaning(said, meanings, "" if isinstance(value, str) and place != "remark" else f)
 
     def _of_read(self, kind: str, value: Any) -> Sequence[str]:
         """The meanings that a word may have where the rows or the value of a read should be."""
@@ -135,11 +155,21 @@ class Answers:
         if not isinstance(value, str):
             return ("value",) if value is True else ("value", "null")
         known = _known(value, kind)
+        if known == "info" and re.search(MAYBE_NO_ROWS, value):
+            return ("info", "null")
         if known in ("fail", "info", "absent", "null") or count_in(value) is not None:
             return (known or "ok",)
         if known == "ok" or is_negative(value):
             return ("null", "info", "value")
         return ("value",) if self.has_texts and kind == READ else ("value", "null")
+
+    def _of_remark(self, kind: str, value: Any) -> Sequence[str]:
+        """The meanings of an error beside an answer. The answer may be left over from an earlier statement."""
+        meanings = self._of_word("error", kind, value)
+        if _is_notice(value):
+            return meanings[:1]
+        is_settled = reach_of(str(value)) or "ok" in meanings or {*meanings}.isdisjoint(("info", "fail"))
+        return meanings if is_settled else (*meanings, "ok")
 
     def _of_word(self, place: str, kind: str, value: Any) -> Sequence[str]:
         """The meanings that an error, an outcome, or the result of a change or of a commit may have."""
@@ -152,9 +182,13 @@ class Answers:
             return ("absent",) if place == "result" else ("info", "fail", "absent")
         if value is False:
             return ("info", "fail")
+        if _is_notice(value):
+            return ("ok", "info")
         known = _known(value, kind)
         if known == "absent" and kind in ENDS:
             return ("info", "fail")
+        if known in (None, "info") and kind in STEPS and re.search(MAYBE_NO_ROWS, str(value)):
+            return ("info", "fail", "absent")
         if known is not None and not (value is True and place == "error"):
             return (known,)
         return ("info", "fail") if place == "error" or is_negative(value) else ("info", "ok", "fail")
@@ -177,9 +211,17 @@ def _known(value: Any, kind: str) -> str | None:
         return "ok" if count or kind not in (READ, SCAN) else "null"
     if reach_of(text):
         return "fail"
+    if re.search(NO_ROWS, text):
+        return "absent"
     if re.search(REFUSED, text):
         return "info" if re.search(UNSURE, text) else "fail"
     return known_meaning(value)
+
+
+def _is_notice(value: Any) -> bool:
+    """Whether this is a notice or a warning that tells of no refusal and of no lost connection."""
+    text = str(value)
+    return bool(re.match(NOTICE, text)) and not (reach_of(text) or re.search(REFUSED, text) or re.search(UNSURE, text))
 
 
 def decoded(cell: Any) -> Any:

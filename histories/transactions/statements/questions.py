@@ -56,6 +56,34 @@ AUTOCOMMIT: Final = YesOrNo(
     no="they wait for the next commit",
     usual=True,
 )
+AUTOCOMMIT_SESSIONS: Final = YesOrNo(
+    "autocommit-sessions",
+    "whether the statements of a session that never says `commit` commit by themselves",
+    yes="each commits by itself",
+    no="their transaction is still open",
+    usual=False,
+)
+SELECT_BEGINS: Final = YesOrNo(
+    "select-begins",
+    "whether a select begins a transaction",
+    yes="it does, as in most drivers",
+    no="only a change does, as in Python's sqlite3",
+    usual=True,
+)
+BEGIN_ENDS: Final = YesOrNo(
+    "begin-ends",
+    "whether a second `begin` ends the open transaction",
+    yes="it does",
+    no="it is ignored, as in PostgreSQL",
+    usual=True,
+)
+BEGIN_COMMITS: Final = YesOrNo(
+    "begin-commits",
+    "whether a transaction that a second `begin` ends has committed",
+    yes="it has, as in MariaDB",
+    no="the log lacks its rollback",
+    usual=True,
+)
 COUNTS_UNCHANGED: Final = YesOrNo(
     "counts-unchanged",
     "whether an update counts a row that had the new value already",
@@ -70,4 +98,14 @@ ROWS_FOUND: Final = YesOrNo(
     no="that is not known",
     usual=False,
 )
-ALL: Final = (UNCOMMITTED_READS, ERRORS_ABORT, AUTOCOMMIT, COUNTS_UNCHANGED, ROWS_FOUND)
+ROWS_REORDERED: Final = YesOrNo(
+    "rows-reordered",
+    "why the rows of a select are not in the order of its `order by`",
+    yes="the recorder has reordered them",
+    no="the order that the engine gave",
+    usual=True,
+)
+ALL: Final = (
+    *(UNCOMMITTED_READS, ERRORS_ABORT, AUTOCOMMIT, AUTOCOMMIT_SESSIONS, SELECT_BEGINS, BEGIN_ENDS, BEGIN_COMMITS),
+    *(COUNTS_UNCHANGED, ROWS_FOUND, ROWS_REORDERED),
+)

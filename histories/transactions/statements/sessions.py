@@ -1,22 +1,31 @@
 """Groups statements into transactions: by `begin`, `commit` and `rollback` in each session, or by an id."""
 
+import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from functools import cached_property
+from itertools import takewhile
 from typing import Final
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from splitbrain.errors import HistoryError
 
 from ...formats.inference.draft import Draft
 from ...formats.vocabulary import reach_of
 from ...operation import Outcome, Value
+from ..columns import SCAN
 from ..step_lists import QUERIES
-from .questions import AUTOCOMMIT, ERRORS_ABORT
+from . import sql
+from .failed_commits import commits_that_end_nothing
+from .questions import AUTOCOMMIT, AUTOCOMMIT_SESSIONS, BEGIN_COMMITS, BEGIN_ENDS, ERRORS_ABORT, SELECT_BEGINS
 from .statement import AUTOCOMMIT_OFF, AUTOCOMMIT_ON, BEGIN, COMMIT, ENDS, ROLLBACK, STEPS, Statement
 
 _REACHES: Final = ("statement", None, "until the end", "transaction")
 """How far an error may reach (see `reach_of`), the shortest first."""
+
+_NOT_SQLITE: Final = re.compile(r"(?i)%s\b|%\(|\$\d|\bfor (?:update|share)\b|^\s*set\s")
 
 _Owner = tuple[Value, Value]
 """A session and the id of a transaction. Either may be None."""
@@ -45,11 +54,17 @@ class _Sessions:
         self.has_ids = any(each.txn is not None for each in statements)
         ends = Counter((each.txn, each.kind == BEGIN) for each in statements if each.kind in (BEGIN, *ENDS))
         self.are_ids_global = self.has_commits and max(ends.values()) == 1  # else each session may count by itself
-        self.retried = _retried_commits(statements)
+        self.retried = commits_that_end_nothing(statements, draft)
+        self.ending = {each.session for each in statements if each.kind in ENDS}
+        """The sessions that have a commit or a rollback."""
         self.running: dict[_Owner, list[Statement]] = {}
         self.loose: dict[Value, list[Statement]] = {}
         self.autocommit: dict[Value, bool] = {}
         """The sessions that have set `autocommit`."""
+
+    @cached_property
+    def may_be_of_sqlite(self) -> bool:
+        return _may_be_of_sqlite(self.statements)
 
     def transactions(self) -> Iterator[Transaction]:
         for each in self.statements:
@@ -72,8 +87,14 @@ class _Sessions:
             if owner == (None, None) and owner in self.running:
                 advice = "name the field of the session or transaction with --fields client=FIELD or txn=FIELD"
                 raise HistoryError(f"a transaction begins inside another one: {advice}", self.path, statement.line)
-            if owner in self.running:
+            if owner in self.running and not _is_open(self.running[owner]):
                 yield from self._split(self.running.pop(owner))
+            elif owner in self.running:
+                if not BEGIN_ENDS.ask(self.draft):
+                    return
+                end = replace(statement, kind=COMMIT if BEGIN_COMMITS.ask(self.draft) else ROLLBACK)
+                yield from self._split([*self.running.pop(owner), end])
+                statement = replace(statement, call=statement.return_ or statement.call)  # it begins after that end
             if session in self.loose:
                 yield from self._without_begin(self.loose.pop(session))
         is_last = statement.kind in ENDS and id(statement) not in self.retried
@@ -102,8 +123,17 @@ class _Sessions:
 
     def _without_begin(self, group: Sequence[Statement]) -> Iterator[Transaction]:
         """The transactions in statements that no `begin` precedes. They are one, unless each commits by itself."""
-        if any(each.kind in STEPS for each in group):
-            yield from _alone(group) if self._commit_by_themselves(group) else self._split(group)
+        if not any(each.kind in STEPS for each in group):
+            return
+        alone = len(group) if self._commit_by_themselves(group) else self._selects_before_begin(group)
+        yield from _alone(group[:alone])
+        if any(each.kind in STEPS for each in group[alone:]):
+            yield from self._split(group[alone:])
+
+    def _selects_before_begin(self, group: Sequence[Statement]) -> int:
+        """How many of these statements precede their transaction. Python's sqlite3 begins one at the first change."""
+        selects = len([*takewhile(lambda each: each.kind == SCAN, group)])
+        return selects if selects and self.may_be_of_sqlite and not SELECT_BEGINS.ask(self.draft) else 0
 
     def _commit_by_themselves(self, group: Sequence[Statement]) -> bool:
         """Whether these statements without a `begin` ran in autocommit mode."""
@@ -112,7 +142,10 @@ class _Sessions:
         if AUTOCOMMIT.given(self.draft):
             return True
         if group[-1].kind not in ENDS:
-            return self.has_begins or not self.has_commits
+            if self.has_begins and not any(each.kind == COMMIT for each in group):
+                return True
+            is_setup = group[0].session not in self.ending and any(map(_writes, group))
+            return not self.has_commits or (is_setup and AUTOCOMMIT_SESSIONS.ask(self.draft))
         if not self.has_begins:
             return False
         done = [each for each in group if each.kind in STEPS and each.outcome != "fail"]
@@ -146,6 +179,8 @@ class _Sessions:
         last, needs_end = group[-1], self.has_begins or self.has_commits
         if last.kind == ROLLBACK or (last.outcome == "fail" and (last.kind == COMMIT or not needs_end)):
             return "fail"
+        if last.kind != COMMIT and any(each.kind == COMMIT for each in group):
+            return "fail"  # its commit was refused, and was not tried again
         unsure = [each for each in group if each.outcome == "info" and each.kind != BEGIN]
         unsure_writes = [each for each in unsure if _writes(each)]
         if (
@@ -164,19 +199,21 @@ def _alone(group: Sequence[Statement]) -> Iterator[Transaction]:
     return (Transaction((each,), each.outcome) for each in group if each.kind in STEPS)
 
 
+def _is_open(group: Sequence[Statement]) -> bool:
+    """Whether a transaction has done something, and no error may have ended it or its connection."""
+    troubles = (each for each in group if each.outcome != "ok")
+    is_intact = all(each.outcome == "fail" and reach_of(each.error or "") == "statement" for each in troubles)
+    return is_intact and any(each.kind in STEPS for each in group)
+
+
 def _writes(statement: Statement) -> bool:
     return any(step[0] not in QUERIES for step in statement.steps)
 
 
-def _retried_commits(statements: Sequence[Statement]) -> set[int]:
-    """The identities of the failed commits that their session follows with another commit, as SQLite allows."""
-    retried = set()
-    failed: dict[Value, Statement] = {}
-    for each in statements:
-        before = failed.pop(each.session, None) if failed else None
-        if each.kind == COMMIT:
-            if before is not None and before.txn == each.txn:
-                retried.add(id(before))
-            if each.outcome == "fail":
-                failed[each.session] = each
-    return retried
+def _may_be_of_sqlite(statements: Sequence[Statement]) -> bool:
+    """Whether the log is in SQL, and has no tag, error, placeholder or setting that only other engines know."""
+    steps = [each for each in statements if each.kind in STEPS]
+    has_tags = any(each.has_tag for each in steps)
+    has_errors = any(reach_of(each.error) not in (None, "statement") for each in statements if each.error)
+    has_dialect = any(_NOT_SQLITE.search(each.text) for each in statements)
+    return sql.kind_of(steps[0].text) in STEPS and not (has_tags or has_errors or has_dialect)

@@ -64,7 +64,7 @@ _COLUMNS: Final = r"\*|(?:(?P<key>\w+) ?, ?)?(?P<value>\w+)"
 _RETURNING: Final = rf"(?P<returning> returning (?:{_COLUMNS}))?"
 _ROW: Final = r"\( ?\? ?, ?\? ?\)"
 _FORMS: Final = {
-    SELECT: rf"select (?:{_COLUMNS}) from {_TABLE}{_WHERE}(?: order by \w+(?: asc| desc)?)?"
+    SELECT: rf"select (?:{_COLUMNS}) from {_TABLE}{_WHERE}(?: order by (?P<order>\w+)(?: asc|(?P<desc> desc))?)?"
     r"(?: for update| for share| lock in share mode)?",
     INSERT: rf"insert into {_TABLE} ?(?:\( ?(?P<key>\w+) ?, ?(?P<value>\w+) ?\))? ?values ?{_ROW}(?: ?, ?{_ROW})*"
     r"(?P<returning> returning \*)?",
@@ -88,6 +88,9 @@ class Query(Struct, frozen=True):
     """The expression that an update assigns."""
     returns: int
     """How many columns the rows of its result have; 0 if it has no result."""
+    order: str
+    """The column of `order by`."""
+    descends: bool
 
 
 def kind_of(text: str) -> str | None:
@@ -158,7 +161,8 @@ def _query(shape: str) -> Query:
     is_one_column = verb != INSERT and parts["value"] and not parts["key"]
     values = tuple(filter(None, (parts["value"], parts.get("column"))))
     returns = 0 if not has_result else 1 if is_one_column else 2
-    return Query(verb, parts["table"], parts["key"], values, parts.get("where", ""), parts.get("new", ""), returns)
+    where, new, order = (parts.get(name, "") for name in ("where", "new", "order"))
+    return Query(verb, parts["table"], parts["key"], values, where, new, returns, order, bool(parts.get("desc")))
 
 
 def _constants(tokens: list[str], parameters: Any) -> Iterator[Value]:

@@ -22,12 +22,13 @@ from splitbrain.errors import HistoryError
 from ...formats.inference.draft import Draft
 from ...formats.vocabulary import DUPLICATE
 from ...operation import Value
+from ...reading import Doubt
 from ..columns import DELETE, EXISTS, SCAN
 from ..predicates import KEYS, Comparison, literal_of, meets, parse
 from . import sql
 from .answers import Answer, Answers, decoded
 from .calls import first_field
-from .questions import COUNTS_UNCHANGED
+from .questions import COUNTS_UNCHANGED, ROWS_REORDERED
 from .sql import INSERT, SELECT, Query
 from .statement import READ, RESET, SETTING, STEPS, WRITE, Blame, Statement
 from .table import KEY, VALUE, Plan, Row, Table, one_type
@@ -132,7 +133,19 @@ def _rows(bound: _Bound, answer: Answer, table: Table, draft: Draft) -> tuple[Ro
         raise HistoryError("this read found rows, but no field has them: name it with --fields output=FIELD")
     if not _CELLS.issuperset(map(type, chain.from_iterable(rows))):
         raise HistoryError("a key or a value in this result is null or a list: use numbers and texts")
+    if query.order and len(rows) > 1 and not isinstance(answer.result, dict) and not table.is_ordered(rows, query):
+        _doubt_order(bound.statement, draft)
     return rows
+
+
+def _doubt_order(statement: Statement, draft: Draft) -> None:
+    """Ask about rows in a wrong order. No isolation level speaks of it, so it cannot make a log invalid."""
+    question, why = ROWS_REORDERED, f"the engine has sorted the rows of line {statement.line} wrongly"
+    if question.given(draft) is False:
+        raise HistoryError(why)
+    if question.given(draft) is None:
+        choices = {question.yes: {("answers", question.name): "true"}}
+        draft.ask(question.subject, choices, Doubt(question.no, why, only_adds=True))
 
 
 def _unify_types(bound: Sequence[_Bound]) -> None:
@@ -158,7 +171,7 @@ def _mark_unchanged(bound: Sequence[_Bound], *, is_created: bool) -> None:
 
     A row can have had the value only from another statement, or from before the log, unless that creates the table.
     """
-    counted = (each for each in bound if each.answer and each.answer.count == 0 and not each.answer.is_tag)
+    counted = (each for each in bound if each.answer and each.answer.count == 0 and not each.statement.has_tag)
     updates = [each for each in counted if each.sets_constant and each.rows is None]
     written: Counter[Value] = Counter()
     for each in bound if updates and is_created else ():

@@ -43,6 +43,8 @@ class Statement(Struct, gc=False):
     outcome: Outcome = "ok"
     error: str | None = None
     steps: tuple[Any, ...] = ()
+    has_tag: bool = False
+    """Whether its count is from a tag of PostgreSQL, such as `UPDATE 0`."""
     is_uncounted: bool = False
     """Whether it is an update or a delete of one key that does not say whether it found the row."""
     duplicate: Value = None

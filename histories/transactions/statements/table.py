@@ -89,6 +89,12 @@ class Table:
             return tuple(map(tuple, result))
         return tuple(self._row(row, key) for row in result)
 
+    def is_ordered(self, rows: Sequence[Row], query: Query) -> bool:
+        """Whether the rows obey the query's `order by`. Texts may be sorted as such, without case, or as numbers."""
+        places = {KEY: (0,), VALUE: (1,)}.get(self.columns.get(query.order, ""), (0, 1))
+        columns = ([row[place] for row in (rows[::-1] if query.descends else rows)] for place in places)
+        return any(map(_ascends, columns))
+
     def _row(self, row: Any, key: Value) -> Row:
         cells: dict[str | None, Any] = {}
         if isinstance(row, dict):
@@ -121,6 +127,14 @@ def as_number(value: Value) -> Value:
         whole, _, fraction = value.partition(".")
         return float(value) if fraction.strip("0") else int(whole)
     return int(value) if isinstance(value, float) and value.is_integer() else value
+
+
+def _ascends(cells: Sequence[Any]) -> bool:
+    forms: list[Sequence[Any]] = [[*map(as_number, cells)]]
+    if str in map(type, cells):
+        forms += [[*map(str, cells)], [str(each).casefold() for each in cells]]
+    comparable = (form for form in forms if len({type(each) is str for each in form}) == 1)
+    return any(form == sorted(form) for form in comparable)
 
 
 def _template(text: str) -> str:

@@ -1,5 +1,6 @@
 """Logs of real engines: none is invalid at the level that its engine promises, and no anomaly passes."""
 
+import sqlite3
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import replace
@@ -12,7 +13,7 @@ from oracles.serial_sql import has_serial_order
 from sql_engines import Engine
 from sql_logs import RECORDERS, Entry, from_cursor, interleaving, mutated
 
-from splitbrain import check
+from splitbrain import check, load
 from splitbrain.errors import HistoryError
 
 
@@ -51,6 +52,23 @@ def _grade(path: Path, text: str, level: str) -> str:
 @pytest.mark.parametrize("journal", ["wal", "delete"])
 def test_sqlite(journal: str, share: float, tmp_path: Path) -> None:
     compare(sql_engines.sqlite(tmp_path, journal), journal, "strict-serializable", round(100 * share), tmp_path)
+
+
+def test_sqlite_in_the_default_mode_of_python(share: float, tmp_path: Path) -> None:
+    """The driver begins a transaction at the first change, and the log has no `begin`."""
+    plain, path = sql_engines.sqlite(tmp_path, "delete"), tmp_path / "log"
+
+    def connect() -> sqlite3.Connection:
+        connection: sqlite3.Connection = plain.connect()
+        connection.isolation_level = "DEFERRED"
+        return connection
+
+    for seed in range(round(100 * share)):
+        log = interleaving(replace(plain, connect=connect), "", Random(seed), begins=False)
+        path.write_text(text := from_cursor(log, plain))
+        assert check(path).grade != "invalid", text
+        answers = "select-begins=false,autocommit-sessions=false,errors-abort=false,counts-unchanged=true"
+        assert check(load(path, answers=answers)).grade == "valid", text
 
 
 def test_logs_that_lack_counts_or_the_answer_to_a_commit(share: float, tmp_path: Path) -> None:

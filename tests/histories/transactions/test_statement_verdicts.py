@@ -336,3 +336,121 @@ def test_the_delimiter_is_found_outside_of_the_sql(tmp_path: Path) -> None:
     for delimiter in "\t|;":
         (tmp_path / "log").write_text("\n".join(lines).replace("\t", delimiter))
         assert check(tmp_path / "log").grade == "invalid"
+
+
+WRITES = "1 begin | 1 update t set v = 11 where id = 1 => 1"
+LOCKED = "1 commit !! database is locked"
+
+
+@pytest.mark.parametrize(
+    ("text", "grade"),
+    [
+        ("1 select v from t where id = 1 => 11", "valid"),
+        ("1 select v from t where id = 1 => 11 | 1 commit | 2 select v from t where id = 1 => 11", "valid"),
+        ("1 delete from t where id = 2 => 1 | 1 commit | 2 select * from t => [[1, 10]]", "invalid"),
+        ("1 delete from t where id = 2 => 1 | 1 rollback | 2 select * from t => [[1, 10], [2, 20]]", "valid"),
+        ("1 select v from t where id = 2 => 20 | 2 select v from t where id = 1 => 11", "invalid"),
+        (
+            "1 begin !! cannot start a transaction within a transaction | 1 commit | "
+            "2 select v from t where id = 1 => 10",
+            "invalid",
+        ),
+        ("1 delete from t where id = 2 => 1 | 1 begin | 1 select * from t => [[1, 10]] | 1 commit", "valid"),
+        ("1 delete from t where id = 2 => 1 | 2 select * from t => [[1, 10]]", "asks"),
+    ],
+)
+def test_a_transaction_outlives_a_locked_commit_unless_its_driver_rolls_back(
+    text: str, grade: str, of_sql: Grade
+) -> None:
+    assert of_sql(f"{WRITES} | {LOCKED} | {text}") == grade
+
+
+@pytest.mark.parametrize(
+    ("end", "answers", "kept"),
+    [
+        ("commit", "begin-ends=false", True),
+        ("rollback", "begin-ends=false", False),
+        ("rollback", "begin-ends=true,begin-commits=true", True),
+        ("commit", "begin-ends=true,begin-commits=false", False),
+    ],
+)
+def test_engines_differ_on_a_second_begin(end: str, answers: str, kept: bool, of_sql: Grade) -> None:
+    for value in (10, 11):
+        text = f"{WRITES} | 1 begin | 1 {end} | 2 select v from t where id = 1 => {value}"
+        assert of_sql(text) == "asks"
+        assert of_sql(text, answers=answers) == ("valid" if kept == (value == 11) else "invalid")
+
+
+def test_a_session_that_never_commits_may_be_in_autocommit_mode(of_sql: Grade) -> None:
+    assert of_sql("1 select v from t where id = 1 => 10 | 1 commit") == "valid"
+    assert of_sql("1 insert into t values (1, 11) => 1 | 1 commit") == "asks"
+    assert of_sql("1 select * from t => [] | 1 commit", answers="autocommit-sessions=true") == "invalid"
+
+
+def test_a_select_begins_no_transaction_in_the_sqlite3_of_python(of_sql: Grade) -> None:
+    text = (
+        "0 commit | 1 select v from t where id = 1 => 10 | 2 update t set v = 11 where id = 1 => {0} | 2 commit | "
+        "1 update t set v = 12 where id = 1 => {0} | 1 commit | 2 select v from t where id = 1 => 12 | 2 commit"
+    )
+    assert of_sql(text.format(1)) == "asks"
+    assert of_sql(text.format(1), answers="select-begins=false") == "valid"
+    assert of_sql(text.format(1), answers="select-begins=true") == "invalid"
+    assert of_sql(text.format('"UPDATE 1"')) == "invalid"
+
+
+@pytest.mark.parametrize(
+    ("error", "grade"),
+    [
+        ("sql: no rows in result set", "invalid"),
+        ("sqlalchemy.exc.NoResultFound: No row was found when one was required", "invalid"),
+        ("ORA-01403: no data found", "invalid"),
+        ("Query returned no rows", "invalid"),
+        ("EmptyResultDataAccessException: Incorrect result size: expected 1, actual 0", "invalid"),
+        ("error: the row was not found", "asks"),
+        ("connection lost", "valid"),
+    ],
+)
+def test_an_error_may_say_that_there_are_no_rows(error: str, grade: str, of_sql: Grade) -> None:
+    assert of_sql(f"1 select * from t where id = 1 !! {error}") == grade
+    assert of_sql(f"1 select * from t where id = 3 !! {error}") == "valid"
+
+
+@pytest.mark.parametrize(
+    ("error", "grade"),
+    [("NOTICE: x", "invalid"), ("Warning 1292: Truncated incorrect value", "invalid"), ("slow query", "asks")],
+)
+def test_a_message_beside_an_answer_does_not_cancel_it(error: str, grade: str, of_sql: Grade) -> None:
+    assert of_sql(f"1 select * from t where id = 1 => [[1, 11]] !! {error}") == grade
+    assert of_sql(f"1 select * from t where id = 1 => [[1, 10]] !! {error}") == "valid"
+    assert of_sql(f'{WRITES} | 1 commit => "COMMIT" !! {error} | 2 select v from t where id = 1 => 10') == grade
+
+
+@pytest.mark.parametrize(
+    "error",
+    [
+        "ERROR: try it again (SQLSTATE 40001)",
+        "SQLSTATE[40001]",
+        "pq: restart transaction: TransactionRetryWithProtoRefreshError: WriteTooOldError",
+    ],
+)
+def test_a_commit_with_a_retry_error_has_failed(error: str, of_sql: Grade) -> None:
+    for value, grade in ((10, "valid"), (11, "invalid")):
+        assert of_sql(f"{WRITES} | 1 commit !! {error} | 2 select v from t where id = 1 => {value}") == grade
+
+
+@pytest.mark.parametrize(
+    ("order", "grade"), [("id", "valid"), ("v asc", "valid"), ("id desc", "asks"), ("v desc", "asks")]
+)
+def test_rows_in_a_wrong_order_are_a_question(order: str, grade: str, of_sql: Grade) -> None:
+    text = f"1 select * from t order by {order} => [[1, 10], [2, 20]]"
+    assert of_sql(text) == grade
+    assert of_sql(text, answers="rows-reordered=true") == "valid"
+
+
+def test_a_row_that_vanishes_for_a_while_is_an_older_state_for_read_committed(of_sql: Grade) -> None:
+    text = (
+        "2 begin | 2 select v from t where id = 1 => 10 | 1 begin | 1 delete from t where id = 1 => 1 | "
+        "2 select * from t where id = 1 => [] | 1 rollback | 2 commit"
+    )
+    assert of_sql(text, level="read-committed") == "valid"
+    assert of_sql(text, level="monotonic-atomic-view") == "invalid"

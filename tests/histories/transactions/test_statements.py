@@ -35,7 +35,7 @@ def sql(*statements: Any) -> str:
 def test_sessions_are_cut_at_their_ends_and_a_missing_end_is_unknown(loaded: Any) -> None:
     history = loaded(
         "session,op,key,value | a,begin,, | b,BEGIN,, | a,write,x,1 | b,write,x,2 | a,commit,, | b,rollback,, | "
-        "a,read,x,1 | b,begin,, | b,delete,x, | b,begin,, | b,write,y,3"
+        "a,read,x,1 | b,begin,, | b,delete,x, | c,begin,, | c,write,y,3"
     )
     assert summary(history) == [
         ("ok", (("w", "x", 1),)),
