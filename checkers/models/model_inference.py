@@ -68,7 +68,10 @@ def infer(history: History) -> Model:
 
 def recorded(history: History, reading: "Reading | None" = None) -> Model:
     """The model that knows the operations, as in `infer`, holding what the recorder says. Raises `NoModelError`."""
-    model = infer(history)
+    has_tags = reading is not None and bool(reading.fields.get("tag"))  # even if reads show none that a write got
+    model = (
+        by_name("objects") if has_tags and functions(history) <= READS | {"put", "write", "delete"} else infer(history)
+    )
     first: Any = history.initial
     if first in _NOTHING:
         if reading and model.name == "mutex" and not reading.fields.get("client"):

@@ -6,6 +6,7 @@ from ...history import History
 from ...reading import Reading
 from ..rows.sessions import with_whole_sessions
 from .answers import with_meanings
+from .deletes import with_telling_deletes
 
 if TYPE_CHECKING:
     from ..rows.table import Table
@@ -14,9 +15,11 @@ if TYPE_CHECKING:
 def apply(reading: Reading, records: "Table | History") -> History:
     """The history that the records hold by this reading. Raises `HistoryError` for a record that does not fit it."""
     if isinstance(records, History):
-        return with_meanings(reading, with_whole_sessions(records, reading.names)).with_reading(reading)
+        history = with_meanings(reading, with_whole_sessions(records, reading.names))
+        return with_telling_deletes(reading, history).with_reading(reading)
     from .operations import operations_of, tagged  # known formats do not need it
 
     history = with_meanings(reading, with_whole_sessions(operations_of(reading, records), reading.names))
     has_tags = reading.fields.get("tag") or reading.fields.get("ifmatch")
-    return (tagged(reading, records, history) if has_tags else history).with_reading(reading)
+    history = tagged(reading, records, history) if has_tags else history
+    return with_telling_deletes(reading, history).with_reading(reading)

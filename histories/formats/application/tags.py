@@ -26,6 +26,9 @@ def with_tags(history: History, cells: Cells, order: Sequence[int]) -> History:
     is_echo = cells.fields("tag") == cells.fields("ifmatch") and not cells.reading.invocations
     values = [*columns.values]
     inputs, outputs = ([values[number] for number in each] for each in (columns.input, columns.output))
+    is_empty_written = any(
+        given == "" and cells.kinds[place] in PUTS | CONDITIONAL for given, place in zip(inputs, order, strict=True)
+    )
     for row, place in enumerate(order):
         kind, tag = cells.kinds[place], tag_of(tags[place])
         if kind in ("put-if", "delete-if") and (condition := tag_of(conditions[place])) is not None:
@@ -33,7 +36,8 @@ def with_tags(history: History, cells: Cells, order: Sequence[int]) -> History:
         if columns.outcome[row]:
             continue
         if kind in ("get", "read"):
-            is_missing = tag in (None, 0) and outputs[row] in (None, "" if tag == 0 else None)
+            is_empty = outputs[row] == "" and (tag == 0 or not is_empty_written)
+            is_missing = tag in (None, 0) and (outputs[row] is None or is_empty)
             outputs[row] = None if is_missing else (outputs[row], tag)
         elif kind in PUTS | CONDITIONAL and outputs[row] is not False:
             outputs[row] = None if is_echo or kind == "delete-if" else tag

@@ -13,6 +13,7 @@ from ..application.answers import Answers
 from ..jepsen.kafka_steps import are_kafka_steps
 from ..vocabulary import CHANGING, COMPARING, COUNTING, READING, WRITING, is_blank, known_meaning
 from .change_answers import meanings_for_change
+from .deletes import ask_about_deletes
 from .draft import Draft
 from .kinds import rename_by_answers, rename_by_company
 from .read_answers import meanings_for_read
@@ -41,6 +42,7 @@ def infer_answers(draft: Draft, history: History) -> None:
     for step in (*WHOLE_OPERATION_RULES, rename_by_answers, _decide_words, *INPUT_RULES):
         for f in survey.said:
             step(survey, f)
+    ask_about_deletes(survey)
 
 
 def _require_inputs(survey: Survey) -> None:

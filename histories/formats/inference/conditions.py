@@ -8,6 +8,7 @@ from typing import Any, Final
 from ...reading import word
 from ..application.conditions import PUTS, is_set, tag_of
 from ..field_names import TAGS, stem
+from ..rows.table import picked
 from ..vocabulary import CONDITIONAL, READING, known_meaning, stems
 from .glance import Glance
 from .sample import Field, Sample
@@ -149,6 +150,17 @@ def _head_is_a_get(sample: Sample) -> None:
         draft.names[f] = draft.options.get(("f", f), "get")
 
 
+def _only_empty_contents(sample: Sample) -> None:
+    """`get body="" etag=t1`. If no get has another content, the field of the inputs holds the answers too."""
+    draft, inputs = sample.draft, sample.having("input")
+    if not draft.having("tag") or draft.having("output", "value") or draft.invocations or draft.is_given("input"):
+        return
+    cells = picked(sample.table.first(draft.having("input"), sample.leaves), sample.rows[1])
+    is_empty = any(cell == "" and kind in READING for cell, kind in zip(cells, sample.kinds, strict=True))
+    if is_empty and not any(each.answers(READING) & inputs.inputs(PUTS) for each in sample.free()):
+        draft.give("value", *draft.fields.pop("input"))
+
+
 def _tagged_reads_and_writes(sample: Sample) -> None:
     """`write etag=t1` and `read etag=t1` are a put and a get of an object, since a register has no tags."""
     draft, ours = sample.draft, {"read": "get", "write": "put"}
@@ -166,6 +178,7 @@ RULES: Final = (
     _tags_without_expected_tags,
     _flag_for_a_met_condition,
     _head_is_a_get,
+    _only_empty_contents,
     _tagged_reads_and_writes,
 )
 """All rules apply, in this order."""

@@ -8,7 +8,7 @@ from operator import countOf
 from typing import Any, Final
 
 from ...reading import ALL
-from ..vocabulary import CHANGING, COUNTING, FAILURE, READING, is_blank
+from ..vocabulary import CHANGING, COUNTING, FAILURE, READING, is_blank, stems
 from .rules import Meanings, first
 from .signs import is_negative, types
 from .survey import Answer, Survey
@@ -122,6 +122,12 @@ def _empty_text_is_a_value(answer: _ReadAnswer) -> Meanings:
     return ["value"] if answer.value == "" and has_texts else None
 
 
+def _empty_text_beside_tags(answer: _ReadAnswer) -> Meanings:
+    """`get → "" etag=t2` may have found an empty object. The recorder may also have left the content out."""
+    is_so = answer.value == "" and answer.survey.draft.having("tag") and "head" not in stems(answer.f)
+    return ["null", "value"] if is_so else None
+
+
 def _word_for_nothing(answer: _ReadAnswer) -> Meanings:
     """`read → nil`, `not_found`, or `queue is empty`. Where such words are written, `missing` may be a value too."""
     is_empty_queue = answer.takes and "empty" in answer.value.lower()
@@ -166,6 +172,7 @@ def _recurring_word(answer: _ReadAnswer) -> Meanings:
 
 TEXT_RULES: Final = (
     _empty_text_is_a_value,
+    _empty_text_beside_tags,
     _word_for_nothing,
     _word_for_failure,
     _spelled_value,
