@@ -18,6 +18,7 @@ from ..definition.generators import Request
 from ..definition.own_files import named_paths
 from ..definition.test import Test
 from ..run import RunResult
+from ..worlds.choice import kind_of_test
 from .layout import Bracketed, Code, folded, joined
 
 LEFT_OUT: Final = ("system", "workload", "seed", "schedule", "requests", "open_ended")
@@ -25,12 +26,17 @@ LEFT_OUT: Final = ("system", "workload", "seed", "schedule", "requests", "open_e
 TIMES: Final = ("time", "timeout", "at", "lasts", "delay", "jitter", "after", "wait", "linger", "by")
 LINE: Final = 88
 """So many characters stand in a line, as formatters have it."""
+EXACT: Final = (
+    "This repeats one run exactly. Another version of the server or of Splitbrain has another timing, and may pass "
+    "although the bug is still there. To check a fix, also run this command with more seeds (--seeds 20):"
+)
 
 
-def emitted(result: RunResult, folder: Path = Path()) -> str:
+def emitted(result: RunResult, folder: Path = Path(), found_by: str = "") -> str:
     """The text of a file with one test. It imports the system, fails as the run did, and passes once that is mended.
 
     The file is meant for `folder`. Paths in the test lead from the present working directory, wherever pytest starts.
+    `found_by` is the command of the run that was shrunk.
     """
     test = result.test
     module, _, attribute = system_names().get(canonical(test.system), test.system).partition(":")
@@ -43,6 +49,9 @@ def emitted(result: RunResult, folder: Path = Path()) -> str:
     if (test.binaries or ".py:" in test.system + test.workload) and named_paths(test):
         imports = ["from contextlib import chdir", "from pathlib import Path", "", *imports]
         body = f"with chdir({_way_back(folder)}):\n        {body}"
+    if found_by and kind_of_test(test).costly:
+        comment = (*wrap(EXACT, LINE - 6), f"  {found_by}")
+        body = "".join(f"# {printable(line)}\n    " for line in comment) + body
     # The test stands outside of the function, whose code pytest prints when it fails.
     made = "\n".join(folded(Bracketed("TEST = Test(", tuple(_arguments(test)), ")"), LINE))
     return f'''"""{_docstring(result)}"""
