@@ -9,7 +9,7 @@ from typing import Final
 from msgspec import Struct
 
 from splitbrain.checkers.checker import Budget
-from splitbrain.errors import HistoryError
+from splitbrain.errors import HistoryError, UsageError
 from splitbrain.histories.history import History
 from splitbrain.histories.reading import Doubt, Options, Question, Reading, command_line
 
@@ -82,6 +82,10 @@ def compare(history: History, judge: Callable[[History, Budget], ReadingGrade], 
             checked = judge(read, budget if end is None else replace(budget, seconds=max(end - monotonic(), 0.001)))
         except HistoryError:  # the file does not allow this reading
             return _GradedReading(options, () if options or not history.reading else history.reading.questions, "")
+        except UsageError:  # the level or the model that the user has named does not fit this reading
+            if not options:
+                raise
+            return _GradedReading(options, (), "")
         if checked.interrupted:
             raise KeyboardInterrupt
         reading = read.reading or Reading()

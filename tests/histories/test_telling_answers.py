@@ -41,7 +41,7 @@ def test_deletes_of_a_dictionary_pass_until_one_answer_is_changed(
         held = value if op == write else None if op == "delete" else held
         if op != "delete":
             records.append({"op": op, "value": held} | done)
-    assert grade(tmp_path, *records) == grade(tmp_path, *records, level="sequential") == "valid"
+    assert {grade(tmp_path, *records, level=level) for level in (None, "sequential", "causal")} == {"valid"}
     for said, other in ((found, absent), (absent, found)):
         wrong = next(each for each in records if each["op"] == "delete" and each[field] == said)
         assert grade(tmp_path, *(each | {field: other} if each is wrong else each for each in records)) == "asks"
