@@ -64,10 +64,10 @@ def press(place: str, monkeypatch: pytest.MonkeyPatch) -> None:
     place = f"splitbrain.bench.{place}"
     function = pkgutil.resolve_name(place)
 
-    def pressed(*arguments: object) -> object:
+    def pressed(*arguments: object, **options: object) -> object:
         monkeypatch.setattr(place, function)
         signal.raise_signal(signal.SIGINT)
-        return function(*arguments)
+        return function(*arguments, **options)
 
     monkeypatch.setattr(place, pressed)
     monkeypatch.setattr(PRESSES, "_last", -inf)
