@@ -7,11 +7,14 @@ from typing import TYPE_CHECKING
 
 from splitbrain.checkers.checker import Checker, model_in
 from splitbrain.checkers.models.model import Model
+from splitbrain.errors import ContractError
 from splitbrain.histories.argument_errors import mistaken
 from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Operation
+from splitbrain.support.tracebacks import is_mistake, line_of
 from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.database import READS
+from splitbrain.systems.random_streams import stream
 
 from .generators import Generator, Request
 
@@ -69,6 +72,19 @@ class Workload:
     def __repr__(self) -> str:
         """Its name and summary in a line."""
         return f"<Workload: {self.name}, {self.summary}>"
+
+    def calls_of(self, test: "Test") -> Calls:
+        """The requests of a run. Raises ContractError for a mistake in the user's `calls`."""
+        subject = f"the `calls` of workload {test.workload}"
+        try:
+            calls = self.calls(test, stream(test.seed, "workload", "calls"))
+        except Exception as error:
+            if ":" not in test.workload or not is_mistake(error):
+                raise
+            raise ContractError(f"{subject} raised {type(error).__name__}: {error} ({line_of(error)})") from error
+        if not isinstance(calls, Calls):
+            raise ContractError(f"{subject} gave {calls!r:.80}, not a splitbrain.Calls")
+        return calls
 
     def changes_nothing(self, op: Invocation) -> bool:
         """Whether the operation is a read for sure, so that it does not matter whether it has happened.

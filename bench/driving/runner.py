@@ -32,7 +32,6 @@ from splitbrain.nemesis.fault import Fault, Unit
 from splitbrain.reports.record import Crash, Finding, Liveness
 from splitbrain.reports.words import encodable
 from splitbrain.support.units import SECOND
-from splitbrain.systems.random_streams import stream
 from splitbrain.systems.system import System
 
 from ..definition.generators import (
@@ -166,9 +165,7 @@ class Runner:
         self._is_read = None if system.database is None else workload.changes_nothing
         self._journal = journal
         self.script = workload.script
-        calls = workload.calls(test, stream(test.seed, "workload", "calls"))
-        if not isinstance(calls, Calls):
-            raise ContractError(f"the `calls` of workload {test.workload} gave {calls!r:.80}, not a splitbrain.Calls")
+        calls = workload.calls_of(test)
         self._drawn = not test.requests
         self._is_stranded = partial(is_stranded, test, system)
         has_sessions = system.processes is not None or system.fault_model.foreign

@@ -31,8 +31,10 @@ class Observed(Struct, frozen=True):
     objection: "tuple[Grade, str] | None" = None
 
 
-UNFINISHED: Final = Observed(objection=("interrupted", "no answer was wrong so far, but the run did not finish"))
-"""A run that has stored no results."""
+UNFINISHED: Final = Observed(
+    objection=("interrupted", "no recorded answer is wrong, but the run has stored no results")
+)
+"""A run that was killed, is still running, or found no room for its results."""
 
 
 def grade_of(history: History, verdicts: Sequence[Verdict], run: Observed | None = None) -> "tuple[Grade, str]":

@@ -246,7 +246,9 @@ def test_0_for_a_valid_run_that_a_full_disk_kept_a_part_of() -> None:
     assert process.returncode == 0, err
     assert out.startswith("VALID  ")
     assert "history.jsonl: cannot write the journal: File too large; what was recorded so far is kept" in out
-    assert splitbrain("check", next(Path("runs/default").iterdir())) == 0
+    (run,) = Path("runs/default").iterdir()
+    assert splitbrain("check", run) == 2  # It has only a part of its history, and no results.
+    assert splitbrain("check", run, "--model", "cas-register") == 0
 
 
 @pytest.mark.parametrize(("room", "lost"), [(6000, "index.html"), (1500, "results.jsonl")])

@@ -1,6 +1,7 @@
 """Help, completion, lists, defaults in pyproject.toml, and systems that are given as files."""
 
 import json
+import runpy
 import shlex
 import sys
 from pathlib import Path
@@ -104,7 +105,7 @@ def test_the_defaults_that_are_taken_are_named(printed, monkeypatch):
 
 def test_paths_in_defaults_start_at_the_folder_of_the_file(printed, monkeypatch):
     Path("pyproject.toml").write_text('[tool.splitbrain]\nfaults = "plan.json"\nruns-dir = "build/runs"\n')
-    Path("plan.json").write_text('[{"family": "pause", "at": "5ms", "lasts": "20ms"}]')
+    Path("plan.json").write_text('[{"family": "pause", "at": "1s", "lasts": "500ms"}]')
     Path("below").mkdir()
     monkeypatch.chdir("below")
     assert "--faults ../plan.json" in printed(0, "run exactly_once --seed 1")
@@ -163,8 +164,7 @@ def test_a_file_stands_for_its_system(printed, file, variable, name):
     assert latest().system == name
     assert "Same as recorded" in printed(1, "replay")
     printed(1, "shrink --emit-test test_it.py")
-    names = {}
-    exec(Path("test_it.py").read_text(), names)
+    names = runpy.run_path("test_it.py")
     with pytest.raises(AssertionError):
         next(value for key, value in names.items() if key.startswith("test_"))()
 

@@ -169,3 +169,8 @@ def test_a_guessed_model_does_not_overrule_the_checkers_of_a_run(places):
     places.command("run", *described({"bug": "forgets", "workload": "graded_register:lenient"})[2])
     places.checks("runs/latest")
     places.all_show("valid")
+
+
+def test_a_mistake_in_the_users_workload_is_bad_input(places, capsys):
+    assert main.run(["run", "graded_register:system", "--workload", "graded_register:mistyped"]) == 254
+    assert re.search(r"raised AttributeError: .*cliens.* \(graded_register.py:\d+\)", capsys.readouterr().err)

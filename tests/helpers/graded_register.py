@@ -92,3 +92,4 @@ live = _with_liveness("2s")
 
 _ANYTHING = Model("anything", frozenset({"read", "write"}), None, lambda state, op: ((ANY, state),))
 lenient = replace(READ_WRITE, name="lenient", checkers=(linearizable(_ANYTHING),))
+mistyped = replace(READ_WRITE, name="mistyped", calls=lambda test, random: test.cliens)

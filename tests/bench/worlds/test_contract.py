@@ -87,7 +87,7 @@ CASES = {
     "traced": Case(
         "traced",
         f"maelstrom --world simulated --workload broadcast --servers 3 -o settle=0s --bin {shlex.quote(NODE)}",
-        EVERYWHERE | OF_MESSAGES | set(CLOCKS),
+        EVERYWHERE | OF_MESSAGES | {*CLOCKS, "disk.loss", "disk.reorder", "disk.torn"},
     ),
     "running": Case("running", "cluster.toml", {"kill", "pause"}, lasts=2 * SECOND),
 }

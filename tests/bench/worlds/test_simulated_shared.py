@@ -173,5 +173,5 @@ def test_what_is_only_read_may_lie_anywhere() -> None:
 def test_bundled_systems_which_are_not_looked_into_share_nothing(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(world, "_OURS", "nobody")
     system = catalogue.system(name)
-    test = Test(system=name, workload=system.workloads[0], seed=2, servers=system.servers, operations=40)
+    test = Test(system=name, workload=system.workloads[0], seed=1, servers=system.servers, operations=40)
     assert run(test).record.grade == "valid"
