@@ -100,7 +100,7 @@ def lost(
     crashed = [each for each in operations if each.f in ("dequeue", "drain") and each.outcome == "info"]
     if any(each.f == "drain" for each in crashed) or len(missing) <= len(crashed):
         return []
-    name = f"lost (all of them, or all but {len(crashed)} at most)" if crashed else "lost"
+    name = f"lost (unanswered dequeues may have taken up to {len(crashed)} of them)" if crashed else "lost"
     return [ValueAnomaly(name, operation.input, (operation,)) for operation in missing]
 
 
@@ -108,12 +108,13 @@ def drained(operations: Sequence[Operation]) -> bool:
     """Whether somebody found the queue empty, or drained it, after the last enqueue that may have taken effect."""
     ends = [each.return_ for each in operations if each.f == "enqueue" and each.outcome == "ok"]
     last = max((end for end in ends if end is not None), default=-1)
-    return any(
-        each.outcome == "ok"
-        and each.call > last
-        and (each.f == "drain" or (each.f == "dequeue" and each.output is None))
-        for each in operations
-    )
+    return any(leaves_empty(each) and each.call > last for each in operations)
+
+
+def leaves_empty(operation: Operation) -> bool:
+    """Whether the operation has drained the queue, or found it empty."""
+    found_nothing = operation.f == "dequeue" and operation.output is None
+    return operation.outcome == "ok" and (operation.f == "drain" or found_nothing)
 
 
 def _taken(operation: Operation) -> tuple[Value, ...]:

@@ -7,6 +7,7 @@ from typing import Any, Final, cast
 
 from msgspec.structs import replace
 
+from splitbrain.checkers.data_types.queues import leaves_empty
 from splitbrain.checkers.verdict import Evidence, Validity, Verdict
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation, Value
@@ -46,6 +47,8 @@ def _named(verdict: Verdict, history: History) -> Iterator[Evidence]:
         shown = [part for index in indexes if index in known for part in _parts(known[index], finding.get("value"))]
         if not shown:
             continue
+        if str(finding.get("anomaly")).startswith("lost") and shown[0].f == "enqueue":
+            shown += _found_empty(shown[0].key, history)
         culprit = max(shown, key=lambda operation: operation.completed or 0)
         reads = [operation for operation in shown if operation.f in READS]
         if len(reads) == len(shown) > 1:
@@ -55,6 +58,11 @@ def _named(verdict: Verdict, history: History) -> Iterator[Evidence]:
             shown = [*filter(None, written_at.values()), culprit]
         key = culprit.key if all(operation.key == culprit.key for operation in shown) else None
         yield Evidence(key=key, operations=tuple(shown), anomaly=str(finding.get("anomaly", "")), culprit=culprit.index)
+
+
+def _found_empty(key: Value, history: History) -> list[Operation]:
+    """The last operation that drained the queue or found it empty, if any. A lost element was gone before it."""
+    return [each for each in history.operations if each.key == key and leaves_empty(each)][-1:]
 
 
 def _parts(operation: Operation, value: object) -> Iterator[Operation]:

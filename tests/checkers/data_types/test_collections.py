@@ -127,6 +127,17 @@ def test_a_dequeue_of_unknown_outcome_may_have_taken_what_is_missing() -> None:
     assert verdict.validity is Validity.VALID
 
 
+def test_a_loss_says_how_many_elements_unanswered_dequeues_may_have_taken() -> None:
+    verdict = judged(
+        total_queue(),
+        (0, "enqueue", "a", None, "ok", 0, 1),
+        (0, "enqueue", "b", None, "ok", 2, 3),
+        (1, "dequeue", None, None, "info", 4, 5),
+        (0, "drain", None, (), "ok", 6, 7),
+    )
+    assert verdict.reason.startswith("lost (unanswered dequeues may have taken up to 1 of them): ")
+
+
 def test_elements_that_come_out_too_often_or_from_nowhere() -> None:
     steps: Sequence[Step] = (
         (0, "enqueue", "a", None, "ok", 0, 1),
