@@ -1,5 +1,6 @@
 """Checks that every client gets an answer to every kind of operation after the faults are healed."""
 
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
@@ -36,6 +37,9 @@ class Probes:
         """The probes that each thread has yet to pass; the first is the current one."""
         self._f: dict[int, str] = {}
         self._refused: dict[int, str] = {}
+        self._errors: dict[int, Counter[str]] = {thread: Counter() for thread in probes}
+        """The errors of the tries with unknown outcome, of each thread's current probe."""
+        self._missed_errors: Counter[str] = Counter()
         self._tried: dict[int, int] = {}
         """When each thread first tried its current probe: its time counts from there, however often it is repeated."""
         self._again: dict[int, int] = {}
@@ -48,6 +52,11 @@ class Probes:
         """A sentence for each kind of operation that was not ok within `bound` of its first try, with the clients whose
         it was and what they said last, if they were refused."""
         return tuple(self._sentence(f, why, sorted(threads)) for (f, why), threads in self._missed.items())
+
+    @property
+    def commonest_error(self) -> str:
+        """The commonest error of the missed probes' tries with unknown outcome; "" if there is none."""
+        return max(self._missed_errors, key=self._missed_errors.__getitem__, default="")
 
     @property
     def kinds(self) -> frozenset[str]:
@@ -79,12 +88,15 @@ class Probes:
         if update.completion.outcome == "ok":
             del self._left[thread][0]
             self._tried.pop(thread, None)
+            self._errors[thread].clear()
         elif self._is_stranded(thread):
             self.stranded.add(thread)
             self._left[thread].clear()
         else:
             refused = update.completion.outcome == "fail" and update.completion.error
             self._refused[thread] = f": {refused}" if refused else ""
+            if update.completion.outcome == "info" and update.completion.error:
+                self._errors[thread][update.completion.error] += 1
             self._again[thread] = min(update.completion.time + self.PAUSE, self._end(thread, 0))
 
     def deadline(self, thread: int, now: int) -> int:
@@ -104,6 +116,8 @@ class Probes:
 
     def _give_up(self, thread: int) -> None:
         del self._left[thread][0]
+        self._missed_errors += self._errors[thread]
+        self._errors[thread].clear()
         tried = self._tried.pop(thread)
         self.since = tried if self.since is None else self.since
         self._missed.setdefault((self._f[thread], self._refused.get(thread, "")), []).append(thread)

@@ -549,6 +549,8 @@ class Runner:
             never = sorted(self._probes.kinds - self._answered) if self._drawn else []
             hint = f"; no {' or '.join(never)} was ever ok: choose a --workload without it" if never else ""
             hint = hint if self._answered else "; no operation was ever ok"
+            if error := self._probes.commonest_error:  # after a semicolon, so that it is no part of the run's cause
+                hint += f"; the clients' commonest error: {error}"
             sentence, since = "; ".join(self._probes.missed) + hint, self._probes.since
         elif failed := next(
             (each for each in self._absences if each.probes.missed and not self._strands_all(each)), None

@@ -154,7 +154,9 @@ def test_a_chosen_request_without_a_time_comes_after_heal_and_must_succeed() -> 
     runner, events = drive(ScriptedWorld(lambda op: None if op.f == "two" else ok(op)), chosen)
     asked = [(event.f, event.node, event.time) for event in events if isinstance(event, Invocation)]
     assert asked == [("one", "c0", MILLISECOND), ("two", "c1", SECOND)]
-    assert runner.summary.liveness.sentence == "client c1: no two was ok within 3 s"
+    assert runner.summary.liveness.sentence == (
+        "client c1: no two was ok within 3 s; the clients' commonest error: no answer within 3 s"
+    )
 
 
 def test_invocations_are_in_the_journal_before_they_are_performed() -> None:
@@ -291,7 +293,9 @@ def test_a_probe_is_tried_again_until_it_is_ok() -> None:
     assert runner.summary.liveness.met
 
 
-@pytest.mark.parametrize(("outcome", "why"), [("fail", ": unknown command"), ("info", "")])
+@pytest.mark.parametrize(
+    ("outcome", "why"), [("fail", ": unknown command"), ("info", "; the clients' commonest error: unknown command")]
+)
 def test_liveness_is_missed_if_one_client_is_not_served_within_the_bound(outcome: str, why: str) -> None:
     def never_for_c1(op: Invocation) -> tuple[int, Completed]:
         bad = op.operation >= 10 and op.node == "c1"
@@ -303,6 +307,16 @@ def test_liveness_is_missed_if_one_client_is_not_served_within_the_bound(outcome
     assert (liveness.promised, liveness.met) == (True, False)
     assert liveness.sentence == f"client c1: no one was ok within 3 s{why}"
     assert runner.summary.ended_at - (runner.summary.healed_at or 0) == 3 * SECOND
+
+
+def test_the_commonest_error_of_the_missed_probes_is_quoted() -> None:
+    def never_for_c1(op: Invocation) -> tuple[int, Completed]:
+        if op.operation < 10 or op.node != "c1":
+            return MILLISECOND, Completed(op.operation, "ok")
+        return MILLISECOND, Completed(op.operation, "info", error="closed" if op.operation % 3 else f"{op.operation}")
+
+    runner, _ = drive(ScriptedWorld(never_for_c1))
+    assert runner.summary.liveness.sentence.endswith("within 3 s; the clients' commonest error: closed")
 
 
 def test_an_operation_that_nobody_ever_got_is_named_once() -> None:
