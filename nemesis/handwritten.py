@@ -216,6 +216,11 @@ def _repeated(path: Path, position: int, entry: dict[str, Any]) -> Iterator[dict
     if times is None and every is None:
         yield entry
         return
+    if isinstance(entry.get("at"), dict):
+        raise UsageError(
+            f"{path}: fault {position}: a fault with a trigger cannot repeat: leave out `times` and `every`, "
+            "and list the fault several times, each with `follows` or `after` in its trigger"
+        )
     if not (isinstance(times, int) and isinstance(every, int) and isinstance(entry.get("at"), int)):
         raise UsageError(f"{path}: fault {position}: `times` must be a whole number, and `every` and `at` times")
     if times < 1 or every < 1 or "unit" in entry:

@@ -156,9 +156,10 @@ def parse(faults: str, model: FaultModel, *, beyond_tolerance: bool = False) -> 
         )
     beyond = [name for name in names if name in asked and name not in within]
     if beyond:
+        allow = "add `power=1` to the system's `Tolerance`, " if "power" in beyond and model.foreign else ""
         raise UsageError(
             f"faults: {', '.join(beyond)} is beyond the system's fault model, which allows "
-            f"{', '.join(within) or 'none'}; use one of these, or --beyond-tolerance to judge safety only"
+            f"{', '.join(within) or 'none'}; {allow}use one of these, or --beyond-tolerance to judge safety only"
         )
     return tuple(name for name in names if name in asked)
 

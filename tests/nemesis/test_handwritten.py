@@ -158,6 +158,13 @@ def test_one_entry_may_stand_for_many_faults(tmp_path: Path) -> None:
             load_schedule(path)
 
 
+def test_a_fault_with_a_trigger_cannot_repeat(tmp_path: Path) -> None:
+    path = tmp_path / "faults.json"
+    path.write_text('[{"family": "kill", "on": "one", "at": {"moment": "writes"}, "lasts": "1ms", "times": 3}]')
+    with pytest.raises(UsageError, match="fault 0: a fault with a trigger cannot repeat"):
+        load_schedule(path)
+
+
 @pytest.mark.parametrize(
     ("fault", "named"),
     [

@@ -216,6 +216,14 @@ def test_the_swarm_keeps_to_the_fault_model() -> None:
     assert {fault.family for seed in range(50) for fault in draw(seed, model=fragile)} == {"pause"}
 
 
+def test_the_refusal_of_power_says_how_a_database_allows_it() -> None:
+    database = FaultModel({"servers": Tolerance(kill=1, pause=1)}, None, "", foreign=True)
+    with pytest.raises(UsageError, match="add `power=1` to the system's `Tolerance`"):
+        draw(0, "power", database)
+    allowing = replace(database, groups={"servers": Tolerance(kill=1, pause=1, power=1)})
+    assert {fault.family for fault in draw(0, "power", allowing)} == {"power"}
+
+
 def test_beyond_tolerance_draws_every_family() -> None:
     nothing = FaultModel({"servers": Tolerance(cut=False)}, None, "")
     drawn = {

@@ -195,6 +195,9 @@ os.write(f, b'wrong'); libc.mprotect(p, 5, 3); libc.memcpy(p, b'newer', 5); asse
     "splice": "r, w = os.pipe(); os.write(w, b'newer'); os.splice(r, opened(os.O_TRUNC), 5)",
     "moved in from outside": "os.write(opened(os.O_CREAT, '../x'), b'newer'); os.rename('../x', 'd/b')",
     "made by mknod": "os.unlink('d/b'); os.mknod('d/b'); os.write(f := opened(), b'newer'); os.fsync(f)",
+    "written before it had a name": """
+os.write(f := opened(os.O_TMPFILE, '.'), b'newer'); os.link(f'/proc/self/fd/{f}', 'x', src_dir_fd=f)
+os.rename('x', 'd/b'); sync_folder('d')""",
     "replaced with care": """
 os.write(f := opened(os.O_CREAT, 'x'), b'newer'); os.fsync(f); os.rename('x', 'd/b'); sync_folder('d')""",
     "older than many changes": """
