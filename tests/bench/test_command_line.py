@@ -165,8 +165,8 @@ def test_2_for_an_interrupted_run_whose_history_can_be_checked(capsys: pytest.Ca
     assert out.startswith("INTERRUPTED  ")
     assert "Traceback" not in err
     command = out.splitlines()[-1].partition("check it with: splitbrain ")[2]
-    assert splitbrain(*command.split()) == 0
-    assert "the run was interrupted, so this history was cut short" in capsys.readouterr().out
+    assert splitbrain(*command.split()) == 2
+    assert "no answer was wrong until the run was cut short" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(

@@ -134,7 +134,8 @@ def test_a_run_is_kept_and_judged_as_in_the_simulated_world(tmp_path: Path) -> N
         system="primary_backup", workload="kv", seed=1, faults="partition,kill", world="local", operations=60, rate=100
     )
     result = run(test, tmp_path / "run")
-    assert result.record.grade in ("valid", "inert"), result.record.sentence
+    assert all(result.verdicts), result.record.sentence
+    assert result.record.grade in ("valid", "inert", "vacuous")  # In real time, a short run may test no fault.
     assert result.record.again == "runs the same test again"
     assert sorted(path.name for path in (tmp_path / "run").iterdir()) == [
         "faults.jsonl",
