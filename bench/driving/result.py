@@ -35,22 +35,17 @@ def record_of(
     objection = objection_to(played.history, played.faults, effects, summary.healed_at)
     if objection is None and summary.healed_at is not None:
         objection = measured.objection
-    observed = Observed(summary.findings, summary.liveness, summary.crashes, objection)
-    grade, sentence = grade_of(played.history, judged.verdicts, observed)
-    if watch and watch.stopped:
-        sentence = f"{sentence}; {watch.stopped}"
-    if grade == "valid" and summary.healed_at is not None:
-        sentence = _passed(sentence, measured)
-    if grade not in ("invalid", "crashed") and ERRORS not in sentence:
-        sentence += measured.errors
-    if played.world.objection:
-        objection = played.world.objection
-        if grade in ("valid", "vacuous", "inert") and not interrupted:
-            grade, sentence = objection
-        else:
-            warnings = (objection[1], *warnings)
-    if interrupted and grade != "crashed":
-        grade, sentence = "interrupted", interrupted
+    of_world = played.world.objection
+    observed = Observed(summary.findings, summary.liveness, summary.crashes, objection, of_world, interrupted)
+    grade, sentence = graded = grade_of(played.history, judged.verdicts, observed)
+    if of_world is not None and graded != of_world:
+        warnings = (of_world[1], *warnings)
+    if graded != of_world and grade != "interrupted":
+        sentence += f"; {watch.stopped}" if watch and watch.stopped else ""
+        if grade == "valid" and summary.healed_at is not None:
+            sentence = _passed(sentence, measured)
+        if grade not in ("invalid", "crashed") and ERRORS not in sentence:
+            sentence += measured.errors
     names = client_names(played.history.operations) if grade != "valid" else {}
     return RunRecord(
         grade=grade,
@@ -71,7 +66,7 @@ def record_of(
         waited=summary.waited,
         started_at=summary.started_at,
         tested=measured.tested,
-        objection=objection,
+        objection=of_world or objection,
     )
 
 

@@ -22,13 +22,16 @@ class Observed(Struct, frozen=True):
     """What a run saw beside its history.
 
     `objection` is the grade, with its reason, that the run has even if every answer was right: `inert` if no fault had
-    an effect, for example.
+    an effect, for example. `of_world` is such an objection of the world, whose faults may have gone wrong, and comes
+    before the reasons of a vacuous history. `interrupted` says what ended the run before it could be judged.
     """
 
     findings: "Sequence[Finding]" = ()
     liveness: "Liveness | None" = None
     crashes: "Sequence[Crash]" = ()
     objection: "tuple[Grade, str] | None" = None
+    of_world: "tuple[Grade, str] | None" = None
+    interrupted: str = ""
 
 
 UNFINISHED: Final = Observed(
@@ -44,9 +47,14 @@ def grade_of(history: History, verdicts: Sequence[Verdict], run: Observed | None
     """
     if run is None:
         return grade_history(history, verdicts)
-    if broken := grade_broken(verdicts, run.findings, run.liveness, run.crashes):
+    broken = _grade_broken(verdicts, run)
+    if run.interrupted and (broken is None or broken[0] != "crashed"):
+        return "interrupted", run.interrupted
+    if broken is not None:
         return broken
     grade, sentence = grade_history(history, verdicts)
+    if run.of_world is not None and grade != "unknown":
+        return run.of_world
     if run.objection is None:
         return grade, sentence
     is_overruled = grade == "valid" or run.objection[0] in ("invalid", "interrupted")
@@ -83,18 +91,16 @@ def grade_history(history: History, verdicts: Sequence[Verdict]) -> "tuple[Grade
     return "valid", "; ".join(verdict.reason for verdict in verdicts)
 
 
-def grade_broken(
-    verdicts: Sequence[Verdict], findings: "Sequence[Finding]", liveness: "Liveness | None", crashes: "Sequence[Crash]"
-) -> "tuple[Grade, str] | None":
+def _grade_broken(verdicts: Sequence[Verdict], run: Observed) -> "tuple[Grade, str] | None":
     """The grade of a run in which something was wrong, and the sentence that says what; None if nothing was.
 
     Its checkers judge the history, which tells of none of the others: they were seen while the run went on.
     """
-    crashed = [crash.sentence for crash in crashes if not crash.excuse]
+    crashed = [crash.sentence for crash in run.crashes if not crash.excuse]
     broken = crashed + [verdict.reason for verdict in verdicts if verdict.validity is Validity.INVALID]
-    broken += [f"invariant {each.monitor} broken at {each.node}: {each.sentence}" for each in findings]
-    if liveness is not None and liveness.promised and not liveness.met:
-        broken.append(f"no recovery after the faults: {liveness.sentence}")
+    broken += [f"invariant {each.monitor} broken at {each.node}: {each.sentence}" for each in run.findings]
+    if run.liveness is not None and run.liveness.promised and not run.liveness.met:
+        broken.append(f"no recovery after the faults: {run.liveness.sentence}")
     if not broken:
         return None
     more = len(broken) - 1
