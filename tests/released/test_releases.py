@@ -23,12 +23,15 @@ RELEASES = sorted(path.parent for path in RELEASED.glob("*/commands.txt"))
 
 
 def commands() -> Iterator[object]:
-    """Each command line of each release, with its exit code."""
+    """Each command line of each release, with its exit code. One that reads `latest` follows the line before it."""
     for release in RELEASES:
+        before = ""
         for line in (release / "commands.txt").read_text().splitlines():
             code, _, command = line.partition(" ")
             if code != "#":
-                yield pytest.param(release, command, NOW_READ.get(command, int(code)), id=f"{release.name} {command}")
+                script = f"{before}; {command}" if " latest" in command and "&&" not in command else command
+                yield pytest.param(release, script, NOW_READ.get(command, int(code)), id=f"{release.name} {command}")
+                before = command
 
 
 def environment(release: Path, out: Path) -> dict[str, str]:
