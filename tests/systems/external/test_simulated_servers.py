@@ -1,5 +1,6 @@
 """Real databases in the simulated world."""
 
+import re
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -78,4 +79,5 @@ def test_consul_finds_its_peers_by_name_and_gossips_about_a_partition(installed:
     log = (tmp_path / "nodes" / "n2.log").read_text() + (tmp_path / "nodes" / "n3.log").read_text()
     assert "Suspect n1 has failed" in log
     assert "Suspect n2" not in log
-    assert "other probes failed, network may be misconfigured" not in log  # said if only TCP gets through
+    # Consul warns if only TCP gets through. That is right for a probe of n1 that began before the heal.
+    assert not re.search(r"connect to n[23]\b.* but other probes failed", log)
