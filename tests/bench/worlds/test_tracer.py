@@ -141,6 +141,7 @@ def test_the_machine_looks_the_same_in_each_run(probe: str, tmp_path_factory: py
     assert first == second
     assert "MemTotal: 4194304 kB" in first.output
     assert f"{32 << 30} bytes free" in first.output
+    assert "SigQ" not in first.output  # It depends on the other processes of the machine.
 
 
 def test_a_call_that_is_not_simulated_is_named(probe: str, tmp_path: Path) -> None:

@@ -61,8 +61,9 @@ inline std::optional<std::string> process_file(const Process& process, std::stri
     std::string folder = "/proc/" + std::to_string(process.id) + "/";
     if (name == "stat") return process_stat(folder);
     if (name == "statm") return "16384 4096 1024 256 0 4096 0\n";
-    if (name == "status")
-        return lines_of(folder + "status", {"Name", "Tgid", "Pid", "PPid", "Uid", "Gid", "Threads", "Sig", "Cap"}) +
+    if (name == "status")  // SigQ is left out, because it counts the signals of all of the user's processes.
+        return lines_of(folder + "status", {"Name", "Tgid", "Pid", "PPid", "Uid", "Gid", "Threads", "SigPnd", "SigBlk",
+                                            "SigIgn", "SigCgt", "Cap"}) +
                "VmSize:\t65536 kB\nVmHWM:\t16384 kB\nVmRSS:\t16384 kB\n";
     if (name == "cgroup") return "0::/\n";
     if (name == "mountinfo") return "1 1 0:1 / / rw - rootfs rootfs rw\n";
