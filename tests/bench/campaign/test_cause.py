@@ -4,7 +4,7 @@ import pytest
 
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
-from splitbrain.reports.cause import alike, cause
+from splitbrain.reports.cause import alike, cause, title
 
 
 def of(system: str, seed: int, bug: str | None = None, workload: str | None = None, operations: int = 100) -> str:
@@ -56,3 +56,7 @@ def test_a_crash_is_named_by_its_place() -> None:
 def test_names_without_digits_can_be_given() -> None:
     assert alike("left leads, leftover does not", ("left",)) == "… leads, leftover does not"
     assert alike("x" * 10_000, ("",)) == "x" * 160
+
+
+def test_the_title_of_an_untested_run_has_no_gap_where_its_faults_stood() -> None:
+    assert title("vacuous: no fault was tested : no operation") == "vacuous: no fault was tested: no operation"
