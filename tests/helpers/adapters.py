@@ -37,6 +37,7 @@ class Handler(socketserver.StreamRequestHandler):
                     answer = registers.update({key: value}) if f == "write" else registers.get(key)
             self.wfile.write(json.dumps(answer).encode() + b"\\n")
 socketserver.ThreadingTCPServer.request_queue_size = 64
+socketserver.ThreadingTCPServer.allow_reuse_address = True  # An earlier run may have left connections in TIME_WAIT.
 socketserver.ThreadingTCPServer((sys.argv[1], int(sys.argv[2])), Handler).serve_forever()
 """
 
