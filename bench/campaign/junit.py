@@ -44,7 +44,7 @@ def _of_kind(kind: Kind, grades: Counter[str], groups: Sequence[Group], place_of
 
 
 def _add_failure(case: Element, causes: Sequence[tuple[Group, int]], place_of: PlaceOf) -> None:
-    """Add the causes, each with its number of runs. Those that are not known come first."""
+    """Add the causes, each with its number of runs. Unknown causes come first."""
     first, count = causes[0]
     message = f"{count} × {first.examples[0].grade}: {plain(first.examples[0].sentence)}"
     failure = SubElement(case, "skipped" if first.known else "failure", message=message)

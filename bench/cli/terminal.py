@@ -13,12 +13,11 @@ from splitbrain.reports.summary import STYLES, Line, paint
 from splitbrain.reports.words import counted, printable
 from splitbrain.support.units import SECOND
 
+from ..definition.paths import shown_path as shown_path
 from .output import echo
 from .verbosity import verbosity
 
 if TYPE_CHECKING:
-    from pathlib import Path
-
     from rich.live import Live
 
     from ..run import Progress
@@ -205,11 +204,3 @@ def width() -> int:
     from shutil import get_terminal_size  # which loads the modules of all kinds of archives
 
     return max(40, min(get_terminal_size().columns, 120))
-
-
-def shown_path(path: "Path") -> str:
-    """The path, relative to where the user is if it is below."""
-    try:
-        return os.fspath(path.resolve().relative_to(os.getcwd()))
-    except (ValueError, OSError):
-        return os.fspath(path)

@@ -1,6 +1,18 @@
-"""Rewrites the relative paths in an option that was written for another folder, so that it works in this one."""
+"""Rewrites paths so that they lead from the working directory, for output and for options from another folder."""
 
 import os
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+
+def shown_path(path: "Path") -> str:
+    """The path, relative to where the user is if it is below."""
+    try:
+        return os.fspath(path.resolve().relative_to(os.getcwd()))
+    except (ValueError, OSError):
+        return os.fspath(path)
 
 
 def path_from(folder: str, path: str) -> str:

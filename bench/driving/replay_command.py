@@ -16,6 +16,7 @@ from ..definition.arguments import Option
 from ..definition.catalogue import SYSTEMS, workload
 from ..definition.defaults import defaults_of
 from ..definition.hosts import PYTHON, Remote
+from ..definition.paths import shown_path
 from ..definition.project import ISOLATED, changes_tests
 from ..definition.test import OPTIONS, Test
 from ..worlds.choice import kind_of_test
@@ -47,7 +48,7 @@ def command(test: Test) -> str:
 
 def replay_command(directory: Path, name: str = "replay") -> str:
     """The command that replays a kept run, or another command that takes a run."""
-    return shlex.join(["splitbrain", name, _from_here(directory)])
+    return shlex.join(["splitbrain", name, shown_path(directory)])
 
 
 def _importable(name: str) -> tuple[str, str]:
@@ -64,14 +65,8 @@ def _importable(name: str) -> tuple[str, str]:
     if file is None or is_installed(file.path) or os.path.realpath(file.folder) in known:
         return name, ""
     if "/" in file.name:  # a module of a package
-        return name, _from_here(file.folder)
-    return f"{_from_here(file.path)}:{name.rpartition(':')[2]}", ""
-
-
-def _from_here(path: Path) -> str:
-    """The path from the working directory, if it lies below that."""
-    whole = path.resolve()
-    return os.fspath(whole.relative_to(Path.cwd()) if whole.is_relative_to(Path.cwd()) else path)
+        return name, shown_path(file.folder)
+    return f"{shown_path(file.path)}:{name.rpartition(':')[2]}", ""
 
 
 def _on_cluster(test: Test, implied: tuple[str, ...]) -> list[str]:

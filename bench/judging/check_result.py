@@ -58,7 +58,7 @@ class CheckResult(Struct, frozen=True, dict=True):
 
     @property
     def _observed(self) -> Observed | None:
-        """What the run saw beside its history. It does not count if the user has named a model or a level."""
+        """The findings of the run. They do not count if the user has named a model or a level."""
         if self._by_model:
             return None
         if self.record is None:
@@ -111,7 +111,7 @@ class CheckResult(Struct, frozen=True, dict=True):
 
     @property
     def notes(self) -> tuple[str, ...]:
-        """What was taken for granted, and what its run was found to be if only the history was judged."""
+        """The checkers' assumptions, and the grade of the run if only its history was judged."""
         if self.record is None or not self._by_model or self.record.grade in ("valid", "unknown"):
             return self.choice.notes
         return (*self.choice.notes, f"the run was {self.record.grade}: {self.record.sentence}")

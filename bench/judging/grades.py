@@ -19,7 +19,7 @@ CHECK_INTERRUPTED: Final = "the check was interrupted; the history is complete"
 
 
 class Observed(Struct, frozen=True):
-    """What a run saw beside its history.
+    """The findings of a run that its history does not show.
 
     `objection` is the grade, with its reason, that the run has even if every answer was right: `inert` if no fault had
     an effect, for example. `of_world` is such an objection of the world, whose faults may have gone wrong, and comes
@@ -62,7 +62,7 @@ def grade_of(history: History, verdicts: Sequence[Verdict], run: Observed | None
 
 
 def observed_in(record: "RunRecord", *, has_other_checkers: bool) -> Observed:
-    """What a stored run saw, for judging its history again. If its own checkers are not at hand, their grade counts."""
+    """The findings of a stored run. If the run's own checkers are not loaded, their stored grade counts too."""
     objection = record.objection
     if is_cut_short(record):
         objection = "interrupted", f"no answer was wrong until the run was cut short ({record.sentence})"
