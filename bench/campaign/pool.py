@@ -18,6 +18,7 @@ from typing import IO, Final, TypeAlias
 
 import msgspec
 
+from splitbrain.support.cores import cores as cores
 from splitbrain.support.interrupts import PRESSES, blocked
 from splitbrain.support.units import SECOND
 
@@ -54,11 +55,6 @@ class Limits:
 
     seconds: float = 600.0
     bytes: int = 4 * 1024**3
-
-
-def cores() -> int:
-    """How many tests this process may run at once without one waiting for another."""
-    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
 
 
 class Pool:

@@ -31,7 +31,7 @@ from ..campaign.loop import Executor, work_off
 from ..campaign.markdown import markdown as markdown_of
 from ..campaign.page import PAGE, overview
 from ..campaign.plan import Plan
-from ..campaign.pool import Limits, Pool, cores
+from ..campaign.pool import Limits, Pool
 from ..campaign.row import Row
 from ..campaign.store import ROWS, About, Store, campaigns, create, read_about, read_rows
 from ..campaign.tally import Tally
@@ -44,6 +44,7 @@ from . import completion
 from .campaign_file import Contents, of_tests, read
 from .common_options import runs_dir
 from .help import OF_TESTS, Command
+from .jobs import jobs, jobs_option
 from .json_output import Document, Output, json_option, path_of, tally_document
 from .option_types import length, number, size
 from .project_defaults import isolation
@@ -77,7 +78,7 @@ LIVE_EVERY, PLAIN_EVERY, SELDOM = 0.2, 60.0, 600.0
 @number("--seed", low=0, help="The first seed. [default: 0]")
 @click.option("--resume", is_flag=True, help="Resume the last campaign of the same name.")
 @click.option("--name", help="Name of the campaign and of its directory. [default: the file's name, or the systems]")
-@number("--processes", help="Number of tests that run at the same time. [default: one for each core]")
+@jobs_option(formerly="--processes")
 @click.option("--cluster", metavar="ADDRESS", help="Run the tests on a Dask cluster, for example tcp://scheduler:8786.")
 @number(
     "--max-failures",
@@ -105,7 +106,6 @@ def command(
     seed: int | None,
     resume: bool,
     name: str | None,
-    processes: int | None,
     cluster: str | None,
     max_failures: int | None,
     keep: int,
@@ -145,7 +145,7 @@ def command(
     limits = Limits(test_time / SECOND, test_memory)
     executor: Cluster | Pool
     if cluster is None:
-        at_once = 1 if all(test.alone for test in plan.tests) else processes or cores()
+        at_once = 1 if all(test.alone for test in plan.tests) else jobs()
         executor, where = Pool(at_once, limits), f"{at_once} at once" if at_once > 1 else "one at a time"
     else:
         from ..campaign.dask_pool import Cluster as Dask  # which few have

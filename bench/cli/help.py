@@ -11,7 +11,7 @@ Groups = Mapping[str, str]
 
 OF_TESTS: Final[Groups] = {
     "Seeds and many tests": "--seed --seeds --until-failure --for --max-failures --resume --name --keep "
-    "--processes --cluster --test-time --test-memory",
+    "--jobs --cluster --test-time --test-memory",
     "System": "--bug --servers --option --binary --upgrade --world --network --task-order",
     "Clients": "--workload --clients --keys --operations --rate --timeout",
     "Faults": "--faults --time --beyond-tolerance --planner",

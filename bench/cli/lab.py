@@ -16,7 +16,6 @@ from splitbrain.reports.words import clipped, counted, encodable
 from splitbrain.support import output_file
 from splitbrain.support.interrupts import PRESSES
 
-from ..campaign.pool import cores
 from ..definition.test import Test
 from ..directories.directory import link_latest
 from ..exits import INVALID, VALID
@@ -29,6 +28,7 @@ from ..labs.sources import read_sources
 from ..labs.workers import Workers
 from .common_options import runs_dir
 from .explore import explore_and_show, search_options
+from .jobs import jobs, jobs_option
 from .option_types import number
 from .terminal import show
 
@@ -38,7 +38,6 @@ FILE: Final = click.Path(exists=True, dir_okay=False, path_type=Path)
 SECRET: Final = "Python file with the seeds and cases that students do not see."
 
 own_lab = click.option("--lab", "own", type=FOLDER, help="Folder of a teacher's own lab.")
-worker_count = number("--workers", help="Number of cases to run at the same time. [default: one for each core]")
 
 
 @click.group(epilog=f"Labs: {', '.join(LABS)}.")
@@ -69,7 +68,7 @@ def start(lab: str, folder: Path) -> None:
 @click.option("--trusted", is_flag=True, help="Make the same runs faster, without the sandbox. Only for your own code.")
 @click.option("--secret", type=FILE, help=SECRET)
 @own_lab
-@worker_count
+@jobs_option(formerly="--workers")
 @runs_dir
 def check(
     folder: Path,
@@ -79,7 +78,6 @@ def check(
     trusted: bool,
     secret: Path | None,
     own: Path | None,
-    workers: int | None,
     runs_dir: Path,
 ) -> int:
     """Run the cases on the solution in FOLDER, and show the points."""
@@ -95,7 +93,7 @@ def check(
             f"{exam.lab.name} has no case {unknown[0]}: give a name or a number from 1 to {len(exam.cases)}"
         )
     wanted = sorted({numbers[name] for name in chosen or numbers})
-    with Workers(min(workers or cores(), len(wanted) * len(exam.seeds))) as pool:
+    with Workers(min(jobs(), len(wanted) * len(exam.seeds))) as pool:
         marks = []
         for mark in _marks(pool, exam, wanted, folder):
             marks.append(mark)
@@ -133,8 +131,8 @@ def search(folder: Path, own: Path | None, **options: Any) -> int:
 @click.option("--out", type=NEW_FOLDER, default=Path("grades"), show_default=True, help="Folder for the results.")
 @click.option("--one", is_flag=True, help="Take SUBMISSIONS as one submission, whatever it holds.")
 @own_lab
-@worker_count
-def grade(handed_in: Path, secret: Path, out: Path, one: bool, own: Path | None, workers: int | None) -> None:
+@jobs_option(formerly="--workers")
+def grade(handed_in: Path, secret: Path, out: Path, one: bool, own: Path | None) -> None:
     """Grade each folder, zip file and Python file in SUBMISSIONS, or one submission.
 
     Write grades.json, grades.csv, and feedback for each student as text, for Gradescope and as JUnit XML.
@@ -159,7 +157,7 @@ def grade(handed_in: Path, secret: Path, out: Path, one: bool, own: Path | None,
     out.mkdir(parents=True, exist_ok=True)
     grades: list[Grade] = []
     try:
-        with Workers(workers or cores()) as pool:
+        with Workers(jobs()) as pool:
             for entry, wait in [(entry, _begin(pool, exam, entry, out)) for entry in entries]:
                 grades.append(result := wait())
                 _write(out / "feedback" / entry.name, grade_files.feedback(exam, result))

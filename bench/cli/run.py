@@ -23,7 +23,7 @@ from ..campaign.job import Job
 from ..campaign.junit import junit as junit_of
 from ..campaign.loop import work_off
 from ..campaign.plan import Plan
-from ..campaign.pool import Pool, cores
+from ..campaign.pool import Pool
 from ..campaign.row import NOT_STARTED, Row
 from ..campaign.tally import Tally
 from ..campaign.words import counted, last_line, totals
@@ -38,6 +38,8 @@ from . import completion
 from .common_options import draw_seed, runs_dir, shrinking
 from .explain import explain_run
 from .help import OF_TESTS, Command
+from .jobs import jobs as allowed_jobs
+from .jobs import jobs_option
 from .json_output import Document, Output, json_option, result_document, tally_document
 from .option_types import number
 from .project_defaults import isolation
@@ -83,6 +85,7 @@ LISTED: Final = {True: 8, False: 3}
     "--until-failure", is_flag=True, help="End at the first seed that is invalid or crashes, and show that run."
 )
 @click.option("--junit", type=WRITTEN, help="Write the results to this file as JUnit XML, for a CI server.")
+@jobs_option()
 @shrinking
 @run_options
 @runs_dir
@@ -170,7 +173,7 @@ def run_many(job: Job, series: "Series", runs: Path, drawn: str) -> None:
         if many and more():
             progress(Progress("running", 0, 0))
             own = test.system in SYSTEMS and ":" not in test.workload  # other code may have threads or connections
-            with Pool(cores(), forking=progress.silent if own else None) as pool:
+            with Pool(allowed_jobs(), forking=progress.silent if own else None) as pool:
                 try:
                     with PRESSES.held():  # Only `more` raises, because the pool is used after the interrupt.
                         work_off(jobs, pool, tell, more)

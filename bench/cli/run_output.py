@@ -19,6 +19,7 @@ from ..driving.replay_command import replay_command
 from ..keeper import results_of
 from ..run import Recording, RunResult, run
 from ..worlds.choice import kind_of_test
+from .jobs import jobs
 from .simulator_hint import simulator_hint
 from .terminal import Reporter, announce, reporter, rows, show, shown_path
 from .verbosity import verbosity
@@ -129,11 +130,10 @@ def shrunk(
     result: RunResult, directory: Path, seconds: float, progress: Reporter
 ) -> tuple[JudgedRun | None, list[Line]]:
     """Shrink a failing run. Returns the smallest run, and remarks for the user if the search did not end."""
-    from ..campaign.pool import cores  # A valid run does without these.
-    from ..shrinking.smallest import keep_smallest
+    from ..shrinking.smallest import keep_smallest  # A valid run does without it.
 
     try:
-        small, finished = keep_smallest(result, directory, seconds, progress, cores())
+        small, finished = keep_smallest(result, directory, seconds, progress, jobs())
     except KeyboardInterrupt:
         small, finished = None, False
     except SplitbrainError as error:

@@ -15,7 +15,6 @@ from splitbrain.reports.words import counted
 from splitbrain.support import output_file
 from splitbrain.support.units import SECOND
 
-from ..campaign.pool import cores
 from ..definition.test import Test
 from ..directories.directory import HISTORY, find_run, link_latest, place, read_plan
 from ..driving.driver import Progress
@@ -31,6 +30,7 @@ from ..shrinking.search import renumbered, shrink
 from ..worlds.choice import kind_of_test
 from .common_options import budget, runs_dir
 from .help import Command
+from .jobs import jobs
 from .json_output import Output, json_option, path_of, result_document
 from .recorded_runs import recorded_here
 from .run_output import run_and_show
@@ -88,7 +88,7 @@ def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budge
         if not before.found_by:
             raise UsageError(f"{shown_path(path)} does not fail with this code: it is {before.record.grade}")
         tell(before)
-        shrunk = shrink(before, plan_of(test) if faults is None else faults, cause, tell=tell, processes=cores())
+        shrunk = shrink(before, plan_of(test) if faults is None else faults, cause, tell=tell, processes=jobs())
     if shrunk.result is not None:
         test = (shrunk.result if emit_test is None or shrunk.interrupted else renumbered(shrunk.result, cause)).test
         faults = test.schedule

@@ -12,7 +12,7 @@ ISOLATED: Final = "--isolated"
 SHARED: Final = ("runs-dir", "verbose", "quiet", "shrink", "shrink-time", "check-time", "memory", "configurations")
 """The keys that every command with such an option takes from the main table. They do not change a test."""
 
-HARMLESS: Final = (*SHARED, "processes", "keep", "markdown", "max-failures", "test-time", "test-memory")
+HARMLESS: Final = (*SHARED, "jobs", "processes", "keep", "markdown", "max-failures", "test-time", "test-memory")
 """All keys that do not change which tests a command runs."""
 
 

@@ -1,0 +1,44 @@
+"""The option `-j`, which says how many processes a command may keep busy."""
+
+from collections.abc import Callable
+from typing import Any, Final, TypeVar
+
+import click
+
+from splitbrain.support.cores import cores
+
+F = TypeVar("F", bound=Callable[..., Any])
+
+_KEY: Final = "splitbrain.jobs"
+
+
+def jobs() -> int:
+    """How many runs the running command may make at the same time."""
+    return chosen_jobs() or cores()
+
+
+def chosen_jobs() -> int | None:
+    """The number of jobs that the user has asked for, if any."""
+    context = click.get_current_context(silent=True)
+    return None if context is None else context.meta.get(_KEY)
+
+
+def jobs_option(formerly: str | None = None) -> Callable[[F], F]:
+    """Adds `-j` to a command. `formerly` is the name of the flag in earlier releases, which goes on working."""
+    shared: dict[str, Any] = {"type": click.IntRange(min=1), "metavar": "N", "expose_value": False, "callback": _choose}
+    present = click.option(
+        "-j",
+        "--jobs",
+        envvar="SPLITBRAIN_JOBS",
+        help="Maximum number of runs at the same time. [default: one for each core]",
+        **shared,
+    )
+    if formerly is None:
+        return present
+    former = click.option(formerly, hidden=True, **shared)
+    return lambda command: present(former(command))
+
+
+def _choose(context: click.Context, option: click.Parameter, count: int | None) -> None:
+    if count is not None:
+        context.meta.setdefault(_KEY, count)  # Click takes the flags of the command line first.
