@@ -181,6 +181,23 @@ def fault(family: str, unit: int, lasts: int) -> Fault:
     return Fault(unit=unit, family=family, at=at, lasts=lasts, on="all" if on_links else "one", **amounts)
 
 
+def plan_with_all(case: Case) -> list[Fault]:
+    """One fault of each family, one after the other.
+
+    A system need not survive a damaged disk: Raft may crash when it reads a torn write, and that ends the run. So the
+    faults that damage a disk come last, and their servers stay down until the heal.
+    """
+    damaging = ("disk.loss", "disk.torn")
+    final = ("crash", *damaging)
+    order = sorted(case.able, key=lambda family: (family in final, FAMILIES[family].kills, family))
+    plan = [fault(family, unit, case.lasts) for unit, family in enumerate(order)]
+    for unit, family in enumerate(order):
+        if family in damaging:
+            after_previous = Trigger(moment="start", follows=unit - 1, wait=case.lasts)
+            plan[unit] = msgspec.structs.replace(plan[unit], at=after_previous, lasts=3600 * SECOND)
+    return plan
+
+
 def ran(case: Case, faults: str | list[Fault], *more: str) -> int:
     if not isinstance(faults, str):
         Path("plan.json").write_bytes(msgspec.json.encode(faults))
@@ -217,13 +234,14 @@ def test_each_family_that_is_not_refused_has_an_effect(case: Case, start: str) -
     if case.kind == "running":
         subprocess.run(start, shell=True, check=True)
         until(listens)
-    families = sorted(case.able, key=lambda family: (FAMILIES[family].kills, family == "crash", family))
-    plan = [fault(family, unit, case.lasts) for unit, family in enumerate(families)]
+    plan = plan_with_all(case)
     time = (len(plan) + 2) * case.lasts * 3 // 2 + 2 * SECOND
     ran(case, plan, *f"--time {time}ns --operations 100000 --rate 50 --timeout 200ms --check-time 1s".split())
     record = read_record(Path("runs/latest"))
     assert record is not None
-    assert [effect.family for effect in record.effects if effect.count] == families, record.sentence
+    assert [effect.family for effect in record.effects if effect.count] == [each.family for each in plan], (
+        record.sentence
+    )
 
 
 @pytest.mark.parametrize("name", ["loopback", "namespaces"])
