@@ -29,7 +29,7 @@ PROXIES: Final = "haproxy|nginx|envoy|traefik|socat|etcd (grpc-proxy|gateway)"
 POOLERS: Final = "pgbouncer|pgpool|pgcat|odyssey|proxysql|maxscale"
 """These may lose the isolation level of a session, or send reads to replicas, so clients do not go through them."""
 LAST_CHOICES: Final = ("mongodb", "redis_cluster")
-"""Chosen only if there is no other database, because release 0.1.0 chose that other one."""
+"""Chosen only if there is no other database, because release 0.3 chose that other one."""
 
 
 @dataclass(frozen=True)

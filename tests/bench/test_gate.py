@@ -22,7 +22,7 @@ from splitbrain.errors import HistoryError, SplitbrainError
 from splitbrain.histories.store import load, save
 
 FINDINGS = sorted((Path(__file__).parents[1] / "findings").iterdir())
-CASES = Path(__file__).parents[3] / "shared" / "cases" / "histories"
+CASES = Path(__file__).parents[1] / "histories" / "cases"
 SYNCED = [("add", 1, None), ("sync", None, None), ("read", None, (1,))]
 
 

@@ -1,6 +1,7 @@
 """What was written against a released version goes on working, and what one stored opens.
 
 The folder of a release holds a program with what it prints, run directories, and command lines with their exit codes.
+These files were written with that release and never change. Only the `report.html` of each run is left out.
 """
 
 import os
@@ -11,7 +12,6 @@ from pathlib import Path
 
 import pytest
 
-RELEASED = Path(os.environ.get("SPLITBRAIN_RELEASED", Path(__file__).resolve().parents[3] / "shared" / "released"))
 CORRECTED = {
     "06-lock_service-valid 26 9 unknown 26 13": "06-lock_service-valid 26 9 valid 26 13",
     "12-raft-local-interrupted 10 5 valid 10 13": "12-raft-local-interrupted 10 5 unknown 10 13",
@@ -19,7 +19,7 @@ CORRECTED = {
 """Lines that were wrong: no model knew what an `increment` is, and a history without one answer was valid."""
 NOW_READ = {'splitbrain check "$U/histories/worker.json"': 0}
 """Files that a release refused, with the exit code that the release gave them once their fields were named."""
-RELEASES = sorted(path.parent for path in RELEASED.glob("*/commands.txt"))
+RELEASES = sorted(path.parent for path in Path(__file__).parent.glob("*/commands.txt"))
 
 
 def commands() -> Iterator[object]:
@@ -40,7 +40,6 @@ def environment(release: Path, out: Path) -> dict[str, str]:
     return {**os.environ, "PATH": path, "U": str(release), "OUT": str(out), "PYTHONPATH": str(release)}
 
 
-@pytest.mark.skipif(not RELEASES, reason=f"nothing released is in {RELEASED} (set SPLITBRAIN_RELEASED)")
 @pytest.mark.parametrize("release", RELEASES, ids=lambda release: release.name)
 def test_a_program_prints_what_it_printed(release: Path, tmp_path: Path) -> None:
     program = [sys.executable, str(release / "program.py")]
@@ -49,7 +48,6 @@ def test_a_program_prints_what_it_printed(release: Path, tmp_path: Path) -> None
     assert done.stdout.splitlines() == [CORRECTED.get(line, line) for line in expected], done.stderr
 
 
-@pytest.mark.skipif(not RELEASES, reason=f"nothing released is in {RELEASED} (set SPLITBRAIN_RELEASED)")
 @pytest.mark.slow
 @pytest.mark.parametrize(("release", "command", "code"), list(commands()))
 def test_a_command_line_ends_as_it_ended(release: Path, command: str, code: int, tmp_path: Path) -> None:

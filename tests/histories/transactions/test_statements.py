@@ -11,7 +11,7 @@ from splitbrain import History, check, load
 from splitbrain.bench.cli.main import run
 from splitbrain.errors import HistoryError
 
-CASES = Path(__file__).resolve().parents[4] / "shared" / "cases" / "histories"
+CASES = Path(__file__).parents[1] / "cases"
 
 
 @pytest.fixture
@@ -177,15 +177,14 @@ def test_the_reading_that_is_shown_gives_the_same_history(loaded: Any) -> None:
     assert loaded(text, shlex.split(str(history.reading))[1]) == history
 
 
-@pytest.mark.skipif(not CASES.is_dir(), reason=f"{CASES} does not exist")
 @pytest.mark.parametrize(
     ("arguments", "code"),
     [
-        ("C-statements-with-txn-column-lost-update.csv", 1),
-        ("C-statements-with-txn-column-snapshot-read.csv", 0),
-        ("C-two-inserts-of-adya-g2.edn --level serializable", 1),
-        ("G-statements-with-begin-and-commit.csv --level snapshot-isolation", 0),
-        ("G-delete-step.edn", 0),
+        ("statements-with-txn-column-lost-update.csv", 1),
+        ("statements-with-txn-column-snapshot-read.csv", 0),
+        ("two-inserts-of-adya-g2.edn --level serializable", 1),
+        ("statements-with-begin-and-commit.csv --level snapshot-isolation", 0),
+        ("delete-step.edn", 0),
     ],
 )
 def test_cases(arguments: str, code: int) -> None:
