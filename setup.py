@@ -9,9 +9,12 @@ import sys
 from pathlib import Path
 
 from setuptools import Extension, setup
+from setuptools.command.build_ext import build_ext
 
 ROOT = Path(__file__).resolve().parent
 LAYERS = ("histories", "checkers", "systems", "nemesis", "reports", "bench")
+MOST_COMPILERS = 4
+"""Each takes about half a gigabyte of memory."""
 DATA = [
     "README.md",
     "*.c",
@@ -47,10 +50,26 @@ def extension(types: Path) -> Extension:
         sources=[source.relative_to(ROOT).as_posix()],
         depends=sorted(header.relative_to(ROOT).as_posix() for header in headers(source)),
         language="c++",
-        extra_compile_args=["-std=c++17", "-O2", "-fvisibility=hidden"],
+        extra_compile_args=["-std=c++17", "-O2", "-g0", "-fvisibility=hidden"],  # -g0 saves a third of the time
         optional=True,
         py_limited_api=True,
     )
+
+
+class NativeBuild(build_ext):
+    """Compiles on all cores. An editable installation that is repeated compiles only the modules that have changed."""
+
+    def finalize_options(self) -> None:
+        super().finalize_options()
+        self.parallel = self.parallel or min(os.cpu_count() or 1, MOST_COMPILERS)
+        self.extensions.sort(key=size, reverse=True)  # so that no core waits for a large module at the end
+        if self.editable_mode:  # Otherwise pip gives a new, empty folder each time.
+            self.build_lib = str(ROOT / "build" / "editable")
+
+
+def size(module: Extension) -> int:
+    """The bytes of a module's sources."""
+    return sum((ROOT / name).stat().st_size for name in (*module.sources, *module.depends))
 
 
 folders = [init.parent for layer in LAYERS for init in sorted((ROOT / layer).rglob("__init__.py"))]
@@ -88,5 +107,6 @@ setup(
     package_dir={"": "src"} if editable else packages,
     include_package_data=False,
     package_data=dict.fromkeys(packages, DATA) | {"splitbrain": ["py.typed"]},
+    cmdclass={"build_ext": NativeBuild},
     ext_modules=[extension(types) for layer in LAYERS for types in sorted((ROOT / layer).rglob("_native/_*.pyi"))],
 )
