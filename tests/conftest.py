@@ -35,6 +35,8 @@ if os.environ.pop("PYTHONDONTWRITEBYTECODE", ""):
 os.environ["SPLITBRAIN_SHRINK"] = "0"
 # Most tests read the details of a run, as `-v` prints them. Tests of the default output use the fixture `brief`.
 os.environ["SPLITBRAIN_VERBOSE"] = "1"
+# pytest-xdist keeps the cores busy already. The tests of workers pass --jobs.
+os.environ["SPLITBRAIN_JOBS"] = "1"
 
 settings.register_profile("repeatable", derandomize=True, database=None, deadline=None)
 settings.load_profile("repeatable")

@@ -5,8 +5,8 @@ from collections.abc import Callable, Sequence
 from splitbrain.errors import SplitbrainError
 
 from ..run import Progress, RunResult
-from .job import Job, broken, carry_out
-from .row import Row
+from .job import Job, broken, carry_out, without_result
+from .row import NOT_STARTED, Row
 
 
 class Here:
@@ -31,15 +31,21 @@ class Here:
         self._job = job
 
     def wait(self, seconds: float) -> Sequence[Row]:
-        """The test that has begun, however long it takes. Raises as `splitbrain.run` does what others meet too."""
+        """The test that has begun, however long it takes.
+
+        The first test, and one in real time, raise as `splitbrain.run` does, because the others would fail in the same
+        way. Any other test gets the row that it would get in a worker.
+        """
         job, self._job = self._job, None
         if job is None:
             return []
         try:
             return [carry_out(job, self._progress, self._look)]
-        except (SplitbrainError, OSError):
-            raise
-        except Exception as error:  # which costs this test only
+        except Exception as error:
+            if isinstance(error, SplitbrainError | OSError) and (job.number == 0 or job.alone):
+                raise
+            if isinstance(error, SplitbrainError):
+                return [without_result(job, NOT_STARTED, str(error))]
             return [broken(job, error)]
 
     def _look(self, result: RunResult) -> None:

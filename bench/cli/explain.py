@@ -35,7 +35,7 @@ from .common_options import runs_dir, shrinking
 from .help import Command
 from .json_output import Output, json_option, run_document
 from .recorded_runs import recorded_here, with_present_command
-from .run_output import announce_verdict, brief, explain_hint, shrink_hint, shrunk
+from .run_output import brief, explain_hint, shrink_hint, shrunk
 from .simulator_hint import simulator_hint
 from .terminal import reporter, show, shown_path
 from .verbosity import verbosity, verbosity_options
@@ -111,8 +111,6 @@ def _shrink(path: Path, test: Test, results: Results, seconds: float) -> list[Li
 
     if is_too_costly(test, results.size.operations, seconds):
         return [shrink_hint(test, path)]
-    if kind_of_test(test).costly:
-        announce_verdict(results.record)
     with reporter(f"{test.system}, seed {test.seed}") as progress:
         try:
             faults = read_plan(path)

@@ -14,13 +14,9 @@ _KEY: Final = "splitbrain.jobs"
 
 def jobs() -> int:
     """How many runs the running command may make at the same time."""
-    return chosen_jobs() or cores()
-
-
-def chosen_jobs() -> int | None:
-    """The number of jobs that the user has asked for, if any."""
     context = click.get_current_context(silent=True)
-    return None if context is None else context.meta.get(_KEY)
+    chosen: int | None = None if context is None else context.meta.get(_KEY)
+    return chosen or cores()
 
 
 def jobs_option(formerly: str | None = None) -> Callable[[F], F]:

@@ -41,24 +41,26 @@ def run_and_show(
     """Run a test, and show it. `spare` is the number of rows that the caller prints besides.
 
     The run becomes the latest one in the folder `latest_in` before it is shrunk, which may take long.
-    With `-v`, and for a costly failure, the verdict is printed as soon as it is known.
-    After the verdict neither Ctrl-C nor a reader that has
-    gone away changes the result.
+    With `-v`, and for a simulated failure, the verdict is printed as soon as it is known.
+    After the verdict neither Ctrl-C nor a reader that has gone away changes the result.
     """
     told: list[RunResult] = []
     failed: list[OSError] = []
     verbose = verbosity() == "verbose"
 
     def tell(result: RunResult) -> None:
+        nonlocal spare
         if not told and verbose:
             try:
                 with progress.silent():
                     show([headline(result.record)])
             except OSError as error:
                 failed.append(error)
-        elif not told and result.found_by and kind_of_test(test).costly:
+        elif not told and result.found_by and kind_of_test(test).repeatable:
             with progress.silent():
-                announce_verdict(result.record)
+                verdict = headline(result.record)
+                announce(verdict.text)
+                spare += rows(verdict)
         progress.label = label if verbose else f"{label} is {result.record.grade}"
         told.append(result)
 
@@ -140,11 +142,6 @@ def shrunk(
         return None, [Line(f"note: the run was not shrunk: {error}", "unsure")]
     smallest = None if small is None else JudgedRun(small.record, small.history, small.verdicts)
     return smallest, [] if finished else [shrink_hint(result.test, directory)]
-
-
-def announce_verdict(record: RunRecord) -> None:
-    """Say at once that a costly run has failed. Its explanation follows after the run was repeated."""
-    announce(headline(record).text)
 
 
 def shrink_hint(test: Test, directory: Path) -> Line:

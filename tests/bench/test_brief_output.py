@@ -69,7 +69,8 @@ def test_a_shrunk_failure_shows_only_the_smallest_run_in_30_rows(printed, termin
     lines = printed(1, "run", "exactly_once", "--bug", "no-table", "--until-failure", "--seed", 1, "--shrink")
     assert len(lines) <= 30
     smallest = read_results(find_run("latest", Path("runs")) / "smallest")
-    assert f"Shrunk to {smallest.operations} of " in lines[1]
+    assert lines[1].startswith("INVALID  seed ")
+    assert f"Shrunk to {smallest.operations} of " in lines[2]
     assert sum("How it came about" in line for line in lines) == 1
     assert "1 failed in " in lines[-1]
 

@@ -176,7 +176,7 @@ def test_ctrl_c_after_the_verdict_does_not_change_it(
         ("keeper.Keeper.results", 1, "INVALID  "),
         ("inquiry.inquiry.observed", 1, "INVALID  "),
         ("directories.directory.RunDirectory.merge", 1, "INVALID  "),
-        ("cli.run.link_latest", 1, "INVALID  "),
+        ("cli.run_output.link_latest", 1, "INVALID  "),
     ],
 )
 def test_ctrl_c_while_something_is_written_down_waits_for_it(
@@ -243,7 +243,7 @@ def test_an_interrupted_series_counts_what_it_found() -> None:
 def test_ctrl_c_while_the_pool_is_updated_loses_no_test(
     place: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setenv("SPLITBRAIN_JOBS", "1")
+    monkeypatch.setattr("splitbrain.bench.cli.search.Search._workers_pay_off", lambda _: True)
     press(f"campaign.pool.{place}", monkeypatch)
     assert main.run([*FAILING, "--seeds", "100"]) == 1
     assert re.findall(r"^[A-Z]+ +seed (\d+)", capsys.readouterr().out, re.MULTILINE) == ["1279", "1280"]
@@ -264,7 +264,7 @@ def test_sigterm_waits_like_ctrl_c_in_a_background_job(monkeypatch: pytest.Monke
     def terminated(*_: object) -> None:
         signal.raise_signal(signal.SIGTERM)
 
-    monkeypatch.setattr("splitbrain.bench.cli.run.link_latest", terminated)
+    monkeypatch.setattr("splitbrain.bench.cli.run_output.link_latest", terminated)
     monkeypatch.setattr(PRESSES, "_last", -inf)
     before = signal.signal(signal.SIGINT, signal.SIG_IGN)
     try:

@@ -1,0 +1,121 @@
+"""Counts and shows the runs of `splitbrain run --seeds`, in the order of their seeds."""
+
+import shlex
+from collections import Counter
+from collections.abc import Iterator
+from pathlib import Path
+from time import monotonic
+from typing import Final
+
+from msgspec.structs import replace
+
+from splitbrain.errors import ContractError
+from splitbrain.reports.summary import TONES, Line
+
+from ..campaign.row import NOT_STARTED, Row
+from ..campaign.tally import Tally
+from ..campaign.words import counted, totals
+from ..directories.directory import link_latest
+from ..exits import INVALID, NOT_A_PASS, worst
+from .terminal import announce, rows, show
+from .verbosity import verbosity
+
+LISTED: Final = {True: 8, False: 3}
+"""How many seeds that failed (True), and how many others that did not pass, are listed without `-v`."""
+
+
+class Series:
+    """Shows the results of tests in the order of their seeds, whichever test ends first.
+
+    Valid tests are only counted, unless the user wants details. With `until_failure`, `failure` is the first test that
+    failed, and `has_failed` is set as soon as any test has failed, so that no further test begins.
+    """
+
+    def __init__(self, runs: Path, seeds: int, until_failure: bool) -> None:
+        self.seeds = seeds
+        self.tally = Tally(keep=3)
+        self.failure: Row | None = None
+        self.has_failed = False
+        self.printed = 0
+        self._begun = monotonic()
+        self._verbose = verbosity() == "verbose"
+        self._unpassed: Counter[bool] = Counter()
+        self.runs = runs
+        self._until_failure = until_failure
+        self._early: dict[int, Row] = {}
+
+    @property
+    def count(self) -> int:
+        """The number of tests that were counted."""
+        return self.tally.count
+
+    @property
+    def seconds(self) -> float:
+        return monotonic() - self._begun
+
+    @property
+    def exit_code(self) -> int:
+        return worst([*self.tally.codes, *([NOT_A_PASS] if self.count < self.seeds else [])])
+
+    def tell(self, row: Row) -> None:
+        """Take a test that is over, and show it as soon as all before it were. Raises ContractError if none starts."""
+        if row.grade == NOT_STARTED and row.number == 0:
+            raise ContractError(row.sentence)  # It has never started, so it will not with the next seed.
+        self._early[row.number] = row
+        self.has_failed |= self._until_failure and row.exit_code == INVALID
+        while self.count in self._early:
+            self._show(self._early.pop(self.count))
+
+    def close(self) -> None:
+        """Show those that were over before one that never was, and how many there were of each grade."""
+        for _, row in sorted(self._early.items()):
+            self._show(row)
+        if self._verbose:
+            show([*totals(self.tally), Line(counted(self.tally), "strong")])
+            return
+        unlisted = sum(max(0, count - LISTED[failed]) for failed, count in self._unpassed.items())
+        elsewhere = "" if self.runs == Path("runs") else f" --runs-dir {shlex.quote(str(self.runs))}"
+        if unlisted:
+            advice = f"see `splitbrain list runs{elsewhere}`, or run with -v"
+            self._print([Line(f"… and {unlisted:,} more: {advice}", "dim")])
+        if self.failure is None or self.tally.coverage:
+            self._print(list(totals(self.tally)))
+        if self._unpassed[True] and self.failure is None:
+            self._print([Line(f"The story of the last failure: splitbrain explain latest{elsewhere}", "dim")])
+
+    def _show(self, row: Row) -> None:
+        if self.failure is not None:
+            return
+        self.tally.add(replace(row, at=self.seconds))
+        failed = row.exit_code == INVALID
+        if self._until_failure and failed:
+            self.failure = row
+        if row.directory and (failed or not self._unpassed[True]):
+            link_latest(self.runs, Path(row.directory))
+        self._unpassed[failed] += not row.passed
+        if self._verbose:
+            listed = not (self._until_failure and row.passed)
+        else:
+            explained = row is self.failure and row.directory and not row.warnings
+            listed = not row.passed and not explained and self._unpassed[failed] <= LISTED[failed]
+        if listed:
+            self._print(list(_lines(row)))
+        elif row is self.failure:  # Its story follows after shrinking, which takes seconds.
+            verdict = next(_lines(row))
+            self.printed += rows(verdict)
+            announce(verdict.text)
+
+    def _print(self, lines: list[Line]) -> None:
+        self.printed += sum(map(rows, lines))
+        show(lines)
+
+
+def _lines(row: Row) -> Iterator[Line]:
+    """The lines that a series shows for one run."""
+    if row.grade == NOT_STARTED:
+        yield Line(f"{'FAILED':8} seed {row.seed}  it did not start: {row.sentence}", "bad")
+        return
+    yield Line(f"{row.grade.upper():8} seed {row.seed}  {row.sentence}", TONES.get(row.grade, "unsure"))
+    yield from (Line(f"  note: {text}", "unsure") for text in row.warnings)
+    if row.exit_code:
+        yield Line(f"  {row.command}", "command")
