@@ -5,6 +5,7 @@ import re
 import shutil
 import subprocess
 import sys
+from collections.abc import Callable
 from pathlib import Path
 from types import ModuleType
 
@@ -20,7 +21,7 @@ PAGES = ("own-service", "own-server", "workloads", "maelstrom", "own-nodes")
 PAGE = "\n".join(next(DOCS.glob(f"*/{name}.md")).read_text() for name in PAGES)
 FILES = dict(re.findall(r"`(\w+\.py)`:\n\n```python\n(.*?)```", PAGE, re.DOTALL))
 SHELL = "".join(re.findall(r"```sh\n(.*?)```", PAGE, re.DOTALL))
-COMMANDS = re.findall(r"^splitbrain run (.*)$", SHELL, re.MULTILINE)
+COMMANDS = re.findall(r"^splitbrain run ([^#\n]*)$", SHELL, re.MULTILINE)
 UNSHOWN = {"registerd.py", "registers.py"}
 """The files of a project that no page shows."""
 SEEDS = range(40)
@@ -57,6 +58,20 @@ def test_the_commands_of_the_page_run_in_a_folder_with_its_files(pasted: Path, c
     time = [] if "my_etcd" in command else ["--time", "5s"]  # etcd needs seconds to elect a leader
     said = called(pasted, "splitbrain", "run", *words, "--seed", "1", *time, *seeds)
     assert said.startswith("VALID")
+
+
+@pytest.mark.servers
+@pytest.mark.slow
+def test_the_weak_setting_of_the_page_fails(
+    pasted: Path, installed: Callable[[str], object], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    installed("etcd")
+    (plan,) = re.findall(r"`cut.json`:\n\n```json\n(.*?)```", PAGE, re.DOTALL)
+    (command,) = re.findall(r"^splitbrain (run .*)# fails$", SHELL, re.MULTILINE)
+    (pasted / "cut.json").write_text(plan)
+    monkeypatch.chdir(pasted)
+    assert main.run([*command.split(), "--seed", "1", "--quiet"]) == 1
+    assert "not linearizable: stale read" in capsys.readouterr().out
 
 
 def test_the_page_and_the_projects_are_one() -> None:
