@@ -63,7 +63,10 @@ def test_the_commands_of_the_page_run_in_a_folder_with_its_files(pasted: Path, c
 @pytest.mark.servers
 @pytest.mark.slow
 def test_the_weak_setting_of_the_page_fails(
-    pasted: Path, installed: Callable[[str], object], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    pasted: Path,
+    installed: Callable[[str], object],
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
 ) -> None:
     installed("etcd")
     (plan,) = re.findall(r"`cut.json`:\n\n```json\n(.*?)```", PAGE, re.DOTALL)
