@@ -3,11 +3,12 @@
 A page marks such a part with `<!-- generated: NAME -->` and `<!-- end -->`. NAME is a function of `PARTS`.
 """
 
+import ast
 import inspect
 import re
 import sys
 import tempfile
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from importlib import import_module
 from pathlib import Path
@@ -20,20 +21,24 @@ import splitbrain
 from splitbrain.bench.cli.commands import COMMANDS, cli
 from splitbrain.bench.cli.new import TEMPLATES
 from splitbrain.bench.definition import catalogue
+from splitbrain.bench.definition.test import OPTIONS, Arguments
 from splitbrain.bench.driving.preparation import prepare
 from splitbrain.checkers.transactions.levels import MEANINGS as LEVELS
 from splitbrain.nemesis.family import FAMILIES
 from splitbrain.nemesis.partitions import SHAPES
 from splitbrain.nemesis.selection import PATTERNS
 from splitbrain.reports.anomalies import MEANINGS, OF_TRANSACTIONS
+from splitbrain.systems.external.declare import MINORITY
 
 DOCS = Path(__file__).resolve().parent
 PART = re.compile(r"(<!-- generated: (\w+) -->\n).*?(<!-- end -->)", re.DOTALL)
 BOUNDS = re.compile(r"\s*\[(\d+<=)?x[<>]=?\d+\]|; (\d+<=)?x[<>]=?\d+(?=\])")
+DEFAULT_IN_HELP = re.compile(r"\s*\[default: (.*)\]")
 
 IN_FULL = {
-    "Run and check": ("verify", "check", "Test", "Fault", "Trigger"),
-    "Declare a system": ("service", "Tolerance", "Monitor"),
+    "Run and check": ("run", "verify", "seeds", "check", "load"),
+    "Describe a test": ("Test", "Request", "Fault", "Trigger"),
+    "Declare a system": ("service", "external", "Tolerance", "Monitor"),
 }
 """The names that users write most. The other public names are only listed."""
 
@@ -93,8 +98,8 @@ def api() -> str:
         sections.append(f"## {title}")
         for name in names:
             value = getattr(splitbrain, name)
-            sections += [f"### {name}", f"`{name}({_parameters(value)})`" if name != "Monitor" else ""]
-            sections.append(_prose(value.__doc__))
+            description = _prose(value.__doc__).partition("\nArgs:\n")[0].strip()
+            sections += [f"### {name}", description, _arguments(value) if name != "Monitor" else ""]
     shown = {name for names in IN_FULL.values() for name in names}
     rows: dict[str, list[str]] = {subject: [] for subject in SUBJECTS.values()}
     for name in sorted(splitbrain._HOME.keys() - shown, key=lambda name: (name.lower(), name)):
@@ -202,11 +207,56 @@ def _accepts(fault: str, names: Sequence[str], settings: dict[str, Any]) -> bool
     return False
 
 
-def _parameters(value: Callable[..., object]) -> str:
-    """The names of the parameters. Defaults and types are left to the editor, which shows them better."""
-    stars = {inspect.Parameter.VAR_POSITIONAL: "*", inspect.Parameter.VAR_KEYWORD: "**"}
-    parameters = inspect.signature(value).parameters.values()
-    return ", ".join(stars.get(each.kind, "") + each.name for each in parameters if not each.name.startswith("_"))
+def _arguments(value: Callable[..., object]) -> str:
+    """A table of the arguments, with the type, the default and the meaning of each."""
+    types, meanings = _written_types(value), _meanings(value)
+    rows = []
+    for name, parameter in inspect.signature(value).parameters.items():
+        meaning, default = meanings.get(name, ""), _default(parameter, types[name])
+        if described := DEFAULT_IN_HELP.search(meaning):
+            meaning = meaning.replace(described[0], "")
+            default = described[1] if parameter.default is None else default
+        if parameter.kind is parameter.VAR_KEYWORD:
+            rows.append((f"`**{name}`", "", "", meaning))
+        else:
+            by_name = " (keyword)" if parameter.kind is parameter.KEYWORD_ONLY and inspect.isfunction(value) else ""
+            alternatives = " or ".join(f"`{each}`" for each in re.split(r" \| (?![^[]*\])", types[name]))
+            rows.append((f"`{name}`{by_name}", alternatives, default, meaning))
+    return _table(("argument", "type", "default", "meaning"), rows)
+
+
+def _written_types(value: Any) -> dict[str, str]:
+    """The types as the source spells them. A class accepts those of its `__init__` for type checkers, if it has one."""
+    if value is splitbrain.Test:
+        return {"system": "str | System", **_written_types(Arguments)}
+    types = {}
+    for node in ast.walk(ast.parse(inspect.getsource(value))):  # Breadth first, so `__init__` replaces the fields.
+        if isinstance(node, ast.FunctionDef) and node.name in ("__init__", value.__name__):
+            arguments = (each for each in ast.walk(node.args) if isinstance(each, ast.arg))
+            types |= {each.arg: ast.unparse(each.annotation) for each in arguments if each.annotation}
+        elif isinstance(node, ast.AnnAssign) and inspect.isclass(value):
+            types[ast.unparse(node.target)] = ast.unparse(node.annotation)
+    return {name: written.strip("'") for name, written in types.items()}
+
+
+def _meanings(value: Callable[..., object]) -> dict[str, str]:
+    """The entries below `Args:` in the docstring. A field of `Test` that is an option has the option's help."""
+    section = (inspect.getdoc(value) or "").partition("\nArgs:\n")[2]
+    meanings = dict(re.findall(r"^    (\w+): (.*(?:\n        .*)*)", section, re.MULTILINE))
+    if value is splitbrain.Test:
+        return {name: option.help.replace("; repeatable", "") for name, option in OPTIONS.items()} | meanings
+    return meanings
+
+
+def _default(parameter: inspect.Parameter, written_type: str) -> str:
+    default = parameter.default
+    if default is parameter.empty:
+        return "required"
+    if default is MINORITY:
+        return "a minority"
+    if "Duration" in written_type and default:
+        return f'`"{default / splitbrain.SECOND:g}s"`'
+    return f"`{dict(default) if isinstance(default, Mapping) else default!r}`".replace("'", '"')
 
 
 def _some_of(flags: Sequence[str], chosen: Sequence[str]) -> str:

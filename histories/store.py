@@ -31,12 +31,17 @@ WRITERS: Final = {"splitbrain": ".formats.jsonl:write", "jepsen": ".formats.jeps
 def load(
     path: str | os.PathLike[str], format: str | None = None, fields: Spelled = "", answers: Spelled = ""
 ) -> History:
-    """Load the history in a file or a run directory; `-` is standard input.
+    """Load the history in a file or a run directory.
 
-    The format is found from the content unless `format` names it. For files of other recorders, `fields` says what
-    fields mean (`client=worker,input=args.value`) and `answers` what words mean (`N/A=null`); both may be mappings.
-    The history's `reading` says how the file was read, and its `warnings` what was left out, rearranged or left open.
-    Raises `HistoryError` with path, line and reason for a file that cannot be read, `UsageError` for a bad argument.
+    The history's `reading` says how the file was interpreted, and its `warnings` say what was left out, reordered or
+    ambiguous. A file that cannot be read raises HistoryError, with the path, the line and the reason. A bad argument
+    raises UsageError.
+
+    Args:
+        path: The file or the run directory. `-` is standard input.
+        format: The name of the format. By default it is detected from the content.
+        fields: The meaning of the file's fields, as in `"client=worker,input=args.value"`, or as a mapping.
+        answers: The meaning of the file's words, as in `"N/A=null"`, or as a mapping.
     """
     try:
         history = load_with(path, format, options := parse(fields, answers))

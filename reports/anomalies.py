@@ -8,11 +8,11 @@ from typing import Final
 
 MEANINGS: Final[Mapping[str, tuple[str, str]]] = {
     "stale read": (
-        "An answer misses an acknowledged change, and no other answer shows that the change is gone.",
+        "A read returned an old value, although a newer write had been acknowledged before the read began.",
         "reads answered by a replica that lags behind, or by an old leader that does not know it was replaced",
     ),
     "lost write": (
-        "An acknowledged change is gone: the last read misses it, or the object goes on from the state before it.",
+        "An acknowledged write is gone: the last read misses it, or later writes build on the value before it.",
         "an answer before the change is on disk or on a majority, followed by a kill or a change of leader",
     ),
     "stale read or lost write": (
@@ -41,7 +41,7 @@ MEANINGS: Final[Mapping[str, tuple[str, str]]] = {
         "two leaders at a time, or a comparison and a write that are not one step",
     ),
     "two writes on one condition": (
-        "Two writes succeeded on a condition that only one of them can have met: the same tag, or a missing object.",
+        "Two conditional writes both succeeded, although they required the same tag, or both a missing object.",
         "a store or a gateway that ignores the condition, or tests it apart from the write",
     ),
     "refused without cause": (
@@ -57,7 +57,7 @@ MEANINGS: Final[Mapping[str, tuple[str, str]]] = {
         "a put that was done twice, or versions counted from the start again after a restart",
     ),
     "duplicate append": (
-        "A text is there more often than it was appended.",
+        "A string contains a text more often than that text was appended.",
         "retried requests that are applied again, because the server keeps no table of answered requests",
     ),
     "appends in two orders": (
@@ -65,7 +65,7 @@ MEANINGS: Final[Mapping[str, tuple[str, str]]] = {
         "replicas that apply the same operations in different orders",
     ),
     "appends out of order": (
-        "A text stands before one whose append had returned when its own was called.",
+        "Two texts are in the wrong order: the later one in the string was acknowledged before the other was sent.",
         "replicas that put operations in order by clocks, or late messages",
     ),
     "append that answers another string": (
@@ -81,24 +81,24 @@ MEANINGS: Final[Mapping[str, tuple[str, str]]] = {
         "two clients that both think that they hold the lock, or a read and a write that are not one step",
     ),
     "lost increment": (
-        "A sum misses an acknowledged change.",
+        "A counter's value misses an acknowledged change.",
         "a change answered before it is on disk or on a majority, or a read at a replica that lags behind",
     ),
     "value out of bounds": (
-        "A sum is more, or less, than all changes up to then can make it.",
+        "A counter's value is higher or lower than any sum of the changes so far.",
         "changes that are done twice, or lost",
     ),
     "went back": (
-        "A sum that goes one way only was found to go the other way.",
+        "A counter that is only incremented went down, or one that is only decremented went up.",
         "reads at a replica that lags behind, or changes that are lost",
     ),
-    "not a number": ("A sum is no integer.", "an answer to another request"),
+    "not a number": ("A counter's value is not an integer.", "an answer to another request"),
     "money appeared": (
-        "All accounts together hold more than there is.",
+        "The balances add up to more than the bank's total.",
         "a transfer that is half done or done twice, or a read between its two halves",
     ),
     "money vanished": (
-        "All accounts together hold less than there is.",
+        "The balances add up to less than the bank's total.",
         "a transfer that is half done, or a read between its two halves",
     ),
     "two owners": (
@@ -126,17 +126,17 @@ MEANINGS: Final[Mapping[str, tuple[str, str]]] = {
         "an answer before the element is on disk or on a majority, followed by a kill or a change of leader",
     ),
     "element nobody added": (
-        "An element was found that nobody adds.",
+        "An element was found that no client added.",
         "an answer to another request, or corrupted data",
     ),
     "element nobody enqueued": (
-        "An element was taken out that nobody puts in.",
+        "An element was dequeued that no client enqueued.",
         "an answer to another request, or a queue that was not empty before the test",
     ),
     "element there twice": ("A set holds an element twice.", "retried adds that are applied again"),
-    "not a set": ("The answer of a read is no list of elements.", "an answer to another request"),
+    "not a set": ("The answer of a read is not a list of elements.", "an answer to another request"),
     "reads disagree": (
-        "Of two reads each found an element that the other did not.",
+        "Two reads of a set each found an element that the other did not find.",
         "replicas that received different elements",
     ),
     "read before its add": (
@@ -168,31 +168,31 @@ MEANINGS: Final[Mapping[str, tuple[str, str]]] = {
 
 OF_TRANSACTIONS: Final[Mapping[str, tuple[str, str]]] = {
     "G0": (
-        "Transactions replace each other's writes in a cycle.",
+        "Dirty write: transactions overwrite each other's writes in a cycle.",
         "writes without locks until the end of the transaction",
     ),
     "G1a": (
-        "A transaction read what an aborted one had written.",
+        "Aborted read: a transaction read a value that an aborted transaction had written.",
         "reads that see uncommitted data, or an abort that was reported although the transaction was committed",
     ),
     "G1b": (
-        "A transaction read a value that its writer went on to replace.",
+        "Intermediate read: a transaction read a value that its writer overwrote before it committed.",
         "reads that see uncommitted data",
     ),
     "G1c": (
-        "Each transaction in a cycle read or replaced what the one before had written.",
+        "Each transaction in a cycle read or overwrote a write of the previous one, so none can be the first.",
         "reads that see uncommitted data, or replicas that apply transactions in different orders",
     ),
     "G-single": (
-        "One transaction in a cycle missed a write of the next one, which it must have seen by the others.",
+        "A transaction missed a write of another one, although other dependencies put it after that transaction.",
         "reads that are not all from one snapshot, or updates of a value that was replaced in between",
     ),
     "G-nonadjacent": (
-        "Several transactions in a cycle missed a write of the next one, but no two in a row.",
+        "In a cycle of dependencies, several transactions missed a write of the next one, but no two in a row.",
         "snapshots on different replicas that hold transactions in different orders",
     ),
     "G2-item": (
-        "Two transactions in a row missed a write of the next one: each decided by what another was changing.",
+        "In a cycle of dependencies, two transactions in a row missed a write of the next one, as in write skew.",
         "snapshot isolation, which allows it; under serializability, a conflict that was not detected",
     ),
     "G2": (
@@ -208,7 +208,7 @@ OF_TRANSACTIONS: Final[Mapping[str, tuple[str, str]]] = {
         "commits that become visible key by key, or reads that see uncommitted data",
     ),
     "internal": (
-        "A transaction did not find what it had itself written or read before.",
+        "A read contradicts an earlier write or read of its own transaction.",
         "reads that take no notice of the transaction's own writes, or see those of others in between",
     ),
     "row nobody wrote": (
@@ -224,7 +224,7 @@ OF_TRANSACTIONS: Final[Mapping[str, tuple[str, str]]] = {
         "steps done in another order than they were sent",
     ),
     "incompatible order": (
-        "Two reads of a list hold its elements in orders of which neither begins with the other.",
+        "Two reads of a list disagree on its order: neither result is a prefix of the other.",
         "replicas that apply appends in different orders, or an append that was lost after somebody had read it",
     ),
     "duplicate elements": (

@@ -50,17 +50,27 @@ def one_or_minority(servers: int) -> int:
 
 @dataclass(frozen=True)
 class Tolerance:
-    """The faults that the servers of one group survive. A number may be a function of its size: `crash=minority`.
+    """The faults that the servers of one group promise to survive: `Tolerance(kill=1, pause=1)`.
 
-    `kill`, `pause` and `power` (databases only; it may exceed `kill`) limit the servers that are hit at once. `cut`
-    allows partitions, and lost, late, duplicated and reordered messages.
+    The default faults stay within the tolerance. Instead of a number of servers you can give a function of the group's
+    size, as in `crash=minority`. Servers that are crashed, removed or without a disk also count as killed, so `kill`
+    must allow them too.
 
-    These count towards `kill` too: `crash` servers may stop for good, `members` may be removed from the cluster at
-    once, and `lose` disks may be lost in a run, or at once if `FaultModel.spare_disk` allows it. A lost disk also
-    counts as a crash. With `reorder` a kill keeps any unsynced writes, not only a prefix; `torn` may cut the last one.
-
-    Clocks may `drift` by this share (0.01 is one percent), and `jump` by so many nanoseconds. `away` servers may stay
-    away while the others serve, from `FaultModel.repair` after the heal; `crash` implies this promise.
+    Args:
+        kill: Number of servers that may be down at the same time, and restart later.
+        pause: Number of servers that may be paused at the same time.
+        cut: Whether partitions are allowed, and lost, late, duplicated and reordered messages.
+        crash: Number of servers that may stop permanently. A server that has lost its disk counts as one of them.
+        lose: Number of disks that may be lost in a run. If the fault model has `spare_disk`, the number that may be
+            lost at the same time.
+        reorder: Whether a kill may keep any subset of the unsynced writes. Otherwise it keeps only a prefix.
+        torn: Whether the last write that survives a kill may be incomplete.
+        drift: How much faster or slower clocks may run. 0.01 is one percent.
+        jump: How far clocks may jump, in nanoseconds.
+        power: For databases, the number of servers that may lose power at the same time. It may exceed `kill`.
+        away: Number of servers that may be down while the others still serve clients. This is tested after the heal,
+            when `FaultModel.repair` has passed. `crash` implies this promise.
+        members: Number of servers that may be removed from the cluster at the same time.
     """
 
     kill: Share = 0
@@ -271,11 +281,15 @@ class Broken:
 
 
 class Monitor(Protocol):
-    """An invariant over the states of servers.
+    """An invariant over the internal state of simulated servers.
 
-    `observe` is called after each handler for one of the classes in `events` (`str` for timers and starts). It gets the
-    state so far, the event (a message, a timer's name or "start") and the node, which it must not change. It returns
-    the next state, or `Broken`. Each run begins with a copy of `initial`, so the state may be changed in place.
+    A monitor is any object with the attributes `name`, `initial` and `events`, and the method `observe(state, event,
+    node, node_id)`. `events` is a frozenset of message classes; add `str` for timers and starts. Splitbrain calls
+    `observe` each time that a server has handled one of these events.
+
+    `observe` receives the monitor's own state, the event (a message, a timer's name or "start") and the server, which
+    it must not change. It returns the monitor's next state, or `Broken("what happened")` if the invariant is violated.
+    Each run begins with a copy of `initial` as the state, so `observe` may change the state in place.
     """
 
     @property

@@ -19,10 +19,15 @@ from splitbrain.support.units import Duration
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """An operation to invoke now, by the given thread or, if that is None, by the one that has been free longest.
+    """An operation that a client is to invoke: `Request("write", "x", 1)`.
 
-    `at` is for the `requests` of a `Test`, which are chosen before it runs: when to invoke it, as in `"3s"` from the
-    start, or None: once all faults are over. The test converts it to nanoseconds.
+    Args:
+        f: The name of the operation.
+        key: The key on which it operates.
+        input: Its argument, such as the value to write.
+        thread: The index of the client that invokes it. None chooses the client that has been idle longest.
+        at: Only for the `requests` of a `Test`: when to invoke it, counted from the start, as in `"3s"`. None means
+            after all faults have ended. The test converts it to nanoseconds.
     """
 
     f: str

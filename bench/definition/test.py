@@ -83,17 +83,24 @@ class _OfSystem(msgspec.Struct, frozen=True):
 
 
 class Test(_OfSystem, frozen=True, kw_only=True):
-    """One test. In the simulator, equal tests give runs that are equal to the byte.
+    """Everything that decides what a run does. In the simulator, equal tests give identical runs.
 
-    Most fields are options of `splitbrain run`, with the same defaults, but the seed is 0. Only `system` is required.
-    Objects may replace names (`system=my_system`), and lists and mappings may replace strings
-    (`faults=["kill", "pause"]`, `options={"reads": "serializable"}`). Times are stored as nanoseconds. Raises
-    UsageError for a bad value, such as a time of 20: write `"20s"` or a timedelta.
+    Most fields of a `Test` are the options of `splitbrain run`. In Python you can also pass objects and collections:
+    `system=my_system`, `faults=["kill", "pause"]`, `options={"reads": "serializable"}`. Times need a unit, as in
+    `"20s"`, and are stored as nanoseconds. A bad value raises UsageError.
 
-    `faults` may be a plan: a list of `Fault`, which is stored as `schedule`. `requests` replace those of the workload.
-    Requests without a time come after the faults, and must succeed within the system's time for recovery. `remote` has
-    the hosts, and `probe` the command that replaces the faults of a running cluster. `trace` fixes the first events, as
-    `splitbrain explore` found them. A test without `time` is `open_ended`: it grows while faults wait for a failover.
+    Args:
+        system: The system to test: a name, `"module:attribute"`, or the object.
+        seed: Seed of all random choices.
+        schedule: A plan of faults that replaces the random ones. A list of `Fault` that you pass as `faults` is stored
+            here.
+        remote: The SSH hosts on which the servers run.
+        requests: Requests that replace those of the workload. A request without a time is sent after the faults, and
+            must succeed within the system's `liveness`.
+        probe: For a running cluster, the command of `splitbrain probe`, which replaces the faults.
+        trace: The first events of the run, in the order that `splitbrain explore` has found.
+        open_ended: Whether the run gets longer while a fault waits for a failover. It is set if you give neither `time`
+            nor `requests`.
     """
 
     __test__ = False  # not a test case, whatever its name says to a collector
@@ -195,7 +202,7 @@ class Test(_OfSystem, frozen=True, kw_only=True):
         tuple[tuple[str, str], ...],
         Option(
             arguments.pairs,
-            "Program to test, or to use in place of an installed one, repeatable.",
+            "Program to test, or to use in place of an installed one; repeatable.",
             "[NAME=]PATH",
             ("--binary", "--bin"),
             usual=(),

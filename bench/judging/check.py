@@ -25,14 +25,19 @@ def check(
     *,
     level: str | None = None,
 ) -> Verdict:
-    """Judge a history, as `splitbrain check` does. The verdict has the command's `grade`, and only `valid` is true.
+    """Judge a history, as `splitbrain check` does.
 
-    `history` may also be a list of records, a file, or a run directory, whose workload and other findings then count.
-    `model` may be a name such as `"register:0"`. By default it is inferred, and the verdict is unknown if that
-    fails. `budget` may be a time such as `"10s"`. `level` is one of `splitbrain list levels`.
+    The returned verdict has a `grade` and a `reason`. It is true in an `if` or an `assert` only if the grade is
+    `valid`. Bad arguments raise UsageError, an operation that the model does not know raises HistoryError, and a
+    malformed step of the model raises ContractError. The model's own exceptions pass through.
 
-    Raises UsageError for bad arguments, HistoryError for an operation that the model does not know, and ContractError
-    for a malformed step of the model. The model's own exceptions pass through.
+    Args:
+        history: A history, a list of records, a file, or a run directory. A run directory is judged by its workload,
+            and its other findings count too.
+        model: A model, or a name such as `"register:0"`. By default it is inferred from the operations, and the verdict
+            is unknown if no model fits.
+        budget: The limits of the check, or only a time limit such as `"10s"`. The default is 60 s and 2 GB.
+        level: A name from `splitbrain list levels`, such as `"serializable"` or `"causal"`.
     """
     given = _given(history)
     chosen: Model | Checker | None = None

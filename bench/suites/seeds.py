@@ -17,10 +17,13 @@ EMPTY: Final = ("vacuous", "inert")
 
 
 def seeds(chosen: int | Iterable[int]) -> Callable[[F], F]:
-    """Have pytest call a function with each `seed`, as so many tests: those from 0 to `chosen` - 1, or those named.
+    """Decorate a test function with a parameter `seed`, so that pytest runs it once for each seed.
 
-    A method of a `unittest.TestCase` stays one test, with a subtest for each seed. The test fails if `verify`
-    skips all of its seeds.
+    A method of a `unittest.TestCase` stays one test, with a subtest for each seed. The test fails if `verify` skips all
+    of its seeds.
+
+    Args:
+        chosen: The number of seeds, which then count from 0, or a list of seeds.
     """
     found = range(chosen) if isinstance(chosen, int) else tuple(chosen) if isinstance(chosen, Iterable) else ()
     if not found or not all(isinstance(seed, int) for seed in found):

@@ -42,12 +42,17 @@ ROWS: Final = 21
 def verify(
     system: str | System | Test, *, runs_dir: str | os.PathLike[str] = "runs", **options: Unpack[Arguments]
 ) -> RunResult:
-    """Run a `Test`, or the one with these fields, and return its result if it passes.
+    """Run a test, and return its result if it passes: `verify("raft", seed=1)`.
 
-    Raises AssertionError if the run fails, cannot be judged, or has no successful operation. The message shows the
-    smallest case and the command that repeats the test, and the run is kept in `runs_dir`. Any other vacuous or inert
-    run raises SkipTest, or passes if `requests` are given. Raises UsageError for bad arguments, and ContractError if
-    the system does not start.
+    If the run fails, cannot be judged, or has no successful operation, `verify` raises AssertionError. The message
+    shows the shrunk failure and the command that repeats it. Any other run that proves nothing (vacuous or inert)
+    raises SkipTest, but passes if you have chosen the `requests`. Bad arguments raise UsageError, and a system that
+    does not start raises ContractError.
+
+    Args:
+        system: The system to test, or a complete `Test`.
+        runs_dir: The directory in which a failed run is kept.
+        options: The fields of `Test`, such as `seed` or `time`.
     """
     __tracebackhide__ = True
     runs = Path(runs_dir)

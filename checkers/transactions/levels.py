@@ -47,18 +47,18 @@ VISIBILITY: Final = ("read-atomic", "strong-session-read-atomic", "causal")
 """The levels that are defined by the writes that a transaction must see."""
 
 MEANINGS: Final[Mapping[str, str]] = {
-    "read-uncommitted": "two transactions write all keys in one order, and every value that is read was written",
-    "read-committed": "reads find only the final writes of committed transactions",
+    "read-uncommitted": "transactions never overwrite each other in a cycle, and every value read was written",
+    "read-committed": "reads return only values that were committed",
     "strong-session-read-committed": "read committed, in the order of each process",
     "strong-read-committed": "read committed, in the order of real time",
     MONOTONIC: "after a transaction has seen one write of another transaction, its later reads see all of them",
     "read-atomic": "a transaction that sees one write of another transaction sees all of them",
     "strong-session-read-atomic": "read atomic, and a transaction sees the earlier ones of its process",
-    "causal": "strong session read atomic, and seeing a transaction includes everything that it saw",
+    "causal": "strong session read atomic, and a transaction that sees T also sees everything that T saw",
     "snapshot-isolation": "a transaction reads one snapshot, and of two concurrent writers of a key one fails",
     "strong-session-snapshot-isolation": "snapshot isolation, and a snapshot has the earlier commits of its process",
     "strong-snapshot-isolation": "snapshot isolation, and a snapshot has all commits that returned before the call",
-    REPEATABLE: "PL-2.99: read committed, and serializable but for the keys that scans did not return",
+    REPEATABLE: "PL-2.99: serializable, except that phantoms are allowed",
     "serializable": "transactions appear to run one at a time, in any order",
     "strong-session-serializable": "serializable, in the order of each process",
     STRICT: "serializable, in the order of real time",

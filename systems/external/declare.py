@@ -39,9 +39,28 @@ def external(
     defaults: Mapping[str, int] = MappingProxyType({}),
     isolation: str | Mapping[str, str] = System.isolation,
 ) -> System:
-    """A database as a system: servers n1, n2, …, or those of its `groups`.
+    """Declare a database, or any other server with an adapter, as a system under test.
 
-    See `System` and `FaultModel` for the arguments. Raises UsageError for groups or exceptions that make no sense.
+    The servers are named n1, n2, and so on, or after their groups. `external` raises UsageError if the adapter's
+    `groups`, `refused` or `unknown` are malformed.
+
+    Args:
+        name: The name of the system in reports.
+        summary: One line that describes the system.
+        database: The adapter: an object of your subclass of `Database`.
+        note: One sentence on the limits of the system's promises, which reports show.
+        workloads: The workloads that the clients support. The first is the default.
+        options: The settings that `-o` can choose, each with its possible values. The first value is the default.
+        tolerance: The faults that the servers survive. By default, a minority (at least one server) may be killed or
+            paused, all may lose power, and links may be cut.
+        liveness: The time after the faults within which every client must be served again. None makes no such promise.
+        failover: The longest time that the servers need to replace a leader that is down. It overrides the adapter's
+            `failover`.
+        tempo: How many times longer the faults last than for the teaching systems, whose timers are fast.
+        servers: The default number of servers.
+        defaults: Other defaults for `time` (30 s), `operations`, `rate` (300), `timeout` (2 s), `clients` (6) and
+            `keys` (5). Times are nanoseconds.
+        isolation: The isolation level that transactions must have, or a level for each value of the option `isolation`.
     """
     _require_sense(database)
     if changes_members(database) and not tolerance.members:

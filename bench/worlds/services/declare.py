@@ -45,15 +45,33 @@ def service(
     leads: Callable[[], object] | None = None,
     defaults: Mapping[str, int] = MappingProxyType({}),
 ) -> System:
-    """Declare an asyncio service as a system.
+    """Declare an asyncio service as a system under test.
 
-    `main(name, port, peers, directory)` runs one server, and `session` is the class of its clients. `peers` are the
-    host names of all servers, and `directory` outlives restarts. The run begins when `await ready(site)` has been true
-    for each server. `leads()` is called in each server, and says whether it leads. Each simulated node gets its own
-    copy of your modules and of the installed `packages`. For servers that find each other at `localhost`, `port` is a
-    list with the port of each. See `System` and `FaultModel` for the other arguments.
+    `service` raises UsageError if `main` or `session` cannot be imported by name, or if the platform is not Linux.
 
-    Raises UsageError if `main` or `session` cannot be imported by name, or if this is not Linux.
+    Args:
+        name: The name of the system in reports.
+        main: The function `main(name, port, peers, directory)` that runs one server. `peers` are the host names of all
+            servers, and `directory` survives restarts.
+        session: The class of the clients, with the coroutines `open(site)` and `invoke(op)`.
+        workloads: The workloads that the clients support. The first is the default.
+        tolerance: The faults that the servers survive. By default, a minority (at least one server) may be killed or
+            paused, and links may be cut.
+        servers: The default number of servers.
+        port: The port of every server. If your servers find each other at `localhost`, a list with a different port for
+            each server.
+        ready: An `async def ready(site)` that returns whether a server can serve. The run begins when it has returned
+            true for each server.
+        packages: Installed packages of which each simulated server needs its own copy, because they have global state.
+        summary: One line that describes the system.
+        note: One sentence on the limits of the system's promises, which reports show.
+        liveness: The time after the faults within which every client must be served again. None makes no such promise.
+        failover: The longest time that the servers need to replace a leader that is down. 0 means that they never do,
+            and None that the time is not known.
+        leads: A function without arguments that is called inside each server, and returns whether that server is the
+            leader.
+        defaults: Other defaults for `time`, `operations`, `rate`, `timeout`, `clients` and `keys`. Times are
+            nanoseconds.
     """
     if not sys.platform.startswith("linux"):
         raise UsageError(f"the simulated kernel of services needs Linux, and this is {sys.platform}: {ELSEWHERE}")
