@@ -5,7 +5,9 @@ from dataclasses import dataclass
 
 from .branches import Branches
 from .picture import Picture
+from .story.story import Story
 from .templating import render_template
+from .times import TimeFormat
 
 
 @dataclass(frozen=True)
@@ -13,41 +15,79 @@ class Example:
     """One of the runs with the same cause. `report` is a link to its page, "" if the run was not kept."""
 
     seed: int
-    command: str
     report: str
 
 
 @dataclass(frozen=True)
-class Cause:
-    """The runs that failed in the same way. The sentence and the picture are those of the first example."""
+class Symptom:
+    """A further way in which the runs of a cause failed, with the sentence of its example."""
 
     name: str
+    count: int
+    sentence: str
+    example: Example
+
+
+@dataclass(frozen=True, kw_only=True)
+class Cause:
+    """One thing to fix. The sentence, the story and the picture are those of the first example, shrunk if possible.
+
+    `facts` are pairs of a label and a text. `remedy` is a command that shrinks the run, if that is still to be done.
+    """
+
+    anchor: str
+    name: str
+    system: str
+    options: str
     grade: str
     count: int
     marks: Sequence[str]
+    needs: str
+    function: str
     sentence: str
+    facts: Sequence[tuple[str, str]]
+    story: Story | None
+    clock: TimeFormat
+    evidence: Sequence[str]
     picture: Picture | None
+    command: str
+    remedy: str
     examples: Sequence[Example]
-    options: str = ""
+    others: Sequence[Symptom]
+
+
+@dataclass(frozen=True)
+class Absence:
+    """A cause of the last campaign that this one did not have."""
+
+    name: str
+    options: str
+    sentence: str
+    status: str
+    evidence: str
 
 
 @dataclass(frozen=True)
 class Variant:
-    """The numbers of tests of one system that have the same bug and options."""
+    """The tests of one system that have the same bug and options, with the `causes` whose example is one of them.
+
+    They also had the `shared` causes, each so many times, which stand under other tests.
+    """
 
     options: str
     passed: int
     failed: int
     undecided: int
+    causes: Sequence[Cause] = ()
+    shared: Sequence[tuple[Cause, int]] = ()
 
 
 @dataclass(frozen=True)
 class SystemResults:
-    """The numbers of tests of one system, the causes of those that did not pass, and what all have tested."""
+    """The tests of one system, and what they have tested."""
 
     name: str
     variants: Sequence[Variant]
-    causes: Sequence[Cause]
     tested: str = ""
     coverage: Branches | None = None
 
@@ -62,6 +102,7 @@ class SystemResults:
 class Overview:
     """The content of the page. `kinds` are the rows of the table of all tests, under its `columns`.
 
+    `previous` is the name of the last campaign, "" if there was none.
     `times` has, for equal parts of the campaign, a title and the numbers of tests that passed, failed, or did neither.
     """
 
@@ -69,7 +110,10 @@ class Overview:
     extent: str
     sentence: str
     systems: Sequence[SystemResults]
+    causes: Sequence[Cause]
     more_causes: int
+    previous: str
+    absent: Sequence[Absence]
     columns: Sequence[str]
     kinds: Sequence[Sequence[str]]
     times: Sequence[tuple[str, tuple[int, int, int]]]

@@ -86,12 +86,17 @@ class Cluster:
         """Whether anything runs."""
         return bool(self._running)
 
+    @property
+    def threads(self) -> int:
+        """How many tests its workers can run at once."""
+        with self._connected():
+            return sum(self._client.nthreads().values())
+
     def takes(self, job: Job) -> bool:
         """Whether a worker has room for one more, or will have soon."""
         if time.monotonic() - self._looked > 1:  # workers come and go
             self._looked = time.monotonic()
-            with self._connected():
-                self._room = AHEAD * sum(self._client.nthreads().values())
+            self._room = AHEAD * self.threads
         return len(self._running) < max(1, self._room)
 
     def begin(self, job: Job) -> None:

@@ -1,17 +1,74 @@
-"""Keeps the simplest runs of each cause. A simulated run is repeated to write its directory."""
+"""Keeps the simplest runs of each symptom, and shrinks one. A simulated run is repeated to write its directory."""
 
 import shutil
-from collections.abc import Iterator
+from collections.abc import Sequence
+from dataclasses import dataclass
+from math import ceil
 from pathlib import Path
+from typing import Final
 
 from msgspec.structs import replace
 
 from ..directories.directory import place
-from ..directories.names import REPORT, TEST
+from ..directories.names import REPORT, SMALLEST, TEST
 from .job import Job
 from .plan import Plan
 from .row import Row
 from .tally import Tally
+
+KEEPING: Final = 10
+"""To keep and explain a failing run takes about so many times as long as the run."""
+SHRINKING: Final = 60
+"""The same for shrinking it."""
+MOST_RESERVED: Final = 0.5
+"""Tests get at least the other part of a campaign's time."""
+
+
+@dataclass(frozen=True)
+class Keeping:
+    """What a campaign keeps: so many `examples` of each symptom, of which the first is shrunk. `at_once` jobs run."""
+
+    directory: Path
+    plan: Plan
+    tally: Tally
+    examples: int
+    shrink_seconds: float
+    at_once: int
+
+    def reserve(self) -> float:
+        """The seconds that should be left after the last test, for the symptoms that were seen so far."""
+        needed = []
+        for group in self.tally.groups.values() if self.examples else ():
+            row = group.examples[0]
+            if not self.plan.tests[row.number % len(self.plan.tests)].alone:
+                shrinking = min(SHRINKING * row.seconds, self.shrink_seconds) if group.failed else 0.0
+                needed.append(shrinking + KEEPING * row.seconds * len(group.examples))
+        in_parallel = max(sum(needed) / max(1, self.at_once), max(needed, default=0.0))
+        return min(in_parallel, MOST_RESERVED * (self.plan.seconds or 0))
+
+    def missing(self) -> tuple[list[Job], list[Job]]:
+        """The runs that are still to be kept or shrunk: the first example of each symptom, and the further ones."""
+        first, further = list[Job](), list[Job]()
+        for group in self.tally.sorted():
+            for row in group.examples:
+                where, job = place_of(self.directory, self.plan, row), self.plan.job(row.number)
+                is_first = row is group.examples[0]
+                shrinks = is_first and group.failed and not (where / SMALLEST / REPORT).exists()
+                seconds = self.shrink_seconds if shrinks else 0.0
+                if not job.alone and (seconds or not (where / REPORT).exists()):
+                    again = replace(job, directory=str(where), coverage=False, shrink_seconds=seconds)
+                    (first if is_first else further).append(again)
+        return first, further
+
+    def with_share(self, job: Job, jobs: Sequence[Job], left: float | None) -> Job:
+        """The job with its share of the seconds that are `left` for it and the later ones of the `jobs`.
+
+        The shares are equal, and what a quick job does not use goes to the later ones.
+        """
+        if left is None or not job.shrink_seconds:
+            return job
+        waiting = sum(each.shrink_seconds > 0 for each in jobs[jobs.index(job) :])
+        return replace(job, wall_seconds=left / ceil(waiting / max(1, self.at_once)))
 
 
 def place_of(directory: Path, plan: Plan, row: Row) -> Path:
@@ -19,15 +76,6 @@ def place_of(directory: Path, plan: Plan, row: Row) -> Path:
     if row.directory:
         return directory / row.directory
     return place(directory.parent, directory.name, plan.job(row.number).test)
-
-
-def missing(directory: Path, plan: Plan, tally: Tally) -> Iterator[Job]:
-    """The examples that are still to be kept, as tests that are run once more."""
-    for group in tally.sorted():
-        for row in group.examples:
-            where, job = place_of(directory, plan, row), plan.job(row.number)
-            if not job.alone and not (where / REPORT).exists():
-                yield replace(job, directory=str(where))
 
 
 def put_in_place(directory: Path, plan: Plan, row: Row) -> None:
@@ -39,7 +87,7 @@ def put_in_place(directory: Path, plan: Plan, row: Row) -> None:
 
 
 def remove_others(directory: Path, plan: Plan, tally: Tally) -> None:
-    """Remove runs that are no example any more: others of the same cause are easier to understand."""
+    """Remove runs that are no example any more: others of the same symptom are easier to understand."""
     wanted = {place_of(directory, plan, row) for group in tally.groups.values() for row in group.examples}
     for path in [each.parent for each in directory.glob(f"*/{TEST}")]:
         if path not in wanted:

@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Callable
+from math import inf
 
 import msgspec
 
@@ -23,7 +24,8 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
 
     It is kept in `directory`, if one is given; a simulated run only if it does not pass, unless `keep_valid`. The
     others are as for `splitbrain.run`: what judging may use (seconds, configurations, bytes), and what else is kept.
-    With `coverage`, its row has the arcs that the system's code took.
+    With `coverage`, its row has the arcs that the system's code took. A kept run that fails is shrunk for at most
+    `shrink_seconds` of CPU time, and only so long that the whole job takes about `wall_seconds`.
     """
 
     number: int = 0
@@ -34,6 +36,8 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     pcap: bool = False
     coverage: bool = False
     budget: tuple[float | None, int | None, int | None] = (None, None, None)
+    shrink_seconds: float = 0.0
+    wall_seconds: float | None = None
 
     @property
     def alone(self) -> bool:
@@ -76,12 +80,23 @@ def _timed(job: Job, progress: Callable[[Progress], None] | None, tell: Callable
         row = _row(job, result)
         if tell is not None:
             tell(result)
+        if job.shrink_seconds:
+            _shrink(job, result, time.monotonic() - begun)
     return msgspec.structs.replace(
         row,
         started=round(started, 3),
         seconds=round(time.monotonic() - begun, 4),
         cpu=round(processor_time() - cpu, 4),
     )
+
+
+def _shrink(job: Job, result: RunResult, seconds_to_keep: float) -> None:
+    """Shrink a run that has failed. To explain and keep the smallest run takes about as long as it did for this one."""
+    from ..shrinking.smallest import keep_smallest  # Most jobs do without it.
+
+    left = inf if job.wall_seconds is None else job.wall_seconds - 2 * seconds_to_keep
+    if result.found_by and result.directory is not None and not result.unwritten and left > 0:
+        keep_smallest(result, result.directory, job.shrink_seconds, lambda _: None, wall_seconds=left)
 
 
 def without_result(job: Job, grade: str, sentence: str) -> Row:

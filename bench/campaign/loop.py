@@ -28,10 +28,17 @@ class Executor(Protocol):
         """The tests that are over, as soon as there is one; none if none is after that time."""
 
 
-def work_off(jobs: Iterable[Job], executor: Executor, tell: Callable[[Row], None], more: Callable[[], bool]) -> None:
+def work_off(
+    jobs: Iterable[Job],
+    executor: Executor,
+    tell: Callable[[Row], None],
+    more: Callable[[], bool],
+    adjust: Callable[[Job], Job] = lambda job: job,
+) -> None:
     """Run the tests in their order, as many at once as the executor takes, and tell of each when it is over.
 
     `more` is asked now and then: once it says no, no further test begins. Those that run are waited for.
+    `adjust` may change a job in the moment in which it begins.
     """
     left = iter(jobs)
     job = next(left, None)
@@ -39,7 +46,7 @@ def work_off(jobs: Iterable[Job], executor: Executor, tell: Callable[[Row], None
         if not more():
             job = None
         while job is not None and executor.takes(job):
-            executor.begin(job)
+            executor.begin(adjust(job))
             job = next(left, None)
         if executor.busy:
             for row in executor.wait(TICK):

@@ -6,16 +6,17 @@ from typing import Final
 
 from splitbrain.reports.words import plain, printable
 
-from .tally import Tally
-from .words import counted, marks, table, tested_sentence
+from .triage import Triage
+from .words import absence, counted, marks, needs, options_of, table, tested_sentence
 
 LINKED: Final = r"(?:[\w.+-]*@[\w./-]+|#\d+|(?:\w+://|www\.)[^\s`|]+|:[\w+-]+:)+"
 """Mentions, numbers of issues, addresses and emojis. GitHub finds them in spite of a backslash, but not in code."""
 MARKUP: Final = r"[\\`*_|<>\[\]#~&$]"
 
 
-def markdown(name: str, tally: Tally) -> str:
+def markdown(name: str, triage: Triage) -> str:
     """The table, and each cause with the command that shows it."""
+    tally = triage.tally
     head, *rows = table(tally)
     alignment = ["---"] * len(tally.headings) + ["---:"] * len(tally.columns)
     lines = [f"## {_cell(name)}: {counted(tally)}", "", _row(head), _row(alignment)]
@@ -24,10 +25,15 @@ def markdown(name: str, tally: Tally) -> str:
         lines += ["", _cell(system) + ": " + _escaped(printable(tested_sentence(tested)))]
     for system, branches in tally.coverage.items():
         lines += ["", f"Coverage of {_cell(system)}: {branches.sentence}"]
-    for group in tally.sorted():
-        example = group.examples[0]
-        said = "".join(f", {mark}" for mark in marks(group))
-        lines += ["", f"**{group.count:,} × {_cell(group.name)}**{said}", "", f"    {printable(example.command)}"]
+    for cause in triage.causes:
+        shown = cause.explanation
+        said = "".join(f", {mark}" for mark in marks(cause, compared=triage.comparison is not None))
+        tests = f" (with {_cell(options_of(cause))})" if any(kind.options for kind in cause.kinds) else ""
+        lines += ["", f"**{cause.count:,} × {_cell(cause.full_name)}**{tests}{said}", "", _cell(shown.sentence)]
+        lines += ["", f"Faults needed: {_escaped(needs(cause))}"] if cause.failed else []
+        lines += ["", f"    {printable(shown.row.command)}"]
+    for each in triage.absent:
+        lines += ["", f"{each.status.capitalize()}: {_cell(each.cause.full_name)}. {absence(each)}"]
     return "\n".join(lines) + "\n"
 
 

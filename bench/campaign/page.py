@@ -1,20 +1,27 @@
 """Collects the content of a campaign's page from the campaign's directory."""
 
 from collections import Counter
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
-from splitbrain.reports.overview import Cause, Example, Overview, SystemResults, Variant
+from splitbrain.reports import overview as view
+from splitbrain.reports.judged_run import shrinkage
 from splitbrain.reports.picture import picture_of
+from splitbrain.reports.times import TimeFormat
+from splitbrain.reports.words import counted as number_of
 
-from ..directories.directory import REPORT, read_results
+from ..directories.names import REPORT
+from ..driving.replay_command import replay_command
 from ..exits import INVALID
+from .causes import Cause, Part
 from .examples import place_of
 from .plan import Plan
+from .previous import Absent
 from .row import Row
 from .store import read_rows
-from .tally import Group, Tally
-from .words import counted, length, marks, options_of, table, tested_sentence
+from .triage import Triage
+from .words import absence, counted, length, marks, needs, options_of, table, tested_sentence
 
 PAGE: Final = "index.html"
 MOST: Final = 500
@@ -23,22 +30,26 @@ PARTS: Final = 60
 """Into how many equal parts the time of the campaign is cut."""
 
 
-def overview(directory: Path, plan: Plan, tally: Tally, origin: str) -> Overview:
-    """The page of a campaign whose tests were counted. `origin` says which code ran it."""
-    groups = list(tally.sorted())
+def overview(directory: Path, plan: Plan, triage: Triage, spent: str, origin: str) -> view.Overview:
+    """The page of a campaign. `spent` is its length in words, and `origin` says which code ran it."""
+    tally, causes = triage.tally, triage.causes[:MOST]
+    cards = [(cause, _card(directory, plan, triage, cause, number)) for number, cause in enumerate(causes, 1)]
     systems = []
-    for system in dict.fromkeys((*(group.system for group in groups), *sorted(kind.system for kind in tally.kinds))):
-        variants = [_variant(options, grades) for options, grades in tally.variants(system).items()]
-        causes = [_cause(directory, plan, group) for group in groups[:MOST] if group.system == system]
+    for system in dict.fromkeys((*(cause.system for cause in causes), *sorted(kind.system for kind in tally.kinds))):
+        own = [(cause, card) for cause, card in cards if cause.system == system]
+        variants = [_variant(plan, options, grades, own) for options, grades in tally.variants(system).items()]
         tested = tested_sentence(tally.by_system[system]) if system in tally.by_system else ""
-        systems.append(SystemResults(system, variants, causes, tested, tally.coverage.get(system)))
+        systems.append(view.SystemResults(system, variants, tested, tally.coverage.get(system)))
     planned = "" if plan.size in (None, tally.count) else f" of {plan.size:,}"
-    return Overview(
+    return view.Overview(
         name=directory.name,
-        extent=f"{tally.count:,}{planned} tests in {length(tally.ended)}",
+        extent=f"{tally.count:,}{planned} tests in {spent}",
         sentence=counted(tally),
         systems=systems,
-        more_causes=max(0, len(groups) - MOST),
+        causes=[card for _, card in cards],
+        more_causes=len(triage.causes) - len(causes),
+        previous="" if triage.comparison is None else triage.comparison.before.directory.name,
+        absent=[_absence(each) for each in triage.absent[:MOST]],
         columns=table(tally)[0],
         kinds=table(tally)[1:],
         times=_times(directory, tally.ended),
@@ -46,28 +57,85 @@ def overview(directory: Path, plan: Plan, tally: Tally, origin: str) -> Overview
     )
 
 
-def _variant(options: str, grades: Counter[str]) -> Variant:
+def _variant(plan: Plan, options: str, grades: Counter[str], cards: Sequence[tuple[Cause, view.Cause]]) -> view.Variant:
+    """The tests of a system with these options. `cards` are those of all causes of the system."""
+    variants = plan.variants
+    own, shared = [], []
+    for cause, card in cards:
+        count = sum(count for kind, count in cause.kinds.items() if kind.options == options)
+        if variants[cause.explanation.row.number % len(variants)] == options:
+            own.append(card)
+        elif count:
+            shared.append((card, count))
     passed, failed = grades["valid"], grades["invalid"] + grades["crashed"]
-    return Variant(options, passed, failed, grades.total() - passed - failed)
+    return view.Variant(options, passed, failed, grades.total() - passed - failed, own, shared)
 
 
-def _cause(directory: Path, plan: Plan, group: Group) -> Cause:
-    simplest = group.examples[0]
-    sentence, picture = simplest.sentence, None
-    results = read_results(place_of(directory, plan, simplest))
-    if results is not None and results.violation is not None:
-        record, violation = results.record, results.violation
-        # The cause is named after the root, while the violation may be only a later symptom of it.
-        roots = [each.sentence for each in record.crashes if not each.excuse]
-        roots += [each.sentence for each in record.findings]
-        sentence, picture = roots[0] if roots else violation.title, picture_of(record.story, violation)
-    examples = [_example(directory, plan, row) for row in group.examples]
-    return Cause(group.name, simplest.grade, group.count, marks(group), sentence, picture, examples, options_of(group))
+def _card(directory: Path, plan: Plan, triage: Triage, cause: Cause, number: int) -> view.Cause:
+    shown = cause.explanation
+    violation = shown.results and shown.results.violation
+    can_shrink = cause.failed and not shown.is_shrunk and not plan.job(shown.row.number).alone
+
+    def example(row: Row) -> view.Example:
+        report = place_of(directory, plan, row) / REPORT
+        return view.Example(row.seed, report.relative_to(directory).as_posix() if report.exists() else "")
+
+    def symptom(part: Part) -> view.Symptom:
+        return view.Symptom(part.group.name, part.group.count, part.explanation.sentence, example(part.explanation.row))
+
+    return view.Cause(
+        anchor=f"cause-{number}",
+        name=cause.name,
+        system=cause.system,
+        options=options_of(cause) if any(kind.options for kind in cause.kinds) else "",
+        grade=shown.row.grade,
+        count=cause.count,
+        marks=marks(cause, compared=triage.comparison is not None),
+        needs=needs(cause).partition(";")[0] if cause.failed else "",
+        function=shown.function,
+        sentence=shown.sentence,
+        facts=list(_facts(plan, triage, cause)),
+        story=shown.story,
+        clock=TimeFormat(shown.results.record.started_at if shown.results else 0, 4),
+        evidence=violation.evidence if violation else (),
+        picture=picture_of(shown.story, violation),
+        command=shown.command,
+        remedy=replay_command(shown.report.parent, "shrink") if can_shrink and shown.report else "",
+        examples=[example(row) for row in cause.parts[0].group.examples],
+        others=[symptom(part) for part in cause.parts[1:]],
+    )
 
 
-def _example(directory: Path, plan: Plan, row: Row) -> Example:
-    report = place_of(directory, plan, row) / REPORT
-    return Example(row.seed, row.command, report.relative_to(directory).as_posix() if report.exists() else "")
+def _facts(plan: Plan, triage: Triage, cause: Cause) -> Iterator[tuple[str, str]]:
+    runs = sum(triage.tally.runs[place].count for place in cause.tests)
+    workloads = ", ".join(sorted({kind.workload for kind in cause.kinds}))
+    faults = "; ".join(sorted({kind.faults for kind in cause.kinds}))
+    yield "How often", f"{cause.count:,} of {number_of(runs, 'run')} with the workload {workloads} and faults {faults}"
+    if triage.comparison is not None:
+        count, runs = triage.comparison.frequency_before(cause)
+        yield "Last time", f"{count:,} of {number_of(runs, 'run')}" if runs else "these tests did not run"
+    if cause.failed:
+        yield "Faults needed", needs(cause)
+        yield "Example", _size(plan, cause)
+
+
+def _size(plan: Plan, cause: Cause) -> str:
+    """How far the example was shrunk, or why it was not."""
+    shown = cause.explanation
+    if shown.results is not None and shown.recorded_size is not None:
+        is_smaller = shown.results.size != shown.recorded_size
+        return shrinkage(shown.results.size, shown.recorded_size) if is_smaller else "It could not be made smaller"
+    if plan.job(shown.row.number).alone:
+        return "Not shrunk, because a run in real time cannot be repeated exactly"
+    if shown.report is None:
+        return "Not shrunk, because no run was kept"
+    return "Not shrunk" if shown.results is not None else "Not shrunk, because a repeat did not fail in the same way"
+
+
+def _absence(absent: Absent) -> view.Absence:
+    cause = absent.cause
+    options = options_of(cause) if any(kind.options for kind in cause.kinds) else ""
+    return view.Absence(cause.full_name, options, cause.explanation.sentence, absent.status, absence(absent))
 
 
 def _times(directory: Path, ended: float) -> list[tuple[str, tuple[int, int, int]]]:

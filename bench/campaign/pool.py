@@ -145,7 +145,8 @@ class Pool:
 
     def _beyond_limits(self, worker: "_Worker") -> Row | None:
         """End a test that takes too much, and say so; None if it does not."""
-        most, job = self._limits.seconds, worker.job
+        job = worker.job
+        most = self._limits.seconds + job.shrink_seconds
         clock = time.monotonic() - worker.begun
         late = clock > most + job.test.time / SECOND if job.alone else clock > STILL * most or worker.cpu() > most
         if late:

@@ -1,4 +1,4 @@
-"""Counts the grades of tests, and groups their failures by cause."""
+"""Counts the grades of tests, and groups their failures by symptom."""
 
 from bisect import insort
 from collections import Counter
@@ -9,7 +9,7 @@ from functools import cached_property
 from typing import Final, NamedTuple
 
 from splitbrain.reports.branches import Branches
-from splitbrain.reports.cause import title
+from splitbrain.reports.cause import name_of, title
 from splitbrain.reports.tested import Tested
 from splitbrain.reports.words import variant
 
@@ -30,27 +30,58 @@ class Kind(NamedTuple):
     options: str = ""
 
 
-@dataclass
-class Group:
-    """The runs of one system that failed alike, with the `examples` that are the easiest to understand, best first."""
+class Symptom(NamedTuple):
+    """How the runs of a group failed. `cause` is that of their rows. A system with a planted bug is other code."""
 
     system: str
+    bug: str | None
     cause: str
+
+    @property
+    def wordings(self) -> tuple["Symptom", ...]:
+        """The symptom as this version and as earlier versions have stored it."""
+        causes = dict.fromkeys((self.cause, former_cause(self.cause), title(self.cause)))
+        return tuple(self._replace(cause=cause) for cause in causes)
+
+
+@dataclass
+class Runs:
+    """The runs of one test of the plan, which differ only in their seeds."""
+
+    count: int = 0
+    operations: int = 0
+    passed: int = 0
+    passed_operations: int = 0
+    seconds: float = 0.0
+
+    def add(self, row: Row) -> None:
+        self.count += 1
+        self.operations += row.operations
+        self.passed += row.passed
+        self.passed_operations += row.operations if row.passed else 0
+        self.seconds += row.seconds
+
+
+@dataclass
+class Group:
+    """The runs with one symptom, with the `examples` that are the easiest to understand, best first."""
+
+    symptom: Symptom
     count: int = 0
     examples: list[Row] = field(default_factory=list)
     new: bool = False
     known: bool = False
     kinds: Counter[Kind] = field(default_factory=Counter)
     """How many runs of each kind of test failed in this way."""
-
-    @property
-    def options(self) -> set[str]:
-        """The options of the tests that failed in this way, as in `Kind`."""
-        return {kind.options for kind in self.kinds}
+    tests: Counter[int] = field(default_factory=Counter)
+    """The same for each test of the plan, by its place there."""
+    families: frozenset[str] = frozenset()
+    """The families of faults that had an effect in every one of these runs."""
 
     @property
     def name(self) -> str:
-        return f"{self.system}: {title(self.cause)}"
+        """The invariant or the anomaly. Several groups may have the same name."""
+        return name_of(self.symptom.cause, self.examples[0].found_by)
 
     @property
     def failed(self) -> bool:
@@ -58,15 +89,15 @@ class Group:
         return self.examples[0].exit_code == INVALID
 
     @property
-    def rank(self) -> tuple[bool, bool, bool, int, str]:
+    def rank(self) -> tuple[bool, bool, bool, int, str, str]:
         """What is shown first: what nobody knows yet, what is wrong for certain, what is frequent."""
-        return self.known, not self.new, not self.failed, -self.count, self.name
+        return self.known, not self.new, not self.failed, -self.count, self.symptom.system, self.symptom.cause
 
 
 class Tally:
-    """All tests of a campaign that are over. Its size depends on how many kinds and causes there are, not on the tests.
+    """All tests of a campaign that are over. Its size depends on the number of kinds and symptoms, not of tests.
 
-    `keep` is how many examples of each cause are wanted, `before` names the causes of the last campaign (None: there
+    `keep` is how many examples of each group are wanted, `before` has the symptoms of the last campaign (None: there
     was none, so that nothing counts as new), `known` has names, or patterns with `*`, of those that need no attention.
     `variants` are those of the plan, if there is one.
     """
@@ -74,12 +105,14 @@ class Tally:
     def __init__(
         self,
         keep: int = 1,
-        before: Collection[str] | None = None,
+        before: Collection[Symptom] | None = None,
         known: Iterable[str] = (),
         variants: Sequence[str] = (),
     ) -> None:
         self.kinds: dict[Kind, Counter[str]] = {}
-        self.groups: dict[tuple[str, str], Group] = {}
+        self.groups: dict[Symptom, Group] = {}
+        self.runs: dict[int, Runs] = {}
+        """For each test of the plan, by its place there."""
         self.codes: Counter[int] = Counter()
         self.count = 0
         self.ended = 0.0
@@ -95,7 +128,9 @@ class Tally:
         """Count a test. Its group, if it is the first in it."""
         self.count += 1
         self.ended = max(self.ended, row.at)
-        options = self._variants[row.number % len(self._variants)] if self._variants else variant(row.bug, row.options)
+        place = row.number % (len(self._variants) or 1)
+        self.runs.setdefault(place, Runs()).add(row)
+        options = self._variants[place] if self._variants else variant(row.bug, row.options)
         kind = Kind(row.system, row.workload, row.faults, options)
         self.kinds.setdefault(kind, Counter())[row.grade] += 1
         if row.tested is not None:
@@ -106,16 +141,17 @@ class Tally:
                 files.setdefault(file, set()).update(arcs)
         if row.passed:
             return None
-        group = self.groups.get((row.system, row.cause))
-        first = group is None
-        if group is None:
-            group = self.groups[row.system, row.cause] = Group(row.system, row.cause)
-            causes = (row.cause, former_cause(row.cause), title(row.cause))
-            names = [f"{row.system}: {cause}" for cause in causes]
-            group.new = self._before is not None and not any(name in self._before for name in names)
-            group.known = any(_is(name, each) for name in (*names, *causes) for each in self._known)
+        symptom = Symptom(row.system, row.bug, row.cause)
+        families = frozenset(row.tested.episodes if row.tested else ())
+        first = symptom not in self.groups
+        if first:
+            new = self._before is not None and not any(each in self._before for each in symptom.wordings)
+            self.groups[symptom] = Group(symptom, new=new, known=self._is_known(symptom, row), families=families)
+        group = self.groups[symptom]
         group.count += 1
         group.kinds[kind] += 1
+        group.tests[place] += 1
+        group.families &= families
         insort(group.examples, row, key=lambda each: each.cost)
         del group.examples[self._keep :]
         self.codes[0 if group.known else row.exit_code] += 1
@@ -140,6 +176,11 @@ class Tally:
     def failures(self) -> int:
         """How many tests showed for certain that a system is wrong, in a way that is not known."""
         return self.codes[INVALID]
+
+    @property
+    def longest_test(self) -> float:
+        """The mean seconds of a run, for the test of the plan whose runs take longest."""
+        return max((runs.seconds / runs.count for runs in self.runs.values()), default=0.0)
 
     @property
     def grades(self) -> Counter[str]:
@@ -170,8 +211,14 @@ class Tally:
         return *GRADES, *sorted(self.grades.keys() - set(GRADES))
 
     def sorted(self) -> Iterator[Group]:
-        """The causes of failures, in the order in which people want to see them."""
+        """The groups, in the order in which people want to see them."""
         return iter(sorted(self.groups.values(), key=lambda group: group.rank))
+
+    def _is_known(self, symptom: Symptom, row: Row) -> bool:
+        """Whether a pattern matches the name or a wording of the symptom, with or without its system."""
+        causes = (name_of(row.cause, row.found_by), *(each.cause for each in symptom.wordings))
+        names = (*causes, *(f"{row.system}: {cause}" for cause in causes))
+        return any(_is(name, pattern) for name in names for pattern in self._known)
 
 
 def _is(name: str, pattern: str) -> bool:

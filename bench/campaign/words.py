@@ -6,9 +6,13 @@ from typing import Final
 
 from splitbrain.reports.summary import TONES, Line, Tone
 from splitbrain.reports.tested import Tested
+from splitbrain.reports.words import counted as number_of
 from splitbrain.reports.words import plain
 
+from .causes import Cause
+from .previous import Absent
 from .tally import Group, Tally
+from .triage import Triage
 
 MOST: Final = 20
 """How many causes the terminal shows; the page has them all."""
@@ -33,6 +37,18 @@ def progress(tally: Tally, done: int, size: int | None, seconds: float, left: fl
     return f"{tally.count:,}{of} tests, {rate:.{0 if rate >= 10 else 1}f} a second{ends}; {counted(tally)}"
 
 
+def keeping_progress(done: int, size: int, left: float | None) -> str:
+    """How far it is with the runs that are repeated after the tests."""
+    ends = "" if left is None else f"; {length(left)} left"
+    return f"the tests are over; shrinking and keeping examples, {done} of {size} done{ends}"
+
+
+def time_spent(seconds: float, shrinking: float) -> str:
+    """The length of a campaign, such as `2 min, of which 40 s for shrinking`."""
+    whole = f"{seconds:.1f} s" if seconds < 10 else length(seconds)
+    return f"{whole}, of which {length(shrinking)} for shrinking" if shrinking >= 1 else whole
+
+
 def length(seconds: float) -> str:
     """A length of time in words, as exact as it matters: `4 min`."""
     for size, name in ((3600, "h"), (60, "min")):
@@ -42,10 +58,10 @@ def length(seconds: float) -> str:
 
 
 def cause_lines(group: Group) -> list[Line]:
-    """A cause, the moment it is seen for the first time."""
+    """A symptom, the moment it is seen for the first time."""
     row = group.examples[0]
     mark = "known" if group.known else "new" if group.new else "found"
-    text = f"{mark}: {row.grade.upper()} {plain(group.name)} (seed {row.seed})"
+    text = f"{mark}: {row.grade.upper()} {plain(row.system)}: {plain(group.name)} (seed {row.seed})"
     return [Line(text, "dim" if group.known else TONES.get(row.grade, "unsure"))]
 
 
@@ -58,8 +74,9 @@ def table(tally: Tally) -> list[tuple[str, ...]]:
     return rows
 
 
-def summary(tally: Tally) -> Iterator[Line]:
+def summary(triage: Triage) -> Iterator[Line]:
     """The whole campaign: the table, then the causes of failures with the command that shows each."""
+    tally = triage.tally
     rows = table(tally)
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     for place, row in enumerate(rows):
@@ -70,22 +87,23 @@ def summary(tally: Tally) -> Iterator[Line]:
         yield Line("  ".join(cells).rstrip(), "dim" if place == 0 else "plain")
     yield Line("")
     yield from totals(tally)
-    yield from _causes(tally)
+    yield from _causes(triage)
 
 
-def digest(tally: Tally) -> Iterator[Line]:
+def digest(triage: Triage) -> Iterator[Line]:
     """The summary without the table. The totals of many systems are left out, unless they ask for attention."""
+    tally = triage.tally
     few = len(tally.by_system) <= 2
     for system in sorted({kind.system for kind in tally.kinds}):
         if len(variants := tally.variants(system)) > 1:
             for options, grades in variants.items():
                 yield Line(f"{plain(system)} with {plain(options) or 'no options'}: {_counted(grades)}")
     yield from (line for line in totals(tally) if few or tally.coverage or line.tone == "unsure")
-    yield from _causes(tally)
-    yield from (Line(""),) if tally.groups else ()
+    yield from _causes(triage)
+    yield from (Line(""),) if triage.causes or triage.absent else ()
 
 
-def last_line(tally: Tally, seconds: float, interrupted: bool = False) -> Line:
+def last_line(tally: Tally, seconds: float, interrupted: bool = False, shrinking: float = 0.0) -> Line:
     """The outcome of many tests, such as `680 passed, 2 failed in 20 s`."""
     counts = Counter({"passed": sum(grades["valid"] for grades in tally.kinds.values()), "failed": 0})
     for group in tally.groups.values():
@@ -95,18 +113,21 @@ def last_line(tally: Tally, seconds: float, interrupted: bool = False) -> Line:
     said = ", ".join(f"{count:,} {word}" for word, count in counts.items() if count) or "no test finished"
     passed = tally.count and counts["passed"] + counts["known"] == tally.count and not interrupted
     tone: Tone = "bad" if counts["failed"] else "good" if passed else "unsure"
-    time = f"{seconds:.1f} s" if seconds < 10 else length(seconds)
+    time = time_spent(seconds, shrinking)
     return Line(f"{said} in {time}{', then interrupted' if interrupted else ''}", tone, verdict=True)
 
 
-def _causes(tally: Tally) -> Iterator[Line]:
-    groups = list(tally.sorted())
-    for group in groups[:MOST]:
+def _causes(triage: Triage) -> Iterator[Line]:
+    for cause in triage.causes[:MOST]:
         yield Line("")
-        yield from _group(group)
-    if len(groups) > MOST:
+        yield from _cause(cause, triage.comparison is not None)
+    if len(triage.causes) > MOST:
         yield Line("")
-        yield Line(f"… and {len(groups) - MOST:,} more causes in the report", "dim")
+        yield Line(f"… and {len(triage.causes) - MOST:,} more causes in the report", "dim")
+    yield from (Line(""),) if triage.absent else ()
+    for each in triage.absent[:MOST]:
+        text = f"{each.status}: {plain(each.cause.full_name)}{_with_bug(each.cause)}. {absence(each)}"
+        yield Line(text, "good" if each.is_gone else "dim")
 
 
 def tested_sentence(tested: Tested) -> str:
@@ -129,23 +150,53 @@ def totals(tally: Tally) -> Iterator[Line]:
             yield Line(f"  {plain(each.file, 1_000)}:{each.line}  {plain(each.sentence)}")
 
 
-def options_of(group: Group) -> str:
+def options_of(cause: Cause) -> str:
     """The options of the tests that have this cause."""
-    return "; ".join(each or "no options" for each in sorted(group.options))
+    return "; ".join(each or "no options" for each in sorted({kind.options for kind in cause.kinds}))
 
 
-def marks(group: Group) -> Sequence[str]:
-    """What is to be said of a cause beside its name."""
-    return [name for name, is_so in (("new", group.new), ("known", group.known)) if is_so]
+def marks(cause: Cause, *, compared: bool) -> Sequence[str]:
+    """What is to be said of a cause beside its name. `compared` says whether there was an earlier campaign."""
+    said = (("new", cause.new), ("still there", compared and not cause.new), ("known", cause.known))
+    return [name for name, is_so in said if is_so]
 
 
-def _group(group: Group) -> Iterator[Line]:
-    example = group.examples[0]
-    tone: Tone = "dim" if group.known else TONES.get(example.grade, "unsure")
-    said = "".join(f", {mark}" for mark in marks(group))
-    yield Line(f"{group.count:,} × {plain(group.name)}{said}", tone)
-    if any(group.options):
-        yield Line(f"  with {plain(options_of(group))}", "dim")
-    if example.sentence:
-        yield Line(f"  seed {example.seed}: {plain(example.sentence, 1_000)}")
-    yield Line(f"  {example.command}", "command")
+def needs(cause: Cause) -> str:
+    """The faults that the shrunk run needs, such as `2 × kill, partition`. Without one, those of all failing runs."""
+    needed = cause.explanation.needs
+    if needed is not None:
+        counts = sorted(Counter(needed).items())
+        return ", ".join(family if count == 1 else f"{count} × {family}" for family, count in counts) or "no fault"
+    if not cause.families:
+        return "not known"
+    runs = "the run" if cause.count == 1 else f"all {cause.count:,} runs"
+    return f"not known; {runs} had {', '.join(sorted(cause.families))}"
+
+
+def absence(absent: Absent) -> str:
+    """The evidence that a cause of the last campaign is gone, or why there is too little."""
+    before = f"The last campaign had it in {absent.cause.count:,} of {number_of(absent.runs_before, 'run')}"
+    if not absent.looked:
+        return f"{before}. No run of these tests has passed now."
+    passed = f"Now {number_of(absent.looked, 'run')} of these tests passed"
+    return f"{before}. {passed}." if absent.is_gone else f"{before}. {passed}: too little to call it gone."
+
+
+def _with_bug(cause: Cause) -> str:
+    return f" (bug {plain(cause.bug)})" if cause.bug else ""
+
+
+def _cause(cause: Cause, compared: bool) -> Iterator[Line]:
+    shown = cause.explanation
+    tone: Tone = "dim" if cause.known else TONES.get(shown.row.grade, "unsure")
+    said = "".join(f", {mark}" for mark in marks(cause, compared=compared))
+    yield Line(f"{cause.count:,} × {plain(cause.full_name)}{said}", tone)
+    if any(kind.options for kind in cause.kinds):
+        yield Line(f"  with {plain(options_of(cause))}", "dim")
+    if cause.other_names:
+        yield Line(f"  also seen as {plain('; '.join(cause.other_names))}", "dim")
+    if shown.sentence:
+        yield Line(f"  seed {shown.row.seed}{', shrunk' if shown.is_shrunk else ''}: {plain(shown.sentence, 1_000)}")
+    if shown.needs is not None:
+        yield Line(f"  needs {needs(cause)}" + (f"; ends in {plain(shown.function)}" if shown.function else ""))
+    yield Line(f"  {shown.command}", "command")

@@ -4,7 +4,7 @@ import re
 import shlex
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
@@ -24,7 +24,7 @@ from splitbrain.systems.running.names import public
 
 from ..campaign import words
 from ..campaign.code_version import changes, code_of
-from ..campaign.examples import missing, place_of, put_in_place, remove_others
+from ..campaign.examples import Keeping, place_of, put_in_place, remove_others
 from ..campaign.job import Job
 from ..campaign.junit import junit as junit_of
 from ..campaign.loop import Executor, work_off
@@ -32,9 +32,11 @@ from ..campaign.markdown import markdown as markdown_of
 from ..campaign.page import PAGE, overview
 from ..campaign.plan import Plan
 from ..campaign.pool import Limits, Pool
+from ..campaign.previous import Counted, read_campaign
 from ..campaign.row import Row
 from ..campaign.store import ROWS, About, Store, campaigns, create, read_about, read_rows
 from ..campaign.tally import Tally
+from ..campaign.triage import Triage, triage_of
 from ..definition import catalogue
 from ..directories.directory import link_latest, place
 from ..exits import BAD_INPUT, NOT_A_PASS, worst
@@ -42,10 +44,10 @@ from ..worlds.abilities import require_platform
 from ..worlds.choice import kind_of_test
 from . import completion
 from .campaign_file import Contents, of_tests, read
-from .common_options import runs_dir
+from .common_options import runs_dir, shrinking
 from .help import OF_TESTS, Command
 from .jobs import jobs, jobs_option
-from .json_output import Document, Output, json_option, path_of, tally_document
+from .json_output import Document, Output, absent_document, json_option, path_of, tally_document
 from .option_types import length, number, size
 from .project_defaults import isolation
 from .result_files import WRITTEN, require_folder, written
@@ -73,7 +75,10 @@ LIVE_EVERY, PLAIN_EVERY, SELDOM = 0.2, 60.0, 600.0
     groups=OF_TESTS,
 )
 @click.argument("what", nargs=-1, required=True, metavar="FILE.toml | SYSTEM...", shell_complete=completion.systems)
-@length("--for", help="Length of the campaign. Tests run with one seed after the other until this time is over.")
+@length(
+    "--for",
+    help="Length of the campaign, including the time to shrink failures. Tests run with one seed after the other.",
+)
 @number("--seeds", help=f"Number of seeds for each test. [default: {SEEDS}]")
 @number("--seed", low=0, help="The first seed. [default: 0]")
 @click.option("--resume", is_flag=True, help="Resume the last campaign of the same name.")
@@ -95,6 +100,7 @@ LIVE_EVERY, PLAIN_EVERY, SELDOM = 0.2, 60.0, 600.0
     help="Time limit for one test. A test in real time gets this in addition to its own length.",
 )
 @size("--test-memory", default="4G", help="Memory limit for one test.")
+@partial(shrinking, default="1m")
 @run_options
 @runs_dir
 @isolation
@@ -113,14 +119,16 @@ def command(
     markdown: Path | None,
     test_time: int,
     test_memory: int,
+    shrink_seconds: float,
     requested: Requested,
     runs_dir: Path,
     **more: int | None,
 ) -> Output:
     """Run many tests on all cores, and sort their failures by cause.
 
-    Give SYSTEMS with options as for `splitbrain run`, or a TOML FILE that lists the tests. A campaign
-    that was killed goes on with --resume.
+    Give SYSTEMS with options as for `splitbrain run`, or a TOML FILE that lists the tests. Options
+    on the command line override those of the file. One run of each cause is shrunk. A campaign that was killed goes on
+    with --resume.
     """
     wanted = _wanted(what, requested, seed)
     time_for = more["for"] or (None if seeds else wanted.time)
@@ -151,25 +159,31 @@ def command(
         from ..campaign.dask_pool import Cluster as Dask  # which few have
 
         executor, where = Dask(cluster, limits, plan.tests), f"on {cluster}"
+        at_once = executor.threads
     directory = earlier.pop() if resume else create(runs_dir, name, about)
-    tally = Tally(keep, before=_causes(earlier[-1]) if earlier else None, known=wanted.known, variants=plan.variants)
+    previous = _previous(earlier[-1]) if earlier else None
+    before = None if previous is None else previous.tally.groups
+    tally = Tally(keep, before, known=wanted.known, variants=plan.variants)
+    kept_at = partial(place_of, directory, plan)
     with Store(directory) as store:
         done = set()
         for row in read_rows(directory):
             tally.add(row)
             done.add(row.number)
-        campaign = _Campaign(plan, store, tally, max_failures)
+        keeping = Keeping(directory, plan, tally, keep, shrink_seconds, at_once)
+        campaign = _Campaign(plan, store, tally, keeping, max_failures)
         announce(campaign.beginning(name, len(done), where))
         with executor, campaign.shown():
-            interrupted = campaign.run(executor, done, keep)
+            interrupted = campaign.run(executor, done)
         link_latest(runs_dir, _newest_failure(directory, plan, tally))
-        show([Line(""), *words.summary(tally)] if verbosity() == "verbose" else [*words.digest(tally)])
+        triage = triage_of(Counted(directory, plan, tally), previous)
+        show([Line(""), *words.summary(triage)] if verbosity() == "verbose" else [*words.digest(triage)])
+        spent = words.time_spent(campaign.seconds, campaign.keeping_seconds)
         page = directory / PAGE
-        reported = written(page, lambda: render_overview(overview(directory, plan, tally, _origin(about))))
-    kept_at = partial(place_of, directory, plan)
+        reported = written(page, lambda: render_overview(overview(directory, plan, triage, spent, _origin(about))))
     asked_for = [
         junit is None or written(junit, lambda: junit_of(name, tally, kept_at, interrupted=interrupted)),
-        markdown is None or written(markdown, lambda: markdown_of(name, tally)),
+        markdown is None or written(markdown, lambda: markdown_of(name, triage)),
         not campaign.problem,
     ]
     codes = [*tally.codes, *([] if all(asked_for) else [BAD_INPUT])]
@@ -186,8 +200,8 @@ def command(
         )
         codes.append(NOT_A_PASS)
     where = f"Report: {shown_path(page)}" if reported else f"Results: {shown_path(directory / ROWS)}"
-    show([Line(where, "dim"), words.last_line(tally, campaign.seconds, interrupted)])
-    return worst(codes), lambda: _document(directory, plan, tally, interrupted)
+    show([Line(where, "dim"), words.last_line(tally, campaign.seconds, interrupted, campaign.keeping_seconds)])
+    return worst(codes), lambda: _document(directory, plan, triage, interrupted)
 
 
 def _newest_failure(directory: Path, plan: Plan, tally: Tally) -> Path | None:
@@ -201,10 +215,11 @@ def _newest_failure(directory: Path, plan: Plan, tally: Tally) -> Path | None:
     return max(kept)[1] if kept else None
 
 
-def _document(directory: Path, plan: Plan, tally: Tally, interrupted: bool) -> Document:
+def _document(directory: Path, plan: Plan, triage: Triage, interrupted: bool) -> Document:
     return {
         "kind": "campaign",
-        **tally_document(tally, partial(place_of, directory, plan)),
+        **tally_document(triage.tally, partial(place_of, directory, plan)),
+        "not_seen": [absent_document(each) for each in triage.absent],
         "interrupted": interrupted,
         "report": path_of(directory / PAGE),
         "results": path_of(directory / ROWS),
@@ -214,11 +229,13 @@ def _document(directory: Path, plan: Plan, tally: Tally, interrupted: bool) -> D
 class _Campaign:
     """One sitting of a campaign: what is counted, written and shown while it runs."""
 
-    def __init__(self, plan: Plan, store: Store, tally: Tally, max_failures: int | None) -> None:
+    def __init__(self, plan: Plan, store: Store, tally: Tally, keeping: Keeping, max_failures: int | None) -> None:
         self._plan = plan
         self._store = store
         self._tally = tally
         self._max_failures = max_failures
+        self._keeping = keeping
+        self._tests_ended: float | None = None
         self.problem = ""
         self._before = tally.ended
         self._counted = tally.count
@@ -239,19 +256,16 @@ class _Campaign:
         each = f", {tests} kinds of tests" if tests > 1 else ""
         return f"campaign {name}: {many}{goes_on}{each}, {where}"
 
-    def run(self, executor: Executor, done: set[int], keep: int) -> bool:
+    def run(self, executor: Executor, done: set[int]) -> bool:
         """Run what is left, and keep examples of what went wrong. Whether it was interrupted.
 
         If results cannot be written any more it ends, and `problem` says why.
         """
-        directory = self._store.directory
         try:
-            with PRESSES.held():  # until `_more` or `_keeping`, so that each stored row is also counted
+            with PRESSES.held():  # until `_more` or `go_on`, so that each stored row is also counted
                 work_off(map(self._placed, self._plan.left(done)), executor, self._tell, self._more)
-                if keep:
-                    put = partial(put_in_place, directory, self._plan)
-                    work_off(missing(directory, self._plan, self._tally), executor, put, self._keeping)
-                    remove_others(directory, self._plan, self._tally)
+                if self._keeping.examples:
+                    self._keep_examples(executor)
         except KeyboardInterrupt:
             return True
         except ConnectionError as error:
@@ -287,27 +301,64 @@ class _Campaign:
             self._status.clear()
             show(words.cause_lines(first))
 
-    def _keeping(self) -> bool:
-        PRESSES.hear()
-        if self._status.in_place:
-            self._status.say("keeping example runs of each cause")
-        return True
+    def _keep_examples(self, executor: Executor) -> None:
+        """Keep one run of each symptom in any case. Shrink it, and keep further runs, as far as the time allows."""
+        directory, keeping = self._store.directory, self._keeping
+        first, further = keeping.missing()
+        done = 0
+
+        def tell(row: Row) -> None:
+            nonlocal done
+            put_in_place(directory, self._plan, row)
+            done += 1
+
+        def progress() -> str:
+            return words.keeping_progress(done, len(first) + len(further), self._left())
+
+        def go_on() -> bool:
+            PRESSES.hear()
+            self._report(progress)
+            return True
+
+        def has_time() -> bool:
+            left = self._left()
+            return go_on() and (left is None or left > 0)
+
+        if any(job.shrink_seconds for job in first):
+            self._tests_ended = self.seconds
+            self._status.say(progress())
+        work_off(first, executor, tell, go_on, lambda job: keeping.with_share(job, first, self._left()))
+        work_off(further, executor, tell, has_time)
+        remove_others(directory, self._plan, self._tally)
 
     def _more(self) -> bool:
         PRESSES.hear()
-        now = time.monotonic()
-        if now >= self._next:
-            self._status.say(self._progress())
-            self._often = self._often if self._status.in_place else min(2 * self._often, SELDOM)
-            self._next = now + self._often
+        self._report(self._progress)
         if self._max_failures is not None and self._tally.failures >= self._max_failures:
             return False
-        return self._plan.seconds is None or self.seconds < self._plan.seconds
+        left = self._left()
+        return left is None or left > self._keeping.reserve() + self._tally.longest_test
+
+    def _report(self, progress: Callable[[], str]) -> None:
+        """Show the progress, if it is time for that."""
+        now = time.monotonic()
+        if now >= self._next:
+            self._status.say(progress())
+            self._often = self._often if self._status.in_place else min(2 * self._often, SELDOM)
+            self._next = now + self._often
+
+    def _left(self) -> float | None:
+        """The seconds until the campaign must end; None if it has no such limit."""
+        return None if self._plan.seconds is None else self._plan.seconds - self.seconds
 
     def _progress(self) -> str:
         seconds = time.monotonic() - self._begun
-        left = None if self._plan.seconds is None else self._plan.seconds - self.seconds
-        return words.progress(self._tally, self._tally.count - self._counted, self._plan.size, seconds, left)
+        return words.progress(self._tally, self._tally.count - self._counted, self._plan.size, seconds, self._left())
+
+    @property
+    def keeping_seconds(self) -> float:
+        """The part of `seconds` that came after the tests, in which examples were kept and shrunk."""
+        return 0.0 if self._tests_ended is None else self.seconds - self._tests_ended
 
     @property
     def seconds(self) -> float:
@@ -323,12 +374,9 @@ def _wanted(what: tuple[str, ...], requested: Requested, seed: int | None) -> Co
     if len(what) > 1:
         raise UsageError(f"{files[0]} says which systems are tested: give it alone")
     context = click.get_current_context()
-    theirs = {"seed", *(option.name for option in of_tests.params)}
-    for option in context.command.params:
-        given = context.get_parameter_source(option.name or "") is click.core.ParameterSource.COMMANDLINE
-        if given and option.name in theirs:
-            raise UsageError(f"{option.opts[0]}: write it into {files[0]}, without the dashes")
-    return read(Path(files[0]))
+    theirs = {"seed", *(str(option.name) for option in of_tests.params)}
+    given = [name for name in theirs if context.get_parameter_source(name) is click.core.ParameterSource.COMMANDLINE]
+    return read(Path(files[0]), {name: context.params[name] for name in given})
 
 
 def _usual_name(what: tuple[str, ...]) -> str:
@@ -359,5 +407,10 @@ def _origin(about: About) -> str:
     return f"Splitbrain {ours.splitbrain}, Python {ours.python}{commit}"
 
 
-def _causes(directory: Path) -> set[str]:
-    return {f"{row.system}: {row.cause}" for row in read_rows(directory) if not row.passed}
+def _previous(directory: Path) -> Counted | None:
+    """The campaign before this one. If it cannot be read, this one runs all the same."""
+    try:
+        return read_campaign(directory)
+    except RunDirectoryError as error:
+        click.echo(printable(f"note: nothing is compared with the last campaign: {error}"), err=True)
+        return None

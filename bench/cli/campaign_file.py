@@ -19,6 +19,7 @@ from .run_options import Requested, run_options
 SYSTEM, TESTS, SEED, SEEDS, TIME, KNOWN = "system", "tests", "seed", "seeds", "for", "known"
 OWN: Final = (SYSTEM, TESTS, SEED, SEEDS, TIME, KNOWN)
 """The keys that say which tests there are; all others are options of a test."""
+_PAIRS: Final = ("options", "binaries")
 
 
 @dataclass(frozen=True)
@@ -31,8 +32,11 @@ class Contents:
     known: tuple[str, ...] = field(default=())
 
 
-def read(path: Path) -> Contents:
-    """Read the file. Raises UsageError, which names the file and what is wrong there."""
+def read(path: Path, overrides: Mapping[str, Any] | None = None) -> Contents:
+    """Read the file. Raises UsageError, which names the file and what is wrong there.
+
+    `overrides` are options of the command line, by the names of their parameters. They replace those of the file.
+    """
     try:
         data = tomllib.loads(path.read_text(encoding="utf-8"))
     except OSError as error:
@@ -40,14 +44,14 @@ def read(path: Path) -> Contents:
     except (UnicodeDecodeError, tomllib.TOMLDecodeError) as error:
         raise UsageError(f"{path}: is not TOML: {error}") from None
     try:
-        return _contents(data)
+        return _contents(data, overrides or {})
     except click.ClickException as error:
         raise UsageError(f"{path}: {error.format_message()}") from None
     except SplitbrainError as error:
         raise UsageError(f"{path}: {error}") from None
 
 
-def _contents(data: Mapping[str, Any]) -> Contents:
+def _contents(data: Mapping[str, Any], overrides: Mapping[str, Any]) -> Contents:
     tables = data.get(TESTS, [{}])
     if not isinstance(tables, list) or not tables or not all(isinstance(table, dict) for table in tables):
         raise UsageError(f"{TESTS} are tables: write [[{TESTS}]] above each")
@@ -56,7 +60,7 @@ def _contents(data: Mapping[str, Any]) -> Contents:
         for name in (TESTS, SEEDS, TIME, KNOWN):
             if name in table:
                 raise UsageError(f"{name} is for all tests: write it above the first [[{TESTS}]]")
-    tests = tuple(job for table in tables for job in _matrix({**shared, **table}))
+    tests = tuple(job for table in tables for job in _matrix({**shared, **table}, overrides))
     if SEEDS in data and TIME in data:
         raise UsageError(f"{SEEDS} and {TIME} exclude each other: leave one out")
     known = data.get(KNOWN, [])
@@ -70,7 +74,7 @@ def _contents(data: Mapping[str, Any]) -> Contents:
     )
 
 
-def _matrix(table: Mapping[str, Any]) -> Iterator[Job]:
+def _matrix(table: Mapping[str, Any], overrides: Mapping[str, Any]) -> Iterator[Job]:
     """Every combination of the values."""
     if SYSTEM not in table:
         raise UsageError(f'no {SYSTEM} is named: write {SYSTEM} = "raft", or a list of several')
@@ -82,13 +86,31 @@ def _matrix(table: Mapping[str, Any]) -> Iterator[Job]:
     for name, value in table.items():
         if value == []:
             raise UsageError(f"{name} is an empty list: give at least one value, or leave it out")
-    seed = _number(table, SEED, 0) if SEED in table else 0
+    seed = overrides.get(SEED, _number(table, SEED, 0) if SEED in table else 0)
     options = {name: _several(value) for name, value in table.items() if name not in OWN}
     for system in _several(table[SYSTEM]):
         for values in product(*options.values()):
             words = [word for name, value in zip(options, values, strict=True) for word in _words(name, value)]
-            requested: Requested = of_tests.main(words, standalone_mode=False)
+            requested = _requested(words, overrides)
             yield requested.job(requested.test(str(system), seed))
+
+
+def _requested(words: list[str], overrides: Mapping[str, Any]) -> Requested:
+    """The options of the file, as words, with the overrides. `-o a=1` replaces only the option `a` of a system."""
+    with of_tests.make_context("campaign", words) as context:
+        for name in context.params.keys() & overrides.keys():
+            value = overrides[name]
+            if name in _PAIRS:
+                replaced = set(map(_name_in, value))
+                value = (*(pair for pair in context.params[name] if _name_in(pair) not in replaced), *value)
+            context.params[name] = value
+        requested: Requested = of_tests.invoke(context)
+    return requested
+
+
+def _name_in(pair: str) -> str:
+    """The name in `name=value`; "" for a value alone."""
+    return pair.partition("=")[0] if "=" in pair else ""
 
 
 def _several(value: object) -> Sequence[object]:

@@ -70,7 +70,7 @@ def budget(command: F) -> F:
     return cast(F, decorated)
 
 
-def shrinking(command: F) -> F:
+def shrinking(command: F, default: str = "10s") -> F:
     """The options for shrinking a failing run before it is explained. The command gets `shrink_seconds`, 0 for none."""
 
     @click.option(
@@ -80,7 +80,7 @@ def shrinking(command: F) -> F:
         show_envvar=True,
         help="Shrink a failing simulated run before explaining it, which is the default.",
     )
-    @length("--shrink-time", default="10s", help="Maximum CPU time for this shrinking.")
+    @length("--shrink-time", default=default, help="Maximum CPU time for shrinking one run.")
     @wraps(command)
     def combined(shrink: bool, shrink_time: int, **others: object) -> object:
         return command(shrink_seconds=shrink_time / SECOND if shrink else 0.0, **others)

@@ -28,6 +28,8 @@ from ..keeper import results_of
 from .terminal import shown_path
 
 if TYPE_CHECKING:
+    from ..campaign.causes import Cause
+    from ..campaign.previous import Absent
     from ..run import RunResult
 
 SCHEMA: Final = 1
@@ -85,30 +87,48 @@ def result_document(result: "RunResult") -> Document:
 
 def tally_document(tally: Tally, place_of: Callable[[Row], Path | None]) -> Document:
     """Many tests: their verdicts, and the causes of those that did not pass. `place_of` finds a test's directory."""
-    causes = [
-        {
-            "system": group.system,
-            "cause": group.cause,
-            "grade": group.examples[0].grade,
-            "verdict": group.examples[0].grade,
-            "count": group.count,
-            "new": group.new,
-            "known": group.known,
-            "examples": [
-                {"seed": row.seed, "reason": row.sentence, "run": path_of(place_of(row)), "replay": row.command}
-                for row in group.examples
-            ],
-        }
-        for group in tally.sorted()
-    ]
+    from ..campaign.causes import causes_of  # A single run does without it.
+
+    causes = [_cause_document(cause, place_of) for cause in causes_of(tally, place_of)]
     tested = {"tested": tally.tested, "tested_by_system": tally.by_system, "coverage": tally.coverage}
     grades = dict(tally.grades)
     return {"tests": tally.count, "grades": grades, "verdicts": grades, "causes": causes, **tested}
 
 
+def absent_document(absent: "Absent") -> Document:
+    """A cause of the last campaign that this one did not have."""
+    cause = absent.cause
+    counts = {"count_before": cause.count, "runs_before": absent.runs_before, "looked": absent.looked}
+    return {**_names(cause), "gone": absent.is_gone, **counts}
+
+
 def path_of(path: Path | None) -> str | None:
     """The path as text; None if nothing is there."""
     return shown_path(path) if path is not None and path.exists() else None
+
+
+def _cause_document(cause: "Cause", place_of: Callable[[Row], Path | None]) -> Document:
+    shown = cause.explanation
+    return {
+        **_names(cause),
+        "grade": shown.row.grade,
+        "verdict": shown.row.grade,
+        "count": cause.count,
+        "new": cause.new,
+        "known": cause.known,
+        "shrunk": shown.is_shrunk,
+        "needs_faults": shown.needs,
+        "ends_in": shown.function or None,
+        "examples": [
+            {"seed": row.seed, "reason": row.sentence, "run": path_of(place_of(row)), "replay": row.command}
+            for row in cause.examples
+        ],
+    }
+
+
+def _names(cause: "Cause") -> Document:
+    symptoms = [each.group.symptom.cause for each in cause.parts]
+    return {"system": cause.system, "bug": cause.bug, "name": cause.name, "cause": symptoms[0], "symptoms": symptoms}
 
 
 def _files(directory: Path | None, results: Results) -> Document:

@@ -25,7 +25,7 @@ from splitbrain.reports.story.outline import outline
 from splitbrain.reports.story.repeated_changes import lost_answer, repeats
 from splitbrain.reports.story.stall import before_the_return, last_round, memories, waiting
 from splitbrain.reports.story.steps import LastState, Step
-from splitbrain.reports.story.story import Sentence, Story, shortened
+from splitbrain.reports.story.story import NO_FAULT, Sentence, Story, shortened
 from splitbrain.reports.story.suspects import named_operations, proven
 from splitbrain.reports.story.trace import Trace
 from splitbrain.reports.story.walk import back_from
@@ -318,7 +318,7 @@ def all_needed(effects: Sequence[Effect], clock: TimeFormat) -> str:
     in_order = sorted(effects, key=lambda each: inf if each.started is None else each.started)
     names = [f"{each.family} {each.detail} ({clock.between(each.started, each.stopped)})" for each in in_order]
     if not names:
-        return "No fault is needed for this failure."
+        return NO_FAULT
     if len(names) == 1:
         return f"One fault is needed: {names[0]}. Without it, this run does not fail in this way."
     last = "; ".join(names[-FAULTS:])

@@ -3,7 +3,9 @@
 import shutil
 from collections.abc import Callable
 from dataclasses import replace
+from math import inf
 from pathlib import Path
+from time import monotonic
 from typing import Final
 
 from splitbrain.reports.cause import cause
@@ -26,6 +28,8 @@ EVENTS_PER_SECOND: Final = 10_000
 """A run with more events for each second of the time limit is not shrunk: too few attempts would fit in."""
 OPERATIONS_PER_SECOND: Final = 25
 """The same for the operations of a costly run."""
+HURRY: Final = 0.8
+"""After this share of the time, the search only removes faults that are not needed."""
 
 
 def is_too_costly(test: Test, operations: int, seconds: float) -> bool:
@@ -34,12 +38,17 @@ def is_too_costly(test: Test, operations: int, seconds: float) -> bool:
 
 
 def keep_smallest(
-    result: RunResult, directory: Path, seconds: float, progress: Callable[[Progress], None], processes: int = 1
+    result: RunResult,
+    directory: Path,
+    seconds: float,
+    progress: Callable[[Progress], None],
+    processes: int = 1,
+    wall_seconds: float = inf,
 ) -> tuple[RunResult | None, bool]:
     """The smallest run found within `seconds` of processor time, and whether the search ended before that limit.
 
-    The run is kept in `smallest/` of the directory, and the report there is written again to show it. Raises
-    RunDirectoryError if that is not possible.
+    The search also ends after `wall_seconds` of the clock. The run is kept in `smallest/` of the directory, and the
+    report there is written again to show it. Raises RunDirectoryError if that is not possible.
     """
     if result.events > seconds * EVENTS_PER_SECOND or is_too_costly(result.test, len(result.history), seconds):
         return None, False
@@ -48,19 +57,23 @@ def keep_smallest(
         progress(Progress(f"shrinking (at most {seconds:g} s of CPU time)", 0, len(smaller.history)))
 
     tell(result)
-    plan, end = read_plan(directory), processor_time() + seconds
+    plan = read_plan(directory)
     plan = plan_of(result.test) if plan is None else plan
-    soon = end - seconds / 5
+    processor_start, wall_start = processor_time(), monotonic()
+
+    def has_used(share: float) -> bool:
+        return processor_time() - processor_start > share * seconds or monotonic() - wall_start > share * wall_seconds
+
     shrunk = shrink(
         result,
         plan,
         cause,
-        over=lambda: processor_time() > end,
-        hurry=lambda: processor_time() > soon,
+        over=lambda: has_used(1),
+        hurry=lambda: has_used(HURRY),
         tell=tell,
         processes=processes,
     )
-    finished = processor_time() <= soon and not shrunk.interrupted
+    finished = not has_used(HURRY) and not shrunk.interrupted
     if shrunk.result is None or (not finished and _size(shrunk.result) == _size(result)):
         return None, finished
     test, where = shrunk.result.test, directory / SMALLEST

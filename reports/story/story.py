@@ -10,6 +10,8 @@ from .steps import Step
 MOST: Final = 10
 """How many sentences there are at most."""
 
+NO_FAULT: Final = "No fault is needed for this failure."
+
 
 Scalar = bool | int | float | str | None
 

@@ -126,7 +126,7 @@ def test_a_campaign_shows_each_cause_by_a_run(reader: Reader, tmp_path: Path) ->
     main.run(["campaign", "exactly_once", *options])
     page = reader.read(tmp_path / "exactly_once" / "index.html", ".thumbnail")
     assert page.locator(".thumbnail").count() == page.locator(".cause").count()
-    sentence = page.locator(".cause h3").first.inner_text()
+    sentence = page.locator(".cause .violation").first.inner_text()
     page.get_by_text("See how it happened").first.click()
     assert sentence[1:40] in page.text_content("body")
 

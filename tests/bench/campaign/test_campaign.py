@@ -8,6 +8,7 @@ from xml.etree import ElementTree
 
 import pytest
 
+from splitbrain.bench.campaign.store import read_about
 from splitbrain.bench.cli import main
 from splitbrain.bench.cli.campaign_file import read
 from splitbrain.errors import UsageError
@@ -30,8 +31,8 @@ def test_failures_are_grouped_and_what_is_new_is_said(capsys: pytest.CaptureFixt
     Path("mine.toml").write_text('system = "ping_pong"\nfaults = "none"\nbug = "previous-ping"\nseeds = 4\n')
     assert campaign("mine.toml") == 1
     out = capsys.readouterr().out
-    assert out.count("× ping_pong: echo: ") == 1
-    assert "4 × ping_pong: echo: " in out
+    assert out.count("× ping_pong: echo") == 1
+    assert "4 × ping_pong: echo" in out
     assert "splitbrain run ping_pong --bug previous-ping " in out
     assert ", new" not in out
 
@@ -116,7 +117,6 @@ def test_an_example_that_was_cut_short_is_kept_anew() -> None:
         (["pingpong"], "no system named 'pingpong': did you mean ping_pong?"),
         (["ping_pong", "--seeds", 1, "--for", "1s"], "--seeds and --for exclude each other: leave one out"),
         (["mine.toml"], "mine.toml: cannot be read: No such file or directory"),
-        (["mine.toml", "--faults", "none"], "--faults: write it into mine.toml, without the dashes"),
         (["mine.toml", "raft"], "mine.toml says which systems are tested: give it alone"),
         (["ping_pong", "--junit", "no/junit.xml"], "no/junit.xml: there is no directory no"),
     ],
@@ -163,6 +163,27 @@ def test_every_combination_is_tested() -> None:
     assert {test.clients for test in tests} == {4}
     assert (tests[-1].workload, tests[-1].beyond_tolerance, tests[-1].time) == ("kv", True, 5 * 10**9)
     assert (contents.seeds, contents.known) == (7, ("raft: one-vote: *",))
+
+
+def test_the_command_line_overrides_the_file() -> None:
+    Path("mine.toml").write_text(
+        """
+        seeds = 9
+        seed = 3
+        faults = ["kill", "pause"]
+        option = [["isolation=snapshot"]]
+
+        [[tests]]
+        system = "mvcc"
+        clients = 2
+        operations = 500
+        """
+    )
+    overrides = ("--faults", "none", "--operations", 20, "--seed", 7, "--seeds", 1, "-o", "isolation=serializable")
+    assert campaign("mine.toml", *overrides) == 0
+    (job,) = read_about(Path("runs/mine")).plan.tests
+    assert (job.test.faults, job.test.operations, job.test.clients) == ("none", 20, 2)
+    assert [(row["seed"], row["options"]) for row in rows("mine")] == [(7, [["isolation", "serializable"]])]
 
 
 @pytest.mark.parametrize(

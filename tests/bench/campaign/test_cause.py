@@ -4,7 +4,7 @@ import pytest
 
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import run
-from splitbrain.reports.cause import alike, cause, title
+from splitbrain.reports.cause import alike, cause, name_of, title
 
 
 def of(system: str, seed: int, bug: str | None = None, workload: str | None = None, operations: int = 100) -> str:
@@ -60,3 +60,21 @@ def test_names_without_digits_can_be_given() -> None:
 
 def test_the_title_of_an_untested_run_has_no_gap_where_its_faults_stood() -> None:
     assert title("vacuous: no fault was tested : no operation") == "vacuous: no fault was tested: no operation"
+
+
+@pytest.mark.parametrize(
+    ("stored", "found_by", "name"),
+    [
+        ("replicated: … lost an entry that it acknowledged in term …", ["linearizable", "replicated"], "replicated"),
+        ("accepted-first: the primary answered too early for its backup", ["accepted-first"], "accepted-first"),
+        ("linearizable: refused, yet visible, of read", ["linearizable"], "refused, yet visible"),
+        ("strict-serializable: G2-item (write skew), of txn", ["strict-serializable"], "G2-item (write skew)"),
+        ("set: lost", ["set"], "set: lost"),
+        ("log: never shrinks", ["log", "log: never shrinks"], "log: never shrinks"),
+        ("crash: … Server.on_Ask: KeyError: …", ["crash"], "crash: Server.on_Ask: KeyError"),
+        ("liveness: client … no snapshot was ok within … s", ["liveness"], "liveness"),
+        ("inert: … faults were planned, and not one had an effect", [], "no fault had an effect"),
+    ],
+)
+def test_a_cause_is_named_by_its_invariant_or_anomaly(stored: str, found_by: list[str], name: str) -> None:
+    assert name_of(stored, found_by) == name

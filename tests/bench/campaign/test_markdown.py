@@ -5,6 +5,7 @@ from markdown_it import MarkdownIt
 
 from splitbrain.bench.campaign.markdown import markdown
 from splitbrain.bench.campaign.tally import Tally
+from splitbrain.bench.campaign.triage import Triage
 from splitbrain.reports.tested import Tested
 
 
@@ -20,7 +21,7 @@ from splitbrain.reports.tested import Tested
     ],
 )
 def test_markup_and_mentions_are_inactive(text: str, code: list[str]) -> None:
-    heading = MarkdownIt().enable("strikethrough").parse(markdown(text, Tally(keep=1)))[1].children
+    heading = MarkdownIt().enable("strikethrough").parse(markdown(text, Triage(Tally())))[1].children
     assert {token.type for token in heading} <= {"text", "code_inline"}
     assert "".join(token.content for token in heading).startswith(f"{text}: ")
     assert [token.content for token in heading if token.type == "code_inline"] == code
@@ -31,4 +32,4 @@ def test_own_sentences_are_not_cut(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("splitbrain.bench.campaign.markdown.tested_sentence", lambda tested: sentence)
     tally = Tally(keep=1)
     tally.by_system["raft"] = Tested()
-    assert sentence in markdown("nightly", tally)
+    assert sentence in markdown("nightly", Triage(tally))

@@ -4,7 +4,7 @@ import json
 from pathlib import Path
 
 from splitbrain.bench.campaign.row import Row
-from splitbrain.bench.campaign.tally import Tally
+from splitbrain.bench.campaign.tally import Symptom, Tally
 
 
 def row(seed: int, grade: str = "invalid", cause: str = "a", operations: int = 10, system: str = "raft") -> Row:
@@ -29,7 +29,7 @@ def test_the_easiest_examples_are_kept() -> None:
 
 
 def test_what_is_new_comes_first_and_what_is_known_last() -> None:
-    tally = Tally(before={"raft: old", "raft: often"}, known=["raft: known*"])
+    tally = Tally(before={Symptom("raft", None, "old"), Symptom("raft", None, "often")}, known=["raft: known*"])
     rows = [
         *(row(seed, cause="often") for seed in range(3)),
         row(3, cause="known: …"),
@@ -40,7 +40,7 @@ def test_what_is_new_comes_first_and_what_is_known_last() -> None:
     ]
     for each in rows:
         tally.add(each)
-    assert [group.cause for group in tally.sorted()] == ["new", "inert: …", "often", "old", "known: …"]
+    assert [group.symptom.cause for group in tally.sorted()] == ["new", "inert: …", "often", "old", "known: …"]
     assert tally.failures == 5
     assert tally.count == 8
 
@@ -66,7 +66,7 @@ def test_a_cause_is_still_known_by_its_former_wording() -> None:
     recorded = json.loads(Path(__file__).with_name("former_causes.json").read_text(encoding="utf-8"))
     for cause, former in recorded.items():
         for known in (former, f"raft: {former}", f"*{former[-30:]}"):
-            tally = Tally(known=[known], before={f"raft: {former}"})
+            tally = Tally(known=[known], before={Symptom("raft", None, former)})
             group = tally.add(row(1, cause=cause))
             assert group is not None
             assert (group.known, group.new, tally.failures) == (True, False, 0), known

@@ -7,7 +7,9 @@ from splitbrain.bench.campaign.job import Job, without_result
 from splitbrain.bench.campaign.junit import junit
 from splitbrain.bench.campaign.page import overview
 from splitbrain.bench.campaign.plan import Plan
+from splitbrain.bench.campaign.previous import Counted
 from splitbrain.bench.campaign.tally import Tally
+from splitbrain.bench.campaign.triage import triage_of
 from splitbrain.bench.campaign.words import digest, table
 
 
@@ -26,9 +28,10 @@ def test_a_campaign_shows_the_options_of_its_tests(tmp_path: Path) -> None:
     tally = Tally(variants=plan.variants)
     for job in plan.left(()):
         tally.add(without_result(job, "invalid" if job.test.bug else "valid", ""))
+    triage = triage_of(Counted(tmp_path, plan, tally))
     head, *rows = table(tally)
     assert head[3:5] == ("options", "valid")
     assert {row[3]: row[4] for row in rows} == dict.fromkeys([*named, "-"], "2") | {"bug reads-locally": "-"}
-    assert "mvcc with isolation=snapshot: 2 valid" in [line.text for line in digest(tally)]
+    assert "mvcc with isolation=snapshot: 2 valid" in [line.text for line in digest(triage)]
     assert all(name in junit("night", tally) for name in named)
-    assert overview(tmp_path, plan, tally, "").title == "raft (bug reads-locally) failed"
+    assert overview(tmp_path, plan, triage, "", "").title == "raft (bug reads-locally) failed"

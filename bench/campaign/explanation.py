@@ -1,0 +1,95 @@
+"""What the kept run of a symptom says about it: its story, the faults that it needs, and the code in which it ends."""
+
+import re
+from dataclasses import dataclass
+from pathlib import Path
+
+from splitbrain.nemesis.family import Family
+from splitbrain.reports.record import Size
+from splitbrain.reports.story.story import NO_FAULT, Event, Story
+
+from ..directories.directory import Results, read_results
+from ..directories.names import REPORT, SMALLEST
+from ..driving.replay_command import replay_command
+from .row import Row
+
+
+@dataclass(frozen=True)
+class Explanation:
+    """The run of a `row`. `results` are those of the shrunk run if there is one, and None if no run shows the symptom.
+
+    `recorded_size` is the size before shrinking, and None if the run was not shrunk.
+    """
+
+    row: Row
+    report: Path | None = None
+    results: Results | None = None
+    recorded_size: Size | None = None
+
+    @property
+    def is_shrunk(self) -> bool:
+        return self.recorded_size is not None
+
+    @property
+    def story(self) -> Story | None:
+        return None if self.results is None else self.results.record.story
+
+    @property
+    def command(self) -> str:
+        """The command that repeats the run of which the story is told."""
+        return replay_command(self.report.parent / SMALLEST) if self.report and self.is_shrunk else self.row.command
+
+    @property
+    def sentence(self) -> str:
+        """What went wrong first. The violation that clients saw may be only a later effect of that."""
+        if self.results is None or self.results.violation is None:
+            return self.row.sentence
+        record = self.results.record
+        roots = [each.sentence for each in record.crashes if not each.excuse]
+        roots += [each.sentence for each in sorted(record.findings, key=lambda finding: finding.time)]
+        return roots[0] if roots else self.results.violation.title
+
+    @property
+    def needs(self) -> tuple[Family, ...] | None:
+        """The family of each fault that the failure needs; None if that is not known."""
+        if self.results is None or self.results.violation is None:
+            return None
+        record, story = self.results.record, self.story
+        if not record.faults_begun or (story is not None and NO_FAULT in story.note):
+            return ()
+        if story is None or not self.is_shrunk:
+            return None
+        return tuple(effect.family for effect in record.effects if effect.unit in story.needs) or None
+
+    @property
+    def function(self) -> str:
+        """The handler in which the story ends, such as `on_Vote (raft/election.py:64)`; "" if no code was traced."""
+        last = self._last_event()
+        place, _, name = last.handler.rpartition(" ") if last else ("", "", "")
+        return f"{name} ({place})" if name else ""
+
+    @property
+    def calls(self) -> str:
+        """The files and functions that ran in that handler, without the numbers of their lines."""
+        last = self._last_event()
+        return re.sub(r" \d+(?:-\d+)?", "", last.code) if last else ""
+
+    def _last_event(self) -> Event | None:
+        story = self.story
+        if story is None or not story.look_at:
+            return None
+        return next((event for event in story.events if event.position == story.look_at[0]), None)
+
+
+def explanation_of(row: Row, directory: Path | None) -> Explanation:
+    """Read the run that is kept in the directory, if it is."""
+    if directory is None or not (directory / REPORT).exists():
+        return Explanation(row)
+    recorded, smallest = read_results(directory), read_results(directory / SMALLEST)
+    if recorded is None or recorded.cause not in ("", row.cause):  # Nondeterministic code may fail in another way.
+        return Explanation(row, directory / REPORT)
+    if recorded.violation is None and row.found_by:
+        return Explanation(row, directory / REPORT)
+    if smallest is None or not (directory / SMALLEST / REPORT).exists():
+        return Explanation(row, directory / REPORT, recorded)
+    return Explanation(row, directory / REPORT, smallest, recorded.size)

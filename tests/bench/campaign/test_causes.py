@@ -1,0 +1,156 @@
+"""Symptoms are put together only on evidence, and each cause stands under the tests that had it."""
+
+import json
+import re
+from pathlib import Path
+from xml.etree import ElementTree
+
+import pytest
+from msgspec.structs import replace
+
+from splitbrain import Test
+from splitbrain.bench.campaign.causes import Part, are_alike, causes_of
+from splitbrain.bench.campaign.examples import Keeping
+from splitbrain.bench.campaign.explanation import Explanation
+from splitbrain.bench.campaign.job import Job, without_result
+from splitbrain.bench.campaign.page import overview
+from splitbrain.bench.campaign.plan import Plan
+from splitbrain.bench.campaign.previous import Counted
+from splitbrain.bench.campaign.row import Row
+from splitbrain.bench.campaign.tally import Tally
+from splitbrain.bench.campaign.triage import triage_of
+from splitbrain.bench.cli import main
+from splitbrain.bench.directories.directory import Results
+from splitbrain.nemesis.fault import Effect
+from splitbrain.reports.record import Liveness, RunRecord, Size
+from splitbrain.reports.story.story import Event, Story
+from splitbrain.reports.tested import Tested
+from splitbrain.reports.violation import Violation
+
+STALE, STALE_CAS = "linearizable: stale read, of get", "linearizable: stale read, of cas"
+LOST = "linearizable: lost write, of get"
+VOTED, FORGOT = "one-vote: … has voted for … and …", "one-vote: … forgot its vote for …"
+READ, FORWARD = "a.py: on_Request 3-5, read 9", "a.py: on_Request 3 7, forward 12"
+
+
+def failed(cause: str, job: Job | None = None, **fields: object) -> Row:
+    row = without_result(job or Job(test=Test("raft")), "invalid", "")
+    return replace(row, cause=cause, found_by=(cause.partition(":")[0],), **fields)
+
+
+def part(cause: str, faults: str | None = None, code: str = READ, bug: str | None = None) -> Part:
+    """A symptom whose shrunk run needs these faults, and ends in this code. Without faults it was not shrunk."""
+    row = failed(cause, bug=bug)
+    group = Tally(known=["*dirty*"]).add(row)
+    if faults is None:
+        return Part(group, Explanation(row))
+    effects = tuple(Effect(unit=unit, family=family, started=1) for unit, family in enumerate(faults.split()))
+    handler = code and f"a.py:2 {code.split()[1]}"
+    event = Event(time=2, node="s1", kind="deliver", text="", position=0, handler=handler, code=code)
+    record = RunRecord(
+        **dict.fromkeys(("sentence", "command", "again", "event_log"), ""),
+        grade="invalid",
+        facts=(),
+        healed_at=None,
+        ended_at=3,
+        effects=effects,
+        findings=(),
+        liveness=Liveness(promised=False, met=True, sentence=""),
+        story=Story(sentences=(), events=(event,), look_at=(0,), needs=tuple(range(len(effects)))),
+    )
+    results = Results(record=record, violation=Violation(kind="", found_by="", sentence=""))
+    return Part(group, Explanation(row, Path("report.html"), results, Size(100, 9, 5)))
+
+
+@pytest.mark.parametrize(
+    ("one", "other"),
+    [
+        (part(STALE, "partition"), part(LOST, "pause messages.loss", "a.py: on_Request 3-4, read 10")),
+        (part(VOTED, "kill"), part(FORGOT, "kill disk.loss")),
+        (part(STALE), part(STALE_CAS)),
+    ],
+)
+def test_alike(one: Part, other: Part) -> None:
+    assert are_alike(one, other)
+    assert are_alike(other, one)
+
+
+@pytest.mark.parametrize(
+    ("one", "other"),
+    [
+        (part(STALE, "partition"), part(LOST, "kill")),
+        (part(STALE, "partition"), part(STALE_CAS, "clock.drift")),
+        (part(STALE, "partition"), part(LOST, "partition", FORWARD)),
+        (part(STALE, "partition", ""), part(LOST, "partition", "")),
+        (part(STALE, "partition"), part(LOST)),
+        (part(STALE, ""), part(VOTED, "")),
+        (part(VOTED), part(FORGOT)),
+        (part(VOTED, "kill"), part(FORGOT, "kill", "a.py: start 1")),
+        (part(STALE, "kill"), part(STALE, "kill", bug="lazy-log")),
+        (part(STALE, "kill"), part("linearizable: dirty read, of get", "kill")),
+        (part("crash: … on_Ask: KeyError: …", ""), part("crash: … on_Ask: IndexError: …", "")),
+    ],
+)
+def test_not_alike(one: Part, other: Part) -> None:
+    assert not are_alike(one, other)
+    assert not are_alike(other, one)
+
+
+def test_known_takes_the_new_name_and_the_old() -> None:
+    for pattern in ("raft: stale read", "raft: linearizable: stale read, of cas", "raft: stale read, seen by cas"):
+        assert Tally(known=[pattern]).add(failed(STALE_CAS)).known
+    for pattern in ("raft: one-vote", "raft: one-vote: *"):
+        assert Tally(known=[pattern]).add(failed(VOTED)).known
+    assert not Tally(known=["raft: stale read", "paxos: lost write"]).add(failed(LOST)).known
+
+
+def test_a_cause_stands_under_its_tests_and_real_time_is_not_shrunk(tmp_path: Path) -> None:
+    tests = [Test("raft", servers=servers, world="local") for servers in (3, 5, 7)]
+    plan = Plan(tests=tuple(Job(test=test) for test in tests), seeds=1)
+    tally = Tally(variants=plan.variants)
+    tally.add(failed(STALE, plan.job(0), tested=Tested(episodes={"kill": 1, "pause": 2})))
+    tally.add(failed(STALE_CAS, plan.job(1), tested=Tested(episodes={"pause": 1})))
+    tally.add(without_result(plan.job(2), "valid", ""))
+    (system,) = overview(tmp_path, plan, triage_of(Counted(tmp_path, plan, tally)), "", "").systems
+    assert [len(each.causes) + len(each.shared) for each in system.variants] == [1, 1, 0]
+    (cause,) = (cause for each in system.variants for cause in each.causes)
+    assert dict(cause.facts)["Example"] == "Not shrunk, because a run in real time cannot be repeated exactly"
+    assert dict(cause.facts)["Faults needed"] == "not known; all 2 runs had pause"
+    assert Keeping(tmp_path, plan, tally, 3, 60, 1).missing() == ([], [])
+
+
+def test_time_is_left_for_shrinking_and_is_shared(tmp_path: Path) -> None:
+    plan = Plan(tests=(Job(test=Test("raft")),), seconds=120)
+    tally = Tally()
+    keeping = Keeping(tmp_path, plan, tally, examples=1, shrink_seconds=60, at_once=2)
+    assert keeping.reserve() == 0
+    for number, cause in enumerate((STALE, LOST, VOTED, FORGOT)):
+        tally.add(failed(cause, plan.job(number), seconds=0.1))
+    assert 0 < keeping.reserve() < 60
+    first, _ = keeping.missing()
+    assert [keeping.with_share(job, first, 20).wall_seconds for job in first] == [10, 10, 20, 20]
+    tally.add(failed(STALE_CAS, plan.job(4), seconds=30))
+    assert keeping.reserve() == 60
+    assert len(causes_of(tally, lambda _: None)) == 4
+
+
+@pytest.mark.slow
+def test_each_cause_has_a_shrunk_run(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("two.toml").write_text('system = "two_phase_commit"\nbug = ["majority-commits", "silence-is-consent"]\n')
+    assert main.run(["campaign", "two.toml", "--seeds", "1", "--shrink", "--junit", "junit.xml", "--json"]) == 1
+    majority, silence = sorted(json.loads(capsys.readouterr().out)["causes"], key=lambda cause: cause["bug"])
+    assert (majority["name"], majority["shrunk"], majority["needs_faults"]) == ("all-prepared", True, [])
+    assert majority["ends_in"].startswith("on_Vote (")
+    assert silence["shrunk"]
+    assert silence["needs_faults"]
+    sections = Path("runs/two/index.html").read_text().split('<section class="variant">')[1:]
+    for section, cause in zip(sections, (majority, silence), strict=True):
+        (command,) = re.findall(r"<code>splitbrain (replay .*?)</code>", section)
+        assert command == f"replay {cause['examples'][0]['run']}/smallest"
+        assert main.run(command.split()) == 1
+    failures = [case.findtext("failure") for case in ElementTree.parse("junit.xml").iter("testcase")]
+    assert len(failures) == 4
+    assert all("\n1. " in text and Path(text.partition("Report: ")[2]).is_file() for text in failures)
