@@ -1,7 +1,7 @@
 // Calls that change the content of a file. The disk notes the bytes that they replace, and the kernel carries them out.
 #pragma once
 #include <linux/falloc.h>
-#include <linux/fs.h>
+#include <sys/uio.h>
 
 #include "syncs.hpp"
 
