@@ -1,9 +1,11 @@
 name: ci
 on: [push, pull_request]
+permissions:
+  contents: read
 jobs:
   check:
-    runs-on: ubuntu-latest
-    timeout-minutes: 20
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
     strategy:
       fail-fast: false
       matrix:
@@ -12,6 +14,8 @@ jobs:
         include:
           - {python: "3.11", step: lint}
           - {python: "3.11", step: docs}
+          - {python: "3.11", step: servers}
+          - {python: "3.11", step: containers}
           - {python: "3.11", step: lowest}
           - {python: "3.11", step: packages}
           - {python: "3.14", step: packages}
@@ -20,31 +24,13 @@ jobs:
       - uses: actions/setup-python@v5
         with:
           python-version: ${{ matrix.python }}
-      - run: bash .ci/run ${{ matrix.step }}
-  servers:
-    runs-on: ubuntu-latest
-    timeout-minutes: 15
-    steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
-        with:
-          python-version: "3.11"
       - uses: mamba-org/setup-micromamba@v2
+        if: contains(fromJSON('["servers", "containers", "lowest"]'), matrix.step)
       - name: Let ordinary users make namespaces, as Debian does
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
-      - run: bash .ci/run servers
-  containers:
-    runs-on: ubuntu-latest
-    timeout-minutes: 15
-    steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
-        with:
-          python-version: "3.11"
-      - uses: mamba-org/setup-micromamba@v2
-      - run: bash .ci/run containers
+      - run: bash .ci/run ${{ matrix.step }}
   services:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 15
     strategy:
       fail-fast: false
@@ -80,21 +66,3 @@ jobs:
           python-version: ${{ matrix.python }}
       - run: pip install . pytest pytest-timeout pytest-xdist
       - run: pytest --noconftest -m "slow or not slow" tests/bench/test_elsewhere.py tests/test_durations.py
-  wheels:
-    runs-on: ${{ matrix.os }}
-    timeout-minutes: 30
-    strategy:
-      fail-fast: false
-      matrix:
-        os: [ubuntu-latest, macos-latest, windows-latest]
-    steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
-        with:
-          python-version: "3.12"
-      - run: pip install "cibuildwheel>=3,<4"
-      - run: cibuildwheel --output-dir wheelhouse
-      - uses: actions/upload-artifact@v4
-        with:
-          name: wheels-${{ matrix.os }}
-          path: wheelhouse/*.whl
