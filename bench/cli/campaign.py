@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 import click
 from msgspec.structs import replace
 
-from splitbrain.errors import RunDirectoryError, UsageError
+from splitbrain.errors import RunDirectoryError, SplitbrainError, UsageError
 from splitbrain.reports.overview import render_overview
 from splitbrain.reports.summary import Line
 from splitbrain.reports.words import printable
@@ -411,6 +411,6 @@ def _previous(directory: Path) -> Counted | None:
     """The campaign before this one. If it cannot be read, this one runs all the same."""
     try:
         return read_campaign(directory)
-    except RunDirectoryError as error:
+    except SplitbrainError as error:
         click.echo(printable(f"note: nothing is compared with the last campaign: {error}"), err=True)
         return None

@@ -1,6 +1,7 @@
 """A cause is new, still there or gone since the last campaign. It is gone only if enough runs have looked."""
 
 import json
+import shutil
 from itertools import combinations
 from math import comb
 from pathlib import Path
@@ -85,3 +86,22 @@ def test_a_damaged_last_campaign_does_not_stop_the_next(tmp_path: Path, capsys: 
     printed = capsys.readouterr()
     assert "nothing is compared with the last campaign" in printed.err
     assert json.loads(printed.out)["not_seen"] == []
+
+
+@pytest.mark.slow
+def test_the_campaign_of_a_release_is_compared(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    released = Path(__file__).parents[2] / "released" / "0.4"
+
+    def after_release(file: Path, *options: str) -> dict[str, list[dict[str, object]]]:
+        runs = tmp_path / str(len(options))
+        shutil.copytree(released / "campaign", runs / "contention")
+        main.run(["campaign", str(file), "--runs-dir", str(runs), "--keep", "0", "--json", *options])
+        return json.loads(capsys.readouterr().out)
+
+    same = after_release(released / "contention.toml")
+    assert [(cause["name"], cause["new"]) for cause in same["causes"]] == [("G2-item (write skew)", False)]
+    assert same["not_seen"] == []
+    fixed = tmp_path / "contention.toml"
+    fixed.write_text((released / "contention.toml").read_text().replace("bug =", "# bug ="))
+    (absent,) = after_release(fixed, "--seeds", "5")["not_seen"]
+    assert (absent["count_before"], absent["runs_before"], absent["looked"], absent["gone"]) == (3, 4, 10, True)
