@@ -235,6 +235,7 @@ def run(
         if only_failures and not judging.result.exit_code:
             keeper.discard()
         servers = judging.explain(left, tried=keep_valid and trials) if keeper.path is not None else None
+        servers = servers and msgspec.structs.replace(servers, events=driven.played.world.events)
         result = judging.result
         say(Progress("writing the report", result.record.ended_at, driven.played.summary.operations))
         keeper.rest(result.record, judging.judged, driven.played, servers)
@@ -324,7 +325,7 @@ def _drive(
     with PRESSES.held():
         seen = world.record()
         history = History.from_events(narrowed(events.events, seen.spans))
-        summary = replace_data(runner.summary, findings=(*runner.summary.findings, *ending.findings))
+        summary = replace_data(runner.summary, findings=(*runner.summary.findings, *seen.findings, *ending.findings))
         scripted = tuple(unit.fault for unit in summary.units)
         faults = scripted if workload.script else _come_to(prepared, summary, bool(ending.interrupted))
         played = Played(history, summary, faults, seen, ending.interrupted)
@@ -421,11 +422,14 @@ class _Analysis:
 
     def _story_of_programs(self) -> Story | None:
         """The story of a failure where the bench cannot look into the nodes."""
-        from .inquiry.connections import story_of_servers  # A valid run does without their many modules.
+        from .inquiry.assertions import story_of_assertion  # A valid run does without their many modules.
+        from .inquiry.connections import story_of_servers
         from .inquiry.messages import story_of
 
         played, verdicts = self._driven.played, self.judged.verdicts
         minimal = self._recording is not None and self._recording.minimal
+        if played.world.findings and not any(verdict.evidence for verdict in verdicts):
+            return story_of_assertion(played, played.world.findings[0], minimal=minimal)
         if played.world.trace.transfers:
             return story_of_servers(played, verdicts, minimal=minimal)
         return story_of(played, self._driven.events, verdicts, minimal=minimal)

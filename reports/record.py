@@ -8,6 +8,7 @@ import msgspec
 
 from splitbrain.nemesis.fault import Effect
 
+from .assertions import Assertion
 from .story.story import Story
 from .tested import Tested
 
@@ -22,13 +23,25 @@ class Size(NamedTuple):
     servers: int
 
 
-class Finding(msgspec.Struct, frozen=True, kw_only=True):
-    """An invariant that a monitor saw broken, at a node, at a time (nanoseconds)."""
+class Finding(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """An invariant that a monitor saw broken, at a node, at a time (nanoseconds).
+
+    For an assertion inside a server, `monitor` is its message. Its `location` (such as `store.py:25`) and its
+    `function` are "" if the server did not write them.
+    """
 
     monitor: str
     sentence: str
     node: str
     time: int
+    is_assertion: bool = False
+    location: str = ""
+    function: str = ""
+
+    @property
+    def name(self) -> str:
+        """The invariant within a sentence: `one-vote`, or `“the log has no gaps”`."""
+        return f"“{self.monitor}”" if self.is_assertion else self.monitor
 
 
 class Crash(msgspec.Struct, frozen=True, kw_only=True):
@@ -69,7 +82,7 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     thread p % clients; 0 where that is not known. `beyond` says what a history that is not linearizable still is.
     `waited` is for how long faults had to wait until clients were served again. `story` says what led to a violation,
     where that is known. `tested` is None in runs that were stored without it. `objection` is the grade that the run
-    has even if every answer is right, with its reason.
+    has even if every answer is right, with its reason. `assertions` are those that the servers wrote.
     """
 
     grade: Grade
@@ -92,6 +105,7 @@ class RunRecord(msgspec.Struct, frozen=True, kw_only=True):
     story: Story | None = None
     tested: Tested | None = None
     objection: tuple[Grade, str] | None = None
+    assertions: tuple[Assertion, ...] = ()
 
     @property
     def faults_begun(self) -> int:

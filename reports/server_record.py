@@ -28,6 +28,7 @@ class ServerRecord(msgspec.Struct, frozen=True, kw_only=True):
     `asked` has the server to which each operation was sent, by the number of the operation; where a client may try
     several servers, the one whose message completed the operation. A server has no span in
     `roles` while it does not answer. `logs` has the lines written during the run, in the order of their times.
+    `events` are those that the servers wrote beside their assertions, in the same order.
     """
 
     format: int = 1
@@ -35,6 +36,7 @@ class ServerRecord(msgspec.Struct, frozen=True, kw_only=True):
     asked: dict[int, str]
     roles: tuple[RoleSpan, ...]
     logs: tuple[LogLine, ...]
+    events: tuple[LogLine, ...] = ()
 
 
 def role_spans(reports: Iterable[tuple[int, str, str]], end: int) -> tuple[RoleSpan, ...]:

@@ -96,7 +96,7 @@ def finding_lines(record: "RunRecord") -> Iterator[Line]:
     clock = TimeFormat(record.started_at)
     for finding in record.findings:
         where = f"{finding.node}, {clock.at(finding.time)}"
-        yield Line(f"invariant {finding.monitor} broken ({where}): {plain(finding.sentence, 1_000)}", "bad")
+        yield Line(f"invariant {finding.name} broken ({where}): {plain(finding.sentence, 1_000)}", "bad")
 
 
 def story_lines(record: "RunRecord") -> Iterator[Line]:

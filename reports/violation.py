@@ -57,7 +57,10 @@ class Violation(msgspec.Struct, frozen=True, kw_only=True):
         """The kind, with the name of the invariant or checker where the kind alone says little."""
         if self.found_by == HANDOUT:
             return "failed lab case"
-        return f"{self.kind} {self.found_by}" if self.kind in ("invariant", "checker") else self.kind
+        if self.kind not in ("invariant", "checker"):
+            return self.kind
+        is_phrase = " " in self.found_by  # as the message of an assertion is
+        return f"{self.kind} “{self.found_by}”" if is_phrase else f"{self.kind} {self.found_by}"
 
 
 def violation_of(record: RunRecord, history: History, verdicts: Sequence[Verdict]) -> Violation | None:

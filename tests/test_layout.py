@@ -33,7 +33,7 @@ ORDERS = {
     ),
     "bench.worlds": (
         *("actions", "traceback_lines", "crash", "loops", "world", "provenance", "abilities", "kind"),
-        *("base", "nodes", "services", "processes", "shims", "ssh", "tracer"),
+        *("assertions", "base", "nodes", "services", "processes", "shims", "ssh", "tracer"),
         *("simulated", "local", "databases", "maelstrom", "running", "choice"),
     ),
 }

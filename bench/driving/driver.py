@@ -106,6 +106,8 @@ def drive(
                 runner.handle(report, world.now)
                 if watch is not None:
                     watch.report(report, world.now)
+            if watch is not None and world.has_broken_assertion:
+                watch.stop(world.now)
             if progress is not None:
                 progress(Progress(runner.phase, world.now, runner.operations))
         return Ending(findings=world.findings() if runner.done else ())

@@ -67,6 +67,7 @@ def record_of(
         started_at=summary.started_at,
         tested=measured.tested,
         objection=of_world or objection,
+        assertions=played.world.assertions,
     )
 
 

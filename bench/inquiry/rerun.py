@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, closing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from math import inf
 
 from splitbrain.errors import ContractError
@@ -80,7 +80,8 @@ def varied(
                     runner.handle(report, world.now)
         except ContractError:
             pass  # It crashes, and what has happened before counts.
-        return events.events, runner.summary
+    findings = (*runner.summary.findings, *(world.record().findings if world.has_broken_assertion else ()))
+    return events.events, replace(runner.summary, findings=findings)
 
 
 def _world(prepared: Prepared, *, observed: bool) -> AbstractContextManager[InspectedWorld]:

@@ -45,10 +45,14 @@ class Watch:
                 reason = f"{type(error).__name__}: {error}"
                 self._failed += (f"the check during the run ended early: {reason}; check the model and the answers",)
                 continue
-            if violation is not None and not self.stopped:
-                self.stopped = f"stopped at the first violation, at {event.time / 1e9:.3f} s"
+            if violation is not None:
+                self.stop(event.time)
 
     def report(self, report: Report, now: int) -> None:
         """Take in what happened in the world."""
-        if isinstance(report, InvariantBroken) and not self.stopped:
-            self.stopped = f"stopped at the first violation, at {now / 1e9:.3f} s"
+        if isinstance(report, InvariantBroken):
+            self.stop(now)
+
+    def stop(self, now: int) -> None:
+        """A violation was seen at this time (nanoseconds)."""
+        self.stopped = self.stopped or f"stopped at the first violation, at {now / 1e9:.3f} s"

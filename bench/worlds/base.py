@@ -8,6 +8,7 @@ from splitbrain.nemesis.fault import Effect
 from splitbrain.nemesis.injection import Injector
 
 from .actions import Action, Arm, Discard, Heal, Inject, Invoke, Undo
+from .assertions.collector import Collector
 
 AnyInjector = TypeVar("AnyInjector", bound=Injector)
 
@@ -23,11 +24,17 @@ class Client(Protocol):
 class BaseWorld(Generic[AnyInjector]):
     """Carries out the runner's actions. Each world derives from it, and adds how its nodes are started and watched.
 
-    A derived class sets `_injector`, and `_clients`, one for each of the runner's threads.
+    A derived class sets `_injector`, and `_clients`, one for each of the runner's threads. If its servers are
+    programs, it also sets `_assertions`.
     """
 
     _injector: AnyInjector
     _clients: Sequence[Client]
+    _assertions: Collector | None = None
+
+    @property
+    def has_broken_assertion(self) -> bool:
+        return self._assertions is not None and self._assertions.is_broken
 
     @property
     def effects(self) -> tuple[Effect, ...]:

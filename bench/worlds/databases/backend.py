@@ -10,6 +10,7 @@ from splitbrain.nemesis.fault import Moment
 from splitbrain.nemesis.injector import Named
 from splitbrain.systems.database import Site, programs_of
 
+from ..assertions.files import Deliver
 from ..kind import Setting
 from ..nodes.clock import RunClock
 from ..processes.clients.launcher import Caller, Launcher
@@ -48,8 +49,8 @@ class Backend(ABC):
         self._launcher: Launcher | None = None
 
     @abstractmethod
-    def server(self, site: Site, log: Path) -> Server:
-        """A server that is not started yet, with its empty directory."""
+    def server(self, site: Site, log: Path, deliver: Deliver) -> Server:
+        """A server that is not started yet, with its empty directory. Its assertions go to `deliver`."""
 
     @abstractmethod
     def place(self, node: str) -> Place:

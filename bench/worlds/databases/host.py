@@ -7,6 +7,7 @@ Requests and answers are JSON Lines. When the line ends, the server's processes 
 
 import socket
 import sys
+from collections import deque
 from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
@@ -20,6 +21,7 @@ from splitbrain.nemesis.fault import Fault
 from splitbrain.systems.database import Site, dial, ports_of, programs_of
 
 from ...definition import catalogue
+from ..assertions.files import AT_ONCE, Chunk, Deliver
 from ..processes.launch import dying_with_us
 from ..processes.networks.network import Loopback, Network, Proxies
 from ..processes.shims.interceptor import Interceptor
@@ -55,13 +57,18 @@ class LinkRequest(msgspec.Struct, frozen=True):
 
 
 class Answer(msgspec.Struct, frozen=True, kw_only=True):
-    """`words` are the result of the request. `ended` is the server's exit code, and `log` its new output."""
+    """`words` are the result of the request. `ended` is the server's exit code, and `log` its new output.
+
+    `assertions` has the next chunks of its files of assertions. `has_more` says that further ones are waiting.
+    """
 
     problems: list[str] = []
     words: list[str] = []
     ended: int | None = None
     log: bytes = b""
     counts: dict[int, int] = {}
+    assertions: list[Chunk] = []
+    has_more: bool = False
 
 
 def main() -> None:
@@ -71,9 +78,10 @@ def main() -> None:
         def answer(said: Answer) -> None:
             line.sendall(msgspec.json.encode(said) + b"\n")
 
+        chunks = deque[Chunk]()
         try:
             setup = msgspec.json.decode(requests.readline(), type=Setup)
-            server, found = _server(setup)
+            server, found = _server(setup, chunks.append)
             network = _network(setup, server)
         except UsageError as error:
             answer(Answer(problems=[str(error)]))
@@ -83,13 +91,24 @@ def main() -> None:
             with server.log.open("a+b", buffering=0) as log:
                 for request in requests:
                     said = _obey(server, network, msgspec.json.decode(request, type=LinkRequest | str))
-                    answer(msgspec.structs.replace(said, ended=server.ended, log=log.read(LOG_AT_ONCE)))
+                    said = msgspec.structs.replace(said, ended=server.ended, log=log.read(LOG_AT_ONCE))
+                    server.read_assertions()
+                    answer(_with_assertions(said, chunks))
         finally:
             server.close()
             network.close()
 
 
-def _server(setup: Setup) -> tuple[LocalServer, Answer]:
+def _with_assertions(answer: Answer, waiting: deque[Chunk]) -> Answer:
+    """Move as many chunks to the answer as a line has room for."""
+    taken, room = [], AT_ONCE
+    while waiting and len(waiting[0].data) <= room:
+        taken.append(waiting.popleft())
+        room -= len(taken[-1].data)
+    return msgspec.structs.replace(answer, assertions=taken, has_more=bool(waiting))
+
+
+def _server(setup: Setup, deliver: Deliver) -> tuple[LocalServer, Answer]:
     """The server, with the versions of its programs and everything that keeps it from running here."""
     system = without_drivers(lambda: catalogue.system(setup.system))
     database = system.adapters.get(setup.workload, system.database)
@@ -108,7 +127,7 @@ def _server(setup: Setup) -> tuple[LocalServer, Answer]:
     site = replace(site, groups=setup.groups, group_ports=ports_of(database))
     if taken := ", ".join(_taken(site.address, {*database.ports, site.group_ports.get(site.group, 0)} - {0})):
         problems.append(f"port {taken} is in use: stop that server, or test it as a cluster that already runs")
-    server = LocalServer(database, site, Path(f"{directory}.log"), dying_with_us(), lambda _: None)
+    server = LocalServer(database, site, Path(f"{directory}.log"), dying_with_us(), lambda _: None, deliver)
     return server, Answer(problems=problems, words=said)
 
 

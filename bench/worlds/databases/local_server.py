@@ -9,6 +9,7 @@ from pathlib import Path
 
 from splitbrain.systems.database import Database, Site
 
+from ..assertions.files import AssertionFiles, Deliver
 from ..processes.server_processes import Processes
 from ..processes.shims.clock import ClockShim
 from ..processes.shims.disk import DiskShim
@@ -31,7 +32,13 @@ class LocalServer(Server):
     disk: DiskShim | None
 
     def __init__(
-        self, database: Database, site: Site, log: Path, prefix: Sequence[str], own: Callable[[int], None]
+        self,
+        database: Database,
+        site: Site,
+        log: Path,
+        prefix: Sequence[str],
+        own: Callable[[int], None],
+        deliver: Deliver,
     ) -> None:
         super().__init__(database, site, log)
         self.clock: ClockShim | None = None
@@ -39,6 +46,7 @@ class LocalServer(Server):
         self._prefix = prefix
         self._own = own
         self._processes = Processes(f"{site.directory}/", log)
+        self._assertions = AssertionFiles(site.name, site.directory.parent, deliver)
         self._pids: list[int] = []
         """The processes that its commands have started."""
         self._outage: Outage | None = None
@@ -55,10 +63,11 @@ class LocalServer(Server):
             self.end_processes()
         prefix = (*(self.interceptor.prefix if self.interceptor else ()), *self._prefix)
         self.commands = commands_of(self.database, self.site)
-        commands = [[*prefix, *command] for command in self.commands]
         shims = [shim.environment() for shim in (self.clock, self.disk) if shim is not None]
         environment = together(self.database.environment(self.site), *shims)
-        self._pids = self._processes.start(commands, environment, self.site.directory)
+        for command in self.commands:
+            variables = self._assertions.new() | environment
+            self._pids = self._processes.start([[*prefix, *command]], variables, self.site.directory)
         for pid in self._pids:
             self._own(pid)
 
@@ -71,6 +80,10 @@ class LocalServer(Server):
     def end_processes(self) -> None:
         self._processes.kill()
         self._pids = []
+        self._assertions.end()
+
+    def read_assertions(self) -> None:
+        self._assertions.look()
 
     def pause_processes(self) -> None:
         self._processes.pause()

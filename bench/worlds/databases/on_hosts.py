@@ -17,6 +17,7 @@ from splitbrain.systems.system import Deployment, System
 
 from ...definition.hosts import parse_host
 from ...definition.test import Test
+from ..assertions.files import Deliver
 from ..kind import Setting
 from ..nodes.clock import MonotonicClock
 from ..processes.clients.launcher import Launcher, launcher_of
@@ -79,8 +80,8 @@ class OnHosts(Backend):
         self._units: set[int] = set()
         """The faults of which hosts were told. A host's counts of others are ignored."""
 
-    def server(self, site: Site, log: Path) -> Server:
-        self._servers[site.name] = RemoteServer(self.database, site, log, self._lines[site.name])
+    def server(self, site: Site, log: Path, deliver: Deliver) -> Server:
+        self._servers[site.name] = RemoteServer(self.database, site, log, self._lines[site.name], deliver)
         return self._servers[site.name]
 
     def place(self, node: str) -> Place:

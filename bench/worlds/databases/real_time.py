@@ -14,6 +14,7 @@ from splitbrain.nemesis.family import CLOCKS, DISKS
 from splitbrain.systems.database import Site
 from splitbrain.systems.random_streams import derive
 
+from ..assertions.files import Deliver
 from ..kind import Setting
 from ..nodes.clock import MonotonicClock
 from ..processes.clients.launcher import Launcher, launcher_of
@@ -49,7 +50,7 @@ class RealTime(Backend):
         self.addresses = {name: self._address(number, name) for number, name in enumerate(servers, 1)}
         self._routes = Routes(workspace.path)
 
-    def server(self, site: Site, log: Path) -> Server:
+    def server(self, site: Site, log: Path, deliver: Deliver) -> Server:
         """Raises UsageError if the test has faults of clocks or files, and the server's program does not ask libc."""
         name, test = site.name, self.setting.test
         site = replace(site, dial=partial(self._dial, name))
@@ -58,7 +59,7 @@ class RealTime(Backend):
         if deceits and (reason := objection(commands_of(self.database, site)[0][0])):
             raise UsageError(f"faults: {', '.join(sorted(deceits))}: {reason}")
         prefix = (*self.network.prefix(name), *dying_with_us())
-        server = LocalServer(self.database, site, log, prefix, self.workspace.own)
+        server = LocalServer(self.database, site, log, prefix, self.workspace.own, deliver)
         syncs = bool(named(test, ["power"]))
         route = partial(self._route, name) if isinstance(self.network, Proxies) else None
         if syncs or route:

@@ -10,12 +10,13 @@ from typing import Final, TypeVar
 from splitbrain.errors import ContractError
 from splitbrain.systems.database import Database, Site
 
+from ..assertions.files import AssertionFiles, Deliver
 from ..processes.clients.launcher import Caller
 from ..tracer.disk import TracedDisk
 from ..tracer.log_times import LogTimes
 from ..tracer.machine import Machine
 from ..tracer.relay import Relay
-from ..tracer.simulation import Simulation
+from ..tracer.simulation import WORKSPACE, Simulation
 from ..tracer.tracer import Slice
 from . import adapter_calls
 from .programs import misplaced
@@ -45,6 +46,7 @@ class TracedServer(Server):
         simulation: Simulation,
         relay: Relay,
         caller: Callable[[], Caller],
+        deliver: Deliver,
     ) -> None:
         super().__init__(database, site, log)
         self.machine = Machine(simulation, site.name, self._ran, site.address)
@@ -55,6 +57,7 @@ class TracedServer(Server):
         self._simulation = simulation
         self._relay = relay
         self._caller = caller
+        self._assertions = AssertionFiles(site.name, simulation.workspace, deliver, WORKSPACE)
 
     def prepare(self) -> None:
         self._call(adapter_calls.prepare)
@@ -67,7 +70,8 @@ class TracedServer(Server):
         self.end_processes()  # the version before an upgrade has had its time to shut down
         self.commands, environment = self._call(adapter_calls.commands)
         self.disk.mount()
-        self.machine.start(self.commands, str(self.site.directory), self.log, environment)
+        for command in self.commands:
+            self.machine.start([command], str(self.site.directory), self.log, {**self._assertions.new(), **environment})
         self.machine.wake()
 
     def shut_down_processes(self) -> None:
@@ -75,6 +79,7 @@ class TracedServer(Server):
 
     def end_processes(self) -> None:
         self.machine.kill()
+        self._assertions.end(0)
         self._relay.collect(self._simulation.now, self.machine.wake)
 
     def pause_processes(self) -> None:
@@ -106,6 +111,10 @@ class TracedServer(Server):
     def drop_writes(self) -> int:
         return len(self.disk.lose_unsynced("power"))
 
+    def close(self) -> None:
+        super().close()
+        self._assertions.end(0)
+
     def _call(self, function: Callable[[Database, Site], T]) -> T:
         with closing(self._caller()) as call:
             try:
@@ -115,5 +124,6 @@ class TracedServer(Server):
 
     def _ran(self, done: Slice, lasts: int) -> None:
         self._relay.collect(self._simulation.now + lasts, self.machine.wake)
+        self._assertions.look(lasts)
         if self.log_times is not None:
             self.log_times.look(self._simulation.now + lasts)

@@ -15,6 +15,7 @@ from splitbrain.reports.server_record import LogLine
 from splitbrain.support.units import SECOND
 from splitbrain.systems.database import Site
 
+from ..assertions.files import Deliver
 from ..kind import Setting
 from ..processes.clients.launcher import Launcher, Processes
 from ..processes.clients.worker import Adapter, Place
@@ -60,10 +61,10 @@ class VirtualTime(Backend):
         self._keeps_logs = setting.logs is not None
         self._log = (setting.logs or workspace.path) / "adapter.log"
 
-    def server(self, site: Site, log: Path) -> Server:
+    def server(self, site: Site, log: Path, deliver: Deliver) -> Server:
         directory, caller = self.workspace.path / site.name, partial(self.caller, site.name)
         directory.mkdir()
-        server = TracedServer(self.database, site, log, directory, self._simulation, self.network, caller)
+        server = TracedServer(self.database, site, log, directory, self._simulation, self.network, caller, deliver)
         self._machines[site.name] = server.machine
         if self._keeps_logs:
             server.log_times = self._log_times[site.name] = LogTimes(log)

@@ -13,6 +13,8 @@ from .requests import Body
 
 SHOWN: Final = 100
 """How much of a line an error shows, in characters."""
+GREETING: Final = b'Assertion output will be sent to: "'
+"""The Python SDK of Antithesis prints this line when it is imported."""
 
 
 class Message(msgspec.Struct, frozen=True):
@@ -72,7 +74,7 @@ class Node(ABC):
         """The lines that this part of its output completes."""
         self._unread += output
         *lines, self._unread = self._unread.split(b"\n")
-        return [bytes(line) for line in lines if line.strip()]
+        return [bytes(line) for line in lines if line.strip() and not line.startswith(GREETING)]
 
     def _begin_anew(self, *, up: bool) -> None:
         """Forget the conversation with the process that has ended."""

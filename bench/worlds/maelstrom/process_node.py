@@ -9,6 +9,7 @@ from typing import Final
 from splitbrain.errors import ContractError
 from splitbrain.nemesis.family import Family
 
+from ..assertions.files import AssertionFiles, Deliver
 from ..processes.server_processes import Processes
 from ..processes.workspace import Process
 from .node import Node
@@ -23,7 +24,13 @@ class ProcessNode(Node):
     """Runs `command` in `directory`. `started` is called with the node and the number of each new process."""
 
     def __init__(
-        self, name: str, command: Sequence[str], directory: Path, log: Path, started: Callable[[Node, int], None]
+        self,
+        name: str,
+        command: Sequence[str],
+        directory: Path,
+        log: Path,
+        started: Callable[[Node, int], None],
+        deliver: Deliver,
     ) -> None:
         super().__init__(name, log)
         self.reads: int = -1
@@ -31,6 +38,7 @@ class ProcessNode(Node):
         self.writes: int = -1
         """The file descriptor to which messages for it are written."""
         self.unwritten = bytearray()
+        self.assertions = AssertionFiles(name, directory.parent, deliver)
         self._command = command
         self._started = started
         self._directory = directory
@@ -44,7 +52,7 @@ class ProcessNode(Node):
         """Start its process. Raises ContractError if there is none to be started."""
         self.unwritten.clear()
         try:
-            process = self._processes.talk(self._command, self._directory)
+            process = self._processes.talk(self._command, self.assertions.new(), self._directory)
         except OSError as error:
             raise ContractError(f"{self.name} cannot be started: {error.strerror}") from None
         assert process.stdin is not None
@@ -60,6 +68,7 @@ class ProcessNode(Node):
     def kill(self, family: Family = "kill") -> None:
         """End its process, whatever it does."""
         self._processes.kill()
+        self.assertions.end()
         if self.up:
             for pipe in self._pipes:
                 pipe.close()

@@ -10,12 +10,14 @@ from splitbrain.errors import UsageError
 from splitbrain.nemesis.levers import Levers
 from splitbrain.support.interrupts import PRESSES
 
+from ..assertions.collector import Collector
 from ..kind import Setting
 from ..nodes.clock import MonotonicClock
 from ..processes.launch import dying_with_us
 from ..processes.supervisor import Supervisor
 from ..processes.timers import Timers
 from ..processes.workspace import start_of
+from ..world import WorldRecord
 from .node import Node
 from .process_node import ProcessNode
 from .world import MaelstromWorld
@@ -33,11 +35,8 @@ class RealTimeWorld(MaelstromWorld):
         super().__init__(setting)
         self._clock = MonotonicClock(time.monotonic_ns())
         self._timers = Timers(self._clock)
-        command = (*dying_with_us(), *self._command)
-        self._processes = {
-            name: ProcessNode(name, command, self._directory(name), self._log(name), self._started)
-            for name in setting.deployment.servers
-        }
+        self._assertions = Collector(time.monotonic_ns)
+        self._processes = {name: self._node(name) for name in setting.deployment.servers}
         self._supervisor = Supervisor(self._processes)
         self._connect(self._processes, self._timers)
         self._offer(Levers(self._timers, self._supervisor, self._router.links, resources=self._supervisor))
@@ -48,6 +47,13 @@ class RealTimeWorld(MaelstromWorld):
         for node in self._processes.values():
             node.kill()
         self._workspace.close()
+
+    def record(self) -> WorldRecord:
+        return self._assertions.added_to(super().record(), self.now, self._clock.origin)
+
+    def _node(self, name: str) -> ProcessNode:
+        command, deliver = (*dying_with_us(), *self._command), self._assertions.deliver_from(name)
+        return ProcessNode(name, command, self._directory(name), self._log(name), self._started, deliver)
 
     def _start(self) -> None:
         for name in self._processes:
@@ -70,6 +76,7 @@ class RealTimeWorld(MaelstromWorld):
         timeout = LONGEST if left is None else min(left, LONGEST)
         reads, writes, _ = select.select([node.reads for node in up], writing, [], timeout)
         for node in up:
+            node.assertions.look()
             if node.up and node.writes in writes:
                 node.flush()
             if node.up and node.reads in reads:

@@ -7,9 +7,11 @@ from pathlib import Path
 
 from splitbrain.nemesis.family import Family
 
+from ..assertions.collector import Collector
+from ..assertions.files import AssertionFiles, Deliver
 from ..tracer.disk import TracedDisk
 from ..tracer.machine import Machine
-from ..tracer.simulation import Simulation
+from ..tracer.simulation import WORKSPACE, Simulation
 from ..tracer.tracer import Slice
 from .node import Node
 from .router import Router
@@ -19,11 +21,17 @@ class TracedNode(Node):
     """A node on a machine of its own. `hear` is called with the node and each slice with output, at the slice's end."""
 
     def __init__(
-        self, name: str, log: Path, simulation: Simulation, hear: Callable[["TracedNode", Slice], None]
+        self,
+        name: str,
+        log: Path,
+        simulation: Simulation,
+        hear: Callable[["TracedNode", Slice], None],
+        deliver: Deliver,
     ) -> None:
         super().__init__(name, log)
         self.machine = Machine(simulation, name, self._ran)
         self.disk = TracedDisk(simulation, self.machine.number, name, has_journal=False)
+        self.assertions = AssertionFiles(name, simulation.workspace, deliver, WORKSPACE)
         self._timers = simulation.timers
         self._hear = hear
         self._unheard: deque[Slice] = deque()
@@ -36,8 +44,10 @@ class TracedNode(Node):
         """Forget all that belongs to the process that has ended."""
         self._begin_anew(up=up)
         self._unheard.clear()
+        self.assertions.end(0)
 
     def _ran(self, done: Slice, lasts: int) -> None:
+        self.assertions.look(lasts)
         if done.output or done.closed or done.code:
             self._unheard.append(done)
             self._timers.call(lasts, self._end_slice, self.machine.starts)
@@ -52,8 +62,13 @@ class TracedNodes:
 
     router: Router
 
-    def __init__(self, command: Sequence[str], logs: Mapping[str, Path], simulation: Simulation) -> None:
-        self.seen = {name: TracedNode(name, log, simulation, self._hear) for name, log in logs.items()}
+    def __init__(
+        self, command: Sequence[str], logs: Mapping[str, Path], simulation: Simulation, assertions: Collector
+    ) -> None:
+        self.seen = {
+            name: TracedNode(name, log, simulation, self._hear, assertions.deliver_from(name))
+            for name, log in logs.items()
+        }
         self.digest = hashlib.blake2b(digest_size=16)
         """The hash of all output, with its node and time."""
         self._command = command
@@ -62,7 +77,7 @@ class TracedNodes:
         node = self.seen[name]
         node.reset(up=True)
         node.disk.mount()
-        node.machine.start([self._command], name, node.log)
+        node.machine.start([self._command], name, node.log, node.assertions.new())
         self.router.welcome(node)
 
     def kill(self, name: str, family: Family) -> None:

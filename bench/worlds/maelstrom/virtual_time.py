@@ -9,6 +9,7 @@ from splitbrain.nemesis.levers import Levers
 from splitbrain.support.interrupts import PRESSES
 from splitbrain.support.units import SECOND
 
+from ..assertions.collector import Collector
 from ..kind import Setting
 from ..tracer.simulation import Simulation, require_tracer
 from ..world import WorldRecord
@@ -26,7 +27,8 @@ class VirtualTimeWorld(MaelstromWorld):
         super().__init__(setting)
         self._simulation = simulation = Simulation(self._workspace.path, setting.test.seed)
         logs = {name: self._log(name) for name in setting.deployment.servers}
-        self._traced = traced = TracedNodes(self._command, logs, simulation)
+        self._assertions = Collector(lambda: simulation.now)
+        self._traced = traced = TracedNodes(self._command, logs, simulation, self._assertions)
         self._connect(traced.seen, simulation.timers)
         self._offer(Levers(simulation.timers, traced, self._router.links, clocks=traced, disks=traced))
         traced.router, simulation.fire = self._router, self._injector.fire
@@ -35,6 +37,8 @@ class VirtualTimeWorld(MaelstromWorld):
     @PRESSES.held()
     def close(self) -> None:
         self._simulation.close()
+        for node in self._traced.seen.values():
+            node.assertions.end(0)
         self._workspace.close()
 
     def record(self) -> WorldRecord:
@@ -44,7 +48,7 @@ class VirtualTimeWorld(MaelstromWorld):
         warnings = [*seen.warnings, *self._simulation.remarks]
         if advice := advice_to_build(self._command):
             warnings.append(f"the compiler is part of this run, so a replay may differ: {advice}")
-        return replace(seen, trace=trace, warnings=tuple(warnings))
+        return self._assertions.added_to(replace(seen, trace=trace, warnings=tuple(warnings)), self.now)
 
     def _start(self) -> None:
         for name in self._traced.seen:

@@ -16,6 +16,7 @@ from splitbrain.systems.maelstrom import OPTIONS, nanoseconds
 from splitbrain.systems.random_streams import derive, stream
 
 from ..actions import Healed, Report, Reports
+from ..assertions.collector import Collector
 from ..base import BaseWorld
 from ..crash import cause_of
 from ..kind import Setting
@@ -41,6 +42,8 @@ class MaelstromWorld(BaseWorld[LeverInjector], ABC):
     """
 
     restart = 0
+    _assertions: Collector
+    """A derived class sets it."""
 
     def __init__(self, setting: Setting) -> None:
         self._setting = setting

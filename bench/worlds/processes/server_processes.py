@@ -29,7 +29,7 @@ class Processes:
         self._started: list[subprocess.Popen[bytes]] = []
         self._behind: list[int] = []
 
-    def talk(self, command: Sequence[str], directory: Path) -> subprocess.Popen[bytes]:
+    def talk(self, command: Sequence[str], environment: Mapping[str, str], directory: Path) -> subprocess.Popen[bytes]:
         """Start this one, in that directory, with pipes as its standard input and output."""
         with self._log.open("ab") as log:
             process = subprocess.Popen(
@@ -40,7 +40,7 @@ class Processes:
                 bufsize=0,
                 cwd=directory,
                 start_new_session=True,
-                env={**os.environ, MARK: self._mark},
+                env={**os.environ, **environment, MARK: self._mark},
             )
         self._started.append(process)
         return process

@@ -8,6 +8,7 @@ from splitbrain.errors import UsageError
 from splitbrain.histories.event import Invocation
 from splitbrain.systems.database import READS
 
+from ..assertions.collector import Collector
 from .import_path import Place
 from .machine.directories import Directories
 
@@ -52,6 +53,7 @@ class Cluster:
     starting: bool = False
     misaddressed: dict[str, str] = field(default_factory=dict)
     linked: bool = False
+    assertions: Collector | None = None
 
     @property
     def loopback_advice(self) -> str:

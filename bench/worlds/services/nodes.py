@@ -2,6 +2,7 @@
 
 import asyncio
 import contextvars
+import os
 import sys
 from collections.abc import Callable
 from functools import partial
@@ -15,9 +16,11 @@ from splitbrain.systems.database import Refused, Site, Unknown, outcome_of
 from splitbrain.systems.node import ClientNode, Context, Node
 from splitbrain.systems.services.segments import Data, Datagram, Fin, Rst, Syn, SynAck, Unreachable, WindowUpdate
 
+from ..assertions.files import VARIABLE
 from .cluster import Cluster
 from .import_path import Place
 from .machine.addresses import Addresses
+from .machine.assertion_file import PATH, AssertionFile
 from .machine.hashes import number_objects
 from .machine.machine import Kernel, Machine, outside
 from .network.network import Network
@@ -136,6 +139,9 @@ class ServerNode(Service):
         machine = self.machine
         with outside():
             machine.files = self.cluster.directories.boot(machine.name, machine.kernel.storage, lambda: machine.date)
+        if self.cluster.assertions is not None:
+            machine.assertions = AssertionFile(self.cluster.assertions.deliver_from(machine.name))
+            os.environ[VARIABLE] = PATH
         try:
             main: Callable[..., Any] = self.load(self.cluster.service.main)
             if self.cluster.service.leads is not None:
@@ -167,6 +173,7 @@ class SessionNode(Service, ClientNode):
 
     def run(self) -> None:
         """Serve what is asked: the session is opened when there is something to ask."""
+        os.environ.pop(VARIABLE, None)  # a file that the user has given to the bench
         self.loop: Any = asyncio.SelectorEventLoop()
         asyncio.set_event_loop(self.loop)
         service = self.cluster.service

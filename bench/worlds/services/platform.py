@@ -15,6 +15,7 @@ from splitbrain.systems.services.segments import refusal
 from splitbrain.systems.storage import without_numbers
 from splitbrain.systems.system import Remarks
 
+from ..assertions.collector import Collector
 from .cluster import Cluster
 from .loop import first_task, waiting_frames
 from .machine import hashes
@@ -53,6 +54,10 @@ class ServicePlatform:
     def know_reads(self, is_read: Callable[[Invocation], bool]) -> None:
         """Learn which operations change nothing."""
         self._cluster.is_read = is_read
+
+    def report_to(self, assertions: Collector) -> None:
+        """See `simulated.programs.Programs`."""
+        self._cluster.assertions = assertions
 
     def __enter__(self) -> None:
         self._entered += 1

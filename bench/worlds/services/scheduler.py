@@ -97,6 +97,8 @@ class Scheduler:
             here.machine = None
             if machine.left is not None:
                 machine.leave_folder()
+            if machine.assertions is not None:
+                machine.assertions.look()
         if machine.failure is not None:
             raise machine.failure
 

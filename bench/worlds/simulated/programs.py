@@ -5,10 +5,16 @@ from typing import Protocol, runtime_checkable
 
 from splitbrain.systems.node import Node
 
+from ..assertions.collector import Collector
+
 
 @runtime_checkable
 class Programs(Protocol):
     """A `Platform` that knows the files and lines of its programs. Lines are texts such as `store.py:25`."""
+
+    def report_to(self, assertions: Collector) -> None:
+        """Deliver the assertions of the next run's servers there."""
+        ...
 
     def is_own(self, filename: str) -> bool:
         """Whether the file has code of the program, and of no library."""

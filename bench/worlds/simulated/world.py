@@ -23,6 +23,7 @@ from splitbrain.systems.system import Deployment, FaultModel, Monitor, Remarks
 
 from ...definition.moves import parse
 from ..actions import Action, Arm, Healed, Report
+from ..assertions.collector import Collector
 from ..base import BaseWorld
 from ..nodes.guard import Guard, hold, release
 from ..nodes.host import Host, nested
@@ -31,6 +32,7 @@ from ..world import Trace, WorldRecord
 from .changes import frozen
 from .log import EventLog
 from .observer import ObservedSimulator, steps_of
+from .programs import Programs
 from .shared_state import Shared
 from .simulator import SimulatedClient, Simulator
 from .steering import Steering
@@ -92,6 +94,9 @@ class Simulation(BaseWorld[LeverInjector]):
             pickle_nodes=pickle_nodes,
             platform=self._platform,
         )
+        if isinstance(self._platform, Programs):
+            self._assertions = Collector(lambda: simulator.now)
+            self._platform.report_to(self._assertions)
         makers: dict[str, Callable[[], Node]] = dict(deployment.servers)
         threads = [f"c{thread}" for thread in range(clients)]
         makers |= dict.fromkeys(threads, deployment.client)
@@ -220,7 +225,8 @@ class Simulation(BaseWorld[LeverInjector]):
             unseeded=self._remarks.unseeded,
         )
         warnings, roles = (*self._remarks.warnings, *lost), role_spans(self._injector.role_changes, self.now)
-        return WorldRecord(effects=self.effects, warnings=warnings, logs=self.logs, roles=roles, trace=trace)
+        record = WorldRecord(effects=self.effects, warnings=warnings, logs=self.logs, roles=roles, trace=trace)
+        return record if self._assertions is None else self._assertions.added_to(record, self.now)
 
     @property
     def logs(self) -> dict[str, list[str]]:

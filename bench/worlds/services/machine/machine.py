@@ -16,6 +16,7 @@ from splitbrain.systems.node import Context
 from splitbrain.systems.temporary import TemporaryDirectory
 
 from .addresses import Addresses
+from .assertion_file import AssertionFile
 from .interpreter import Interpreter
 
 if TYPE_CHECKING:
@@ -95,6 +96,8 @@ class Machine:
         self.loggers = Loggers()
         self.files: Files | None = None
         """Its disk, if it has one."""
+        self.assertions: AssertionFile | None = None
+        """Only a server has one."""
         self.numbers: set[int] = set()
         """The numbers of files that the program has opened, and closes itself."""
         self.temporary: TemporaryDirectory | None = None
@@ -157,6 +160,9 @@ class Machine:
         """Lose power."""
         self.dead = True
         self.random = self.generator = random.Random(0)  # later draws must not change the next boot
+        if self.assertions is not None:
+            self.assertions.close()
+            self.assertions = None
         for number in self.numbers:
             with suppress(OSError):
                 os.close(number)

@@ -8,6 +8,8 @@ from types import ModuleType
 from typing import Any, Final
 
 OURS: Final = __name__.partition(".")[0]
+SDK: Final = "antithesis"
+"""This library keeps a file and the results of assertions for its process, so each node needs its own copy."""
 LIBRARIES: Final = tuple({sysconfig.get_path(name) for name in ("stdlib", "platstdlib", "purelib", "platlib")})
 
 _services: Final[set[str]] = set()
@@ -41,7 +43,7 @@ def is_shared(module: ModuleType) -> bool:
 def is_library(name: str, place: str) -> bool:
     """Whether a module of that name, from that file or folder, is no part of the program."""
     package = name.partition(".")[0]
-    if package in _services:
+    if package in _services or package == SDK:
         return False
     return (
         not place

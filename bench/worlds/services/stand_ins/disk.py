@@ -36,6 +36,8 @@ def _open(machine: Machine, file: Any, mode: str = "r", *args: Any, **kwargs: An
     """As `open`."""
     if isinstance(file, int) and file > NUMBERS:
         return buffered(partial(RawFile, machine.network, file), mode, *args, **kwargs)
+    if machine.assertions is not None and machine.assertions.is_named(file):
+        return machine.assertions.hold(OPEN(machine.assertions.real_path(), mode, *args, **kwargs))
     if not isinstance(mode, str) or not set(mode) & set("wax+"):
         opened = OPEN(own_path(machine, file), mode, *args, **kwargs)
         machine.numbers.discard(opened.fileno())
@@ -56,7 +58,10 @@ def _open(machine: Machine, file: Any, mode: str = "r", *args: Any, **kwargs: An
 
 def _open_number(machine: Machine, path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = None) -> int:
     """As `os.open`."""
-    whole = may_change(machine, path, dir_fd) if flags & CHANGES else ""
+    if machine.assertions is not None and machine.assertions.is_named(path):
+        whole, path = "", machine.assertions.real_path()
+    else:
+        whole = may_change(machine, path, dir_fd) if flags & CHANGES else ""
     number = OPEN_NUMBER(path, flags & ~SYNCHRONOUS, mode, dir_fd=dir_fd)  # nobody waits for the disk of this machine
     machine.numbers.add(number)
     if whole and machine.files:

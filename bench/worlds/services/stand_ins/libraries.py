@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from ..machine.hashes import OF_PROGRAM, number_library, number_objects
 from ..machine.machine import Machine
-from ..machine.modules import code_of, is_shared
+from ..machine.modules import SDK, code_of, is_shared
 from ..machine.refusal import refused
 from .sqlite import SQLITE
 
@@ -45,7 +45,8 @@ def _import(
 
 def execute(machine: Machine, loader: Any, module: ModuleType) -> None:
     """Run the code of a module that a node imports."""
-    if not is_shared(module):
+    is_sdk = module.__name__.partition(".")[0] == SDK
+    if not is_shared(module) and not is_sdk:
         vars(module)[OF_PROGRAM] = True
         EXECUTE(loader, module)
         number_objects(module)
@@ -61,7 +62,7 @@ def execute(machine: Machine, loader: Any, module: ModuleType) -> None:
         EXECUTE(loader, module)
     finally:
         machine.random, machine.generator, machine.hashed, machine.imports, machine.loading = before
-    if not machine.loading:
+    if not machine.loading and not is_sdk:
         number_library(module.__name__, grown=True)
 
 

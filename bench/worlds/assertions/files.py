@@ -1,0 +1,153 @@
+"""Gives each life of a server its files for assertions, and follows them while they grow.
+
+They must be regular files. The SDKs for Go, Rust and C++ truncate the file when they open it, and then write at their
+own position. So each command of a server gets another file, and an overwritten file is noticed.
+"""
+
+import shutil
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from os import F_OK, access, close, fstat, ftruncate, open, pread  # these, not what answers to simulated services
+from os import O_RDWR as READ_AND_WRITE
+from pathlib import Path
+from typing import Final
+from urllib.parse import quote
+from zlib import crc32
+
+import msgspec
+
+VARIABLE: Final = "ANTITHESIS_SDK_LOCAL_OUTPUT"
+
+LARGEST: Final = 64 << 20
+"""Bytes that are read of one file."""
+AT_ONCE: Final = 1 << 18
+OVERLAP: Final = 256
+"""So many of the bytes that were read last are read again, to see whether they are still there."""
+
+
+class Chunk(msgspec.Struct, frozen=True):
+    """The next bytes of a file. They were written `offset` nanoseconds from now, which is negative for the past.
+
+    `is_last` says that no bytes continue them. `problem` says why lines of the file may have been lost.
+    """
+
+    file: str
+    data: bytes = b""
+    offset: int = 0
+    is_last: bool = False
+    problem: str = ""
+
+
+Deliver = Callable[[Chunk], None]
+
+
+class GrowingFile:
+    """Delivers what is added to the file with this descriptor, which it closes in the end."""
+
+    def __init__(self, name: str, descriptor: int, deliver: Deliver) -> None:
+        self._name = name
+        self._descriptor = descriptor
+        self._deliver = deliver
+        self._position = self._checksum = self._delivered = 0
+        self._overlap = b""
+
+    def look(self, offset: int | None) -> None:
+        """`offset` is as in `Chunk`. With None, it follows from the real time of the last write."""
+        status = fstat(self._descriptor)
+        if status.st_size == self._position:
+            return
+        if offset is None:
+            offset = min(0, status.st_mtime_ns - time.time_ns())
+        if pread(self._descriptor, len(self._overlap), self._position - len(self._overlap)) != self._overlap:
+            self._begin_again()
+        while self._position < status.st_size and self._delivered <= LARGEST:
+            if not self._read_on(offset):
+                break
+        if self._delivered > LARGEST:
+            self._cut()
+
+    def close(self, offset: int | None) -> None:
+        """Deliver the rest. Its writers must have ended."""
+        if crc32(pread(self._descriptor, self._position, 0)) != self._checksum:
+            self._begin_again()
+        self.look(offset)
+        self._deliver(Chunk(self._name, is_last=True))
+        close(self._descriptor)
+
+    def _read_on(self, offset: int) -> bool:
+        data = pread(self._descriptor, AT_ONCE, self._position)
+        self._position += len(data)
+        self._delivered += len(data)
+        self._checksum = crc32(data, self._checksum)
+        self._overlap = (self._overlap + data)[-OVERLAP:]
+        self._deliver(Chunk(self._name, data, offset))
+        return bool(data)
+
+    def _begin_again(self) -> None:
+        self._forget(
+            "overwrote lines in its file of assertions: open the file to append, and if a child process has an SDK "
+            f"too, start it with {VARIABLE}=${VARIABLE}.2"
+        )
+
+    def _cut(self) -> None:
+        """Empty the file, so that it does not fill the disk."""
+        ftruncate(self._descriptor, 0)
+        self._forget(
+            f"wrote more than {LARGEST >> 20} MiB of assertions and events, and the rest was not read: write only the "
+            "first true and the first false result of each assertion, and fewer events"
+        )
+
+    def _forget(self, problem: str) -> None:
+        self._deliver(Chunk(self._name, is_last=True, problem=problem))
+        self._position, self._checksum, self._overlap = 0, 0, b""
+
+
+class AssertionFiles:
+    """The files of one server in a `workspace`. Its programs may know the workspace by another name, `known_as`."""
+
+    def __init__(self, server: str, workspace: Path, deliver: Deliver, known_as: Path | None = None) -> None:
+        self._server = quote(server, safe="")
+        self._folder = workspace / f"assertions-{self._server}"
+        """It lies beside the server's directory, so no fault of the disk reaches it."""
+        self._known_as = (known_as or workspace) / self._folder.name
+        self._deliver = deliver
+        self._count = 0
+        self._paths: list[str] = []
+        """The files of its present life. Most programs never make them."""
+        self._open: dict[str, GrowingFile] = {}
+
+    def new(self) -> dict[str, str]:
+        """The environment that names a new file, for a command that is about to start."""
+        self._count += 1
+        name = f"{self._server}.{self._count}.jsonl"
+        with suppress(OSError):  # A workspace that cannot be written ends the run with an error of its own.
+            self._folder.mkdir(exist_ok=True)
+        self._paths.append(str(self._folder / name))
+        return {VARIABLE: str(self._known_as / name)}
+
+    def look(self, offset: int | None = None) -> None:
+        """Deliver what is new. `offset` is as for `GrowingFile.look`."""
+        for path in self._paths:
+            if path in self._open or (access(path, F_OK) and self._follow(path)):
+                self._open[path].look(offset)
+
+    def end(self, offset: int | None = None) -> None:
+        """A life has ended. Deliver the rest, also of further files that the server has made in the folder."""
+        for path in sorted(map(str, self._folder.glob("*"))):
+            if path not in self._open:
+                self._follow(path)
+        for file in self._open.values():
+            file.close(offset)
+        shutil.rmtree(self._folder, ignore_errors=True)
+        self._paths.clear()
+        self._open.clear()
+
+    def _follow(self, path: str) -> bool:
+        name = Path(path).name
+        try:
+            self._open[path] = GrowingFile(name, open(path, READ_AND_WRITE), self._deliver)
+        except OSError as error:
+            problem = f"has a file of assertions that cannot be opened ({error.strerror}): create it with mode 644"
+            self._deliver(Chunk(name, is_last=True, problem=problem))
+        return path in self._open

@@ -1,0 +1,90 @@
+"""The assertions inside servers: whether a run met each of them, and how many runs of a series did."""
+
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from typing import Final, Literal
+
+import msgspec
+
+from .words import counted
+
+Kind = Literal["always", "always_or_unreachable", "sometimes", "reachable", "unreachable"]
+
+GOALS: Final = ("sometimes", "reachable")
+"""These kinds name a state that runs should reach. The other kinds are invariants."""
+
+
+class Assertion(msgspec.Struct, frozen=True, kw_only=True):
+    """One assertion in one run, over all servers. `location` is such as `store.py:25`, or "".
+
+    A `sometimes` is `met` if it was true once. The other kinds are met if a server reached them.
+    """
+
+    kind: Kind
+    message: str
+    location: str = ""
+    met: bool = False
+
+
+class Share(msgspec.Struct, frozen=True, kw_only=True):
+    """An assertion that was `met` in so many of the `runs` of its system."""
+
+    kind: Kind
+    message: str
+    location: str
+    met: int
+    runs: int
+
+    @property
+    def words(self) -> str:
+        """The share, such as `3 of 12 runs (25%)`."""
+        if not self.met:
+            return "never met" if self.kind in GOALS else "never reached"
+        percent = max(1, 100 * self.met // self.runs)
+        return f"{self.met:,} of {counted(self.runs, 'run')} ({percent}%)"
+
+
+class Shares:
+    """Counts the runs of one system that met each assertion."""
+
+    def __init__(self) -> None:
+        self._runs = 0
+        self._met = Counter[tuple[Kind, str]]()
+        self._locations: dict[tuple[Kind, str], str] = {}
+
+    def add(self, assertions: Iterable[Assertion]) -> None:
+        """Count a run that has seen these assertions."""
+        self._runs += 1
+        for each in assertions:
+            self._met[each.kind, each.message] += each.met
+            self._locations.setdefault((each.kind, each.message), each.location)
+
+    def listed(self) -> tuple[Share, ...]:
+        """The goals, and each `always` that no run reached. The rarest come first."""
+        shares = (
+            Share(kind=kind, message=message, location=self._locations[kind, message], met=met, runs=self._runs)
+            for (kind, message), met in self._met.items()
+            if kind in GOALS or (kind == "always" and not met)
+        )
+        return tuple(sorted(shares, key=lambda share: (share.met, share.message, share.kind)))
+
+
+def shares_sentence(shares: Sequence[Share]) -> str:
+    """The heading of a list of shares."""
+    unmet = sum(not share.met for share in shares)
+    if not unmet:
+        return "each was met in some run"
+    return f"no run met {unmet:,} of these {len(shares):,}, so a pass says nothing about those cases"
+
+
+def run_sentence(assertions: Sequence[Assertion]) -> str:
+    """The assertions of one run in short, such as `2 of 3 invariants checked; 1 of 4 sometimes and reachable met`."""
+    goals = [each.met for each in assertions if each.kind in GOALS]
+    # An `unreachable` needs no visit to be checked.
+    invariants = [each.met or each.kind == "unreachable" for each in assertions if each.kind not in GOALS]
+    parts = []
+    if invariants:
+        parts.append(f"{sum(invariants):,} of {counted(len(invariants), 'invariant')} checked")
+    if goals:
+        parts.append(f"{sum(goals):,} of {len(goals):,} sometimes and reachable met")
+    return "; ".join(parts)
