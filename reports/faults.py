@@ -52,7 +52,7 @@ class Span:
 
 
 def spans(events: Iterable[NemesisEvent]) -> tuple[Span, ...]:
-    """Every fault that began, in the order of beginning: a `heal` ends whatever is still active."""
+    """Every fault that began, in the order of beginning: a `heal` ends whatever is still active, except a `crash`."""
     begun: list[NemesisEvent] = []
     ended: dict[int, int] = {}
     under_way: dict[int, NemesisEvent] = {}
@@ -61,7 +61,7 @@ def spans(events: Iterable[NemesisEvent]) -> tuple[Span, ...]:
             under_way[len(begun)] = event
             begun.append(event)
         elif event.what in ("stop", "heal"):
-            over = [position for position, start in under_way.items() if event.what == "heal" or _same(start, event)]
+            over = [position for position, start in under_way.items() if _ends(start, event)]
             for position in over if event.what == "heal" else over[:1]:
                 ended[position] = event.time
                 del under_way[position]
@@ -97,5 +97,7 @@ def fault_sentence(family: str, targets: str) -> str:
     return f"{begins}: {plain(targets)}" if targets.strip() else begins
 
 
-def _same(start: NemesisEvent, stop: NemesisEvent) -> bool:
+def _ends(start: NemesisEvent, stop: NemesisEvent) -> bool:
+    if stop.what == "heal":
+        return not (start.fault == "crash" and start.targets)
     return start.unit == stop.unit and (stop.fault is None or start.fault == stop.fault)

@@ -6,6 +6,7 @@ from functools import cached_property
 
 from splitbrain.checkers.verdict import Verdict
 from splitbrain.histories.history import History
+from splitbrain.histories.operation import Operation
 
 from .record import RunRecord, Size
 from .server_record import ServerRecord
@@ -23,6 +24,27 @@ class JudgedRun:
     @cached_property
     def violation(self) -> Violation | None:
         return violation_of(self.record, self.history, self.verdicts)
+
+    @cached_property
+    def culprit(self) -> Operation | None:
+        """The operation with the wrong answer, if the violation is one."""
+        if self.violation is None or self.violation.operation is None:
+            return None
+        return next((each for each in self.history.operations if each.index == self.violation.operation), None)
+
+    @property
+    def violated_at(self) -> int | None:
+        """The time of the wrong answer, the crash, the broken invariant or the first request that was not served."""
+        if self.culprit is not None:
+            return self.culprit.invoked if self.culprit.completed is None else self.culprit.completed
+        match self.violation and self.violation.kind:
+            case "crash":
+                return next(crash.time for crash in self.record.crashes if not crash.excuse)
+            case "invariant":
+                return self.record.findings[0].time
+            case "liveness":
+                return self.record.liveness.since
+        return None
 
     @property
     def size(self) -> Size:

@@ -6,8 +6,11 @@ from dataclasses import dataclass
 from typing import Final
 
 from splitbrain.histories.operation import Operation
+from splitbrain.support.units import SECOND
 
 OUTCOMES: Final = ("ok", "fail", "info")
+QUANTILES: Final = {0.5: "median", 0.95: "95 %", 0.99: "99 %"}
+"""The quantiles that plots show, with their names."""
 
 
 @dataclass(frozen=True)
@@ -24,27 +27,26 @@ class Count:
 
 
 @dataclass(frozen=True)
-class Rates:
-    """Completions per second. `times` are the middles of equal buckets (nanoseconds), one value of a series each.
+class Intervals:
+    """Divides the time from `first` to `last` (nanoseconds) into a `number` of equal intervals."""
 
-    The series are `(f, "ok")` for every f, then `("all", "fail")` and `("all", "info")` where there are any. An
-    operation without completion counts as `info` at its invocation.
-    """
+    first: int
+    last: int
+    number: int
 
-    times: tuple[int, ...]
-    series: tuple[tuple[str, str, tuple[float, ...]], ...]
+    @classmethod
+    def for_operations(cls, first: int, last: int, operations: int) -> "Intervals":
+        """Between 12 and 100 intervals, with about 30 operations in each."""
+        return cls(first, max(last, first + 1), max(12, min(100, operations // 30)))
 
+    @property
+    def width(self) -> float:
+        return (self.last - self.first) / self.number
 
-@dataclass(frozen=True)
-class Latencies:
-    """Quantiles of the latency over time. `times` are the middles of equal buckets (nanoseconds).
-
-    The series are `(f, fraction, latencies)`: of the operations that were answered (`ok` or `fail`) and invoked in the
-    bucket, in nanoseconds, None where there was none.
-    """
-
-    times: tuple[int, ...]
-    series: tuple[tuple[str, float, tuple[int | None, ...]], ...]
+    def index(self, time: int) -> int:
+        """The number of the interval that has this time. The last interval includes its end."""
+        found = (time - self.first) * self.number // (self.last - self.first)
+        return min(max(found, 0), self.number - 1)
 
 
 def counts(operations: Iterable[Operation]) -> tuple[Count, ...]:
@@ -68,56 +70,31 @@ def quantile(ordered: Sequence[int], fraction: float) -> int | None:
     return ordered[min(max(rank, 1), len(ordered)) - 1]
 
 
-def rates(operations: Sequence[Operation], start: int, stop: int, buckets: int) -> Rates:
-    """Completions per second between two times (nanoseconds), in at most `buckets` equal buckets."""
-    grid = _Grid(start, stop, buckets)
-    bins: defaultdict[tuple[str, str], list[int]] = defaultdict(lambda: [0] * grid.number)
+def quantiles(operations: Iterable[Operation], intervals: Intervals) -> dict[float, list[int | None]]:
+    """For each of `QUANTILES`, the latency of the operations invoked in each interval; None where there are none.
+
+    As in Jepsen, all outcomes count: an operation without an answer took as long as its client waited.
+    """
+    took: list[list[int]] = [[] for _ in range(intervals.number)]
+    for operation in operations:
+        if operation.completed is not None:
+            took[intervals.index(operation.invoked)].append(operation.completed - operation.invoked)
+    for latencies in took:
+        latencies.sort()
+    return {fraction: [quantile(latencies, fraction) for latencies in took] for fraction in QUANTILES}
+
+
+def rates(operations: Iterable[Operation], intervals: Intervals) -> dict[str, list[float]]:
+    """For each outcome that occurred, the completions per second in each interval.
+
+    An operation without a completion counts at its invocation.
+    """
+    ended: defaultdict[str, list[int]] = defaultdict(lambda: [0] * intervals.number)
     for operation in operations:
         time = operation.invoked if operation.completed is None else operation.completed
-        kind = (operation.f, "ok") if operation.outcome == "ok" else ("all", operation.outcome)
-        bins[kind][grid.bucket(time)] += 1
-    kinds = sorted(bins, key=lambda kind: (OUTCOMES.index(kind[1]), kind[0]))
-    per_second = 1e9 / grid.width
-    return Rates(
-        times=grid.middles(),
-        series=tuple((f, outcome, tuple(n * per_second for n in bins[f, outcome])) for f, outcome in kinds),
-    )
-
-
-def latencies(
-    operations: Sequence[Operation], start: int, stop: int, fractions: Sequence[float], buckets: int
-) -> Latencies:
-    """Quantiles of the latency between two times (nanoseconds), in at most `buckets` equal buckets."""
-    grid = _Grid(start, stop, buckets)
-    bins: defaultdict[str, list[list[int]]] = defaultdict(lambda: [[] for _ in range(grid.number)])
-    for operation in operations:
-        if operation.outcome != "info" and operation.completed is not None:
-            bins[operation.f][grid.bucket(operation.invoked)].append(operation.completed - operation.invoked)
-    ordered = {f: [sorted(bucket) for bucket in bins[f]] for f in sorted(bins)}
-    return Latencies(
-        times=grid.middles(),
-        series=tuple(
-            (f, fraction, tuple(quantile(bucket, fraction) for bucket in buckets_of_f))
-            for f, buckets_of_f in ordered.items()
-            for fraction in fractions
-        ),
-    )
-
-
-class _Grid:
-    """Equal buckets that cover the time from `start` to `stop`."""
-
-    def __init__(self, start: int, stop: int, buckets: int) -> None:
-        span = max(stop - start, 1)
-        self.start = start
-        self.width = -(-span // buckets)
-        self.number = -(-span // self.width)
-
-    def bucket(self, time: int) -> int:
-        return min(max((time - self.start) // self.width, 0), self.number - 1)
-
-    def middles(self) -> tuple[int, ...]:
-        return tuple(self.start + self.width * n + self.width // 2 for n in range(self.number))
+        ended[operation.outcome][intervals.index(time)] += 1
+    seconds = intervals.width / SECOND
+    return {outcome: [count / seconds for count in ended[outcome]] for outcome in OUTCOMES if outcome in ended}
 
 
 def _count(f: str, outcome: str, number: int, ordered: Sequence[int]) -> Count:

@@ -14,6 +14,7 @@ from splitbrain.histories.history import History
 from splitbrain.histories.operation import Operation
 
 from .clients import client_names
+from .colours import FAULT, OUTCOMES
 from .explain import around, explain
 from .faults import Span, spans
 from .judged_run import JudgedRun
@@ -29,7 +30,6 @@ MOST: Final = 60
 WIDTH, ROW, LEFT = 860, 26, 90
 """Pixels: of the picture, of one process in it, and of the names of processes."""
 COLOURS: Final = {"valid": "#2e8540", "invalid": "#c0392b", "crashed": "#c0392b"}
-OUTCOMES: Final = {"ok": "#4c78a8", "fail": "#999999", "info": "#e0a030"}
 
 
 def history_html(history: History) -> str:
@@ -94,14 +94,14 @@ def picture(
 
     drawn = [
         f'<rect x="{across(fault.start)}" y="0" width="{max(1, across(_end(fault, last)) - across(fault.start)):.1f}" '
-        f'height="{ROW * len(rows)}" fill="#c0392b" fill-opacity="0.12">'
+        f'height="{ROW * len(rows)}" fill="{FAULT}" fill-opacity="0.2">'
         f"<title>{escape(fault.family)} {escape(', '.join(fault.targets))}</title></rect>"
         for fault in faults
         if fault.start <= last and _end(fault, last) >= first
     ]
     legend = {"succeeded (ok)": "ok", "refused (fail)": "fail", "no answer (info)": "info"}.items()
     keys = [(word, OUTCOMES[kind]) for word, kind in legend if any(each.outcome == kind for each in operations)]
-    keys += [("fault", "#c0392b33")] if drawn else []
+    keys += [("fault", f"{FAULT}55")] if drawn else []
     drawn += (
         f'<path d="M{across(time)} 0v{ROW * len(rows)}" stroke="currentColor" stroke-opacity="0.2"/><text '
         f'x="{across(time)}" y="{ROW * len(rows) + 14}" text-anchor="middle" fill="currentColor">'

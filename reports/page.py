@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
+import msgspec
 from markupsafe import Markup
 
 from splitbrain.checkers.verdict import Evidence, Validity, Verdict
@@ -18,7 +19,7 @@ from .charts import charts
 from .clients import client_names, names_in_file, renamed
 from .explain import Explanation, around, explanations
 from .fault_phase import under_faults
-from .faults import spans
+from .faults import Span, spans
 from .judged_run import JudgedRun, reduction
 from .latency import counts
 from .picture import picture_of
@@ -52,7 +53,8 @@ class FaultRow:
 class Stretch:
     """The operations of a part of a run, as a timeline and for a table.
 
-    `proof` has the indexes of the evidence, each with its name in the cycle, or "".
+    `proof` has the indexes of the evidence, each with its name in the cycle, or "". `earlier` are the
+    operations that began before this part and got no answer, so they may still take effect in it.
     """
 
     timeline: Markup
@@ -62,6 +64,7 @@ class Stretch:
     names: Mapping[int, str]
     servers: Mapping[int, str]
     clock: TimeFormat
+    earlier: Sequence[Operation] = ()
 
 
 def render(
@@ -98,7 +101,7 @@ def render(
         leaders=sorted(leaders, key=lambda span: span.start),
         logs=_logs(servers.logs if servers else (), evidence),
         counts=counts(history.operations),
-        charts=charts(axis, history.operations),
+        charts=charts(run, axis) if has_durations(history) else None,
         faults=faults,
         more_faults=more_faults,
         under_faults=under_faults(record, history),
@@ -184,18 +187,15 @@ def _remark(run: JudgedRun, violation: Violation, shown: Explanation | None) -> 
 
 
 def _around(run: JudgedRun, evidence: Evidence) -> Stretch:
-    """The operations on the key of the evidence that overlap with it, or that may still take effect during it."""
+    """The operations on the key of the evidence that overlap with it, and apart from them the `earlier` ones."""
     first, last = min((each.invoked for each in evidence.operations), default=0), _end(evidence)
     keys = {each.key for each in evidence.operations}
-    operations = [
-        each
-        for each in run.history.operations
-        if each.key in keys and each.invoked <= last and (each.outcome == "info" or (each.completed or 0) >= first)
-    ]
+    begun = [each for each in run.history.operations if each.key in keys and each.invoked <= last]
+    operations = [each for each in begun if (each.completed or each.invoked) >= first]
+    earlier = [each for each in begun if each.outcome == "info" and (each.completed or each.invoked) < first]
     clock = format_of(run.history, run.record.started_at)
-    return _stretch(
-        run, Axis(first, last, clock.origin, clock.labels), operations, evidence, cycle=bool(evidence.cycle)
-    )
+    axis = Axis(first, last, clock.origin, clock.labels)
+    return replace(_stretch(run, axis, operations, evidence, cycle=bool(evidence.cycle)), earlier=earlier)
 
 
 def _stretch(
@@ -225,21 +225,37 @@ def _end(evidence: Evidence) -> int:
 def _fault_rows(record: RunRecord, history: History) -> tuple[list[FaultRow], int]:
     """The rows of the table, and how many faults it leaves out."""
     clock = format_of(history, record.started_at)
-    if record.effects:
-        rows = [_effect_row(effect, clock) for effect in record.effects[:MOST_FAULTS]]
-        return rows, len(record.effects) - len(rows)
     faults = spans(history.nemesis)
+    if record.effects:
+        effects = _in_order(record.effects, faults)
+        rows = [_effect_row(effect, clock) for effect in effects[:MOST_FAULTS]]
+        return rows, len(effects) - len(rows)
     rows = [
         FaultRow(
             name=fault.family,
-            targets=", ".join(fault.targets),
+            targets=", ".join(fault.targets) or fault.detail,
             active=clock.between(fault.start, fault.stop),
             effect="",
-            remark=fault.detail,
+            remark=fault.detail if fault.targets else "",
         )
-        for fault in faults[:MOST_FAULTS]
+        for fault in sorted(faults, key=lambda fault: fault.start)[:MOST_FAULTS]
     ]
     return rows, len(faults) - len(rows)
+
+
+def _in_order(effects: Sequence[Effect], faults: Sequence[Span]) -> list[Effect]:
+    """The effects with the times that the history has for them, sorted by time; those that never began come last.
+
+    In real time a fault is written to the history a little after it was begun. Stories and plots show that time.
+    """
+    recorded = {fault.unit: fault for fault in faults}
+    timed = [
+        msgspec.structs.replace(effect, started=fault.start, stopped=fault.stop)
+        if (fault := recorded.get(effect.unit))
+        else effect
+        for effect in effects
+    ]
+    return sorted(timed, key=lambda effect: (effect.started is None, effect.started))
 
 
 def _effect_row(effect: Effect, clock: TimeFormat) -> FaultRow:

@@ -39,13 +39,13 @@ def test_heal_ends_what_is_active_and_nothing_else() -> None:
 def test_a_stop_is_compared_only_with_what_is_active(monkeypatch: pytest.MonkeyPatch) -> None:
     """A long run has tens of thousands of faults."""
     compared = Counter[int]()
-    same = faults._same
+    ends = faults._ends
 
     def counting(start: NemesisEvent, stop: NemesisEvent) -> bool:
         compared[stop.time] += 1
-        return same(start, stop)
+        return ends(start, stop)
 
-    monkeypatch.setattr(faults, "_same", counting)
+    monkeypatch.setattr(faults, "_ends", counting)
     number = 50
     found = spans(event(what, time, time, "kill") for time in range(number) for what in ("start", "stop"))
     assert [span.stop for span in found] == [time * MS for time in range(number)]

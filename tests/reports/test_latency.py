@@ -3,7 +3,7 @@
 import pytest
 from samples.handmade import MS, Step, build
 
-from splitbrain.reports.latency import counts, latencies, quantile, rates
+from splitbrain.reports.latency import Intervals, counts, quantile, quantiles, rates
 
 STEPS: list[Step] = [
     (0, "write", 1, None, "ok", 0, 10),
@@ -34,17 +34,15 @@ def test_counts_by_f_and_outcome() -> None:
 
 
 def test_rates_count_every_operation_once() -> None:
-    rate = rates(build(STEPS).operations, 0, 100 * MS, buckets=10)
-    assert rate.times == tuple(range(5 * MS, 100 * MS, 10 * MS))
-    assert [(f, outcome) for f, outcome, _ in rate.series] == [("write", "ok"), ("all", "fail"), ("all", "info")]
-    assert [sum(values) / 100 for _, _, values in rate.series] == [2, 1, 2]
-    assert rate.series[0][2] == (0, 100, 0, 0, 100, 0, 0, 0, 0, 0)
+    rate = rates(build(STEPS).operations, Intervals(0, 100 * MS, 10))
+    assert {outcome: sum(values) / 100 for outcome, values in rate.items()} == {"ok": 2, "fail": 1, "info": 2}
+    assert rate["ok"] == [0, 100, 0, 0, 100, 0, 0, 0, 0, 0]
 
 
-def test_latencies_over_time() -> None:
-    (series,) = latencies(build(STEPS).operations, 0, 100 * MS, (1.0,), buckets=2).series
-    assert series == ("write", 1.0, (30 * MS, None))
+def test_quantiles_count_the_wait_for_an_answer_that_never_came() -> None:
+    took = quantiles(build(STEPS).operations, Intervals(0, 150 * MS, 3))
+    assert took[0.5] == [10 * MS, 30 * MS, None]
 
 
-def test_an_instant_is_one_bucket() -> None:
-    assert rates((), 5, 5, 60).times == (5,)
+def test_an_instant_has_intervals_too() -> None:
+    assert Intervals.for_operations(5, 5, 1).index(5) == 0

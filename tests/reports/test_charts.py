@@ -1,0 +1,224 @@
+"""What the plots show is true. Positions are read back from the paths, and compared with the history and with NumPy."""
+
+import re
+from collections.abc import Sequence
+from math import log10
+from random import Random
+from typing import Any
+
+import pytest
+from samples.handmade import MS, Step, build, judge, record
+
+from splitbrain.histories.event import NemesisEvent
+from splitbrain.histories.history import History
+from splitbrain.histories.operation import Outcome
+from splitbrain.nemesis.fault import Effect
+from splitbrain.reports.charts import Charts, Plot, charts
+from splitbrain.reports.colours import FAULT, OUTCOMES
+from splitbrain.reports.judged_run import JudgedRun
+from splitbrain.reports.page import render
+from splitbrain.reports.record import Crash, Liveness
+from splitbrain.reports.server_record import RoleSpan, ServerRecord
+from splitbrain.reports.timeline import Axis
+
+UNITS = {"ns": 1, "µs": 1e3, "ms": 1e6, "s": 1e9}
+STALE: list[Step] = [
+    (0, "write", 4, None, "ok", 0, 10),
+    (1, "write", 7, None, "ok", 200, 300),
+    (2, "read", None, 4, "ok", 400, 410),
+]
+
+
+def laid_out(history: History, last: int = 1000, servers: ServerRecord | None = None, **changed: object) -> Charts:
+    """The plots from 0 to `last` milliseconds. With 1000, an x is a millisecond."""
+    return charts(JudgedRun(record(**changed), history, [], servers), Axis(0, last * MS, 0))
+
+
+def random_history(operations: int, last: int) -> History:
+    """Reads that take a few milliseconds, with rare failures and rare slow answers."""
+    random, steps = Random(1), list[Step]()
+    outcomes: list[Outcome] = ["ok", "fail", "info"]
+    for process in range(operations):
+        start = random.randrange(last - 1000)
+        took = random.randint(1, 999) if random.random() < 0.03 else random.randint(1, 9)
+        steps.append((process, "read", None, None, random.choices(outcomes, (98, 1, 1))[0], start, start + took))
+    return build(steps)
+
+
+def fault(unit: int, family: str, start: int, stop: int | None, detail: str = "s1") -> list[NemesisEvent]:
+    begins = NemesisEvent(what="start", time=start * MS, unit=unit, fault=family, targets=("s1",), detail=detail)
+    return [begins] if stop is None else [begins, NemesisEvent(what="stop", time=stop * MS, unit=unit, fault=family)]
+
+
+def y_of(plot: Plot, latency: float) -> float:
+    """Where a reader looks for a latency, by the labels of the scale."""
+    (y1, log1), (y2, log2), *_ = (
+        (y, log10(float(label.split()[0]) * UNITS[label.split()[1]])) for y, label in plot.scale.items()
+    )
+    return y1 + (log10(latency) - log1) * (y2 - y1) / (log2 - log1)
+
+
+def painted(plot: Plot, outcome: str) -> set[tuple[int, int]]:
+    """The centres of all dots of an outcome."""
+    (path,) = (path for name, path in plot.paths.items() if name.startswith(f"points {outcome}"))
+    found, x, y = set[tuple[int, int]](), 0, 0
+    for move, right, down, length in re.findall(r"([Mm])(\d+) (\d+)v(\d+)", path):
+        x, y = (int(right), int(down)) if move == "M" else (x + int(right), y + int(down))
+        found.update((x, y + step) for step in range(int(length) + 1))
+        y += int(length)
+    return found
+
+
+def levels(path: str) -> list[int]:
+    """The y of each step of a line."""
+    return [int(y) for y in re.findall(r"(\d+)H", path)]
+
+
+def is_near(point: tuple[int, int], others: set[tuple[int, int]], pixels: int) -> bool:
+    return any((point[0] + dx, point[1] + dy) in others for dx in (-1, 0, 1) for dy in range(-pixels, pixels + 1))
+
+
+@pytest.mark.parametrize("operations", [300, 6000])
+def test_each_operation_has_a_point_and_each_point_an_operation(operations: int) -> None:
+    history = random_history(operations, 10_000)
+    plot = laid_out(history, 10_000).kinds[0].latency
+    for outcome in OUTCOMES:
+        expected = {
+            (each.invoked // (10 * MS), round(y_of(plot, (each.completed or 0) - each.invoked)))
+            for each in history.filter(outcome=outcome)
+        }
+        drawn = painted(plot, outcome)
+        assert expected
+        assert all(is_near(point, drawn, 1) for point in expected)
+        assert all(is_near(point, expected, 2) for point in drawn)
+
+
+def test_quantiles_and_rates_agree_with_numpy() -> None:
+    numpy = pytest.importorskip("numpy")
+    history = random_history(6000, 10_000)
+    shown = laid_out(history, 9000)
+    (kind,) = shown.kinds
+    assert shown.interval == 90 * MS
+    invoked, completed = numpy.array([(each.invoked, each.completed) for each in history]).T
+    in_intervals = [(completed - invoked)[invoked // (90 * MS) == number] for number in range(100)]
+    for percent in (50, 95, 99):
+        expected = [y_of(kind.latency, numpy.percentile(took, percent, method="inverted_cdf")) for took in in_intervals]
+        assert levels(kind.latency.paths[f"quantile q{percent}"]) == pytest.approx(expected, abs=1)
+    (kind,) = laid_out(history, 10_000).kinds
+    succeeded = numpy.histogram([each.completed for each in history.filter(outcome="ok")], 100, (0, 10_000 * MS))[0]
+    assert kind.rate.scale == {0: "1k/s", 50: "0/s"}
+    assert levels(kind.rate.paths["rate ok"]) == pytest.approx(50 - 50 * succeeded * 10 / 1000, abs=1)
+
+
+def test_operations_without_an_end_or_a_duration_have_their_own_rows() -> None:
+    history = build([(0, "read", None, None, "info", 100, None), (1, "read", None, None, "ok", 200, 205)])
+    instant = History([*history, type(history[1])(process=2, f="read", outcome="fail", call=8, return_=9, completed=0)])
+    plot = laid_out(instant).kinds[0].latency
+    assert [(x, plot.scale[y]) for x, y in painted(plot, "info")] == [(100, "no end")]
+    assert [(x, plot.scale[y]) for x, y in painted(plot, "fail")] == [(0, "0")]
+
+
+def test_rare_kinds_of_operations_share_a_plot() -> None:
+    steps: list[Step] = [(n, f"f{min(n, 8)}", None, None, "ok", n, n + 1) for n in range(10)]
+    kinds = [(kind.name, kind.operations) for kind in laid_out(build(steps)).kinds]
+    assert kinds == [("f8", 2), ("f0", 1), ("f1", 1), ("f2", 1), ("5 others", 5)]
+
+
+def test_faults_and_leaders_stand_at_their_times() -> None:
+    nemesis = [
+        *fault(0, "pause", 100, 300),
+        *fault(1, "pause", 200, 400),
+        *fault(2, "crash", 500, None),
+        *fault(3, "kill", 600, 700, "no target"),
+        *fault(4, "partition", 700, None),
+        NemesisEvent(what="heal", time=800 * MS),
+    ]
+    roles = [RoleSpan("s1", "leader", 0, 500 * MS), RoleSpan("s2", "leader", 450 * MS, 900 * MS)]
+    servers = ServerRecord(names=(), asked={}, roles=(*roles, RoleSpan("s3", "follower", 0, MS)), logs=())
+    shown = laid_out(build(STALE, nemesis=nemesis), servers=servers)
+    assert {lane.name: [[(bar.start, bar.stop) for bar in row] for row in lane.rows] for lane in shown.lanes} == {
+        "crash": [[(500, 1000)]],  # The heal does not bring that server back.
+        "partition": [[(700, 800)]],
+        "pause": [[(100, 300)], [(200, 400)]],
+        "s1 leads": [[(0, 500)]],
+        "s2 leads": [[(450, 900)]],
+    }
+    assert [(bar.start, bar.stop) for bars in shown.shades for bar in bars] == [(500, 1000), (700, 800), (100, 400)]
+
+
+def test_a_wrong_answer_is_marked() -> None:
+    history = build(STALE)
+    shown = charts(JudgedRun(record(), history, [judge(history, "stale read", [0, 1, 2])]), Axis(0, 1000 * MS, 0))
+    writes, reads = (kind.latency for kind in shown.kinds)
+    assert shown.violation == (410, "violation at 0.410 s")
+    assert (writes.ring, reads.ring) == (None, (400, y_of(reads, 10 * MS)))
+
+
+@pytest.mark.parametrize(
+    ("changed", "x"),
+    [
+        ({}, 35),
+        (
+            {
+                "crashes": (
+                    Crash(node="", sentence="", time=MS, excuse="kill"),
+                    Crash(node="", sentence="", time=7 * MS),
+                )
+            },
+            7,
+        ),
+        ({"findings": (), "liveness": Liveness(promised=True, met=False, sentence="", since=160 * MS)}, 160),
+        ({"grade": "valid"}, None),
+    ],
+)
+def test_other_violations_are_marked(changed: dict[str, Any], x: int | None) -> None:
+    violation = laid_out(build(STALE), **changed).violation
+    assert (violation and violation[0]) == x
+
+
+def test_the_table_of_faults_is_sorted_and_has_the_times_of_the_history() -> None:
+    history = build(STALE, nemesis=[*fault(1, "kill", 20, 30), *fault(2, "pause", 13, 40)])
+    effects = (
+        Effect(unit=0, family="partition"),
+        Effect(unit=1, family="kill", started=10 * MS, stopped=35 * MS),
+        Effect(unit=2, family="pause", started=11 * MS, stopped=39 * MS),
+    )
+    table = render(record(effects=effects), history, []).partition("<summary>Faults")[2]
+    assert re.findall(r"<tr><td>([^<]*)<td[^<]*<td>([^<]*)", table) == [
+        ("2 pause", "0.013–0.040 s"),
+        ("1 kill", "0.020–0.030 s"),
+        ("0 partition", "never began"),
+    ]
+
+
+def test_old_operations_without_an_answer_are_folded_below_the_evidence() -> None:
+    later: list[Step] = [
+        (n, f, given, got, outcome, a + 50, (b or 0) + 50) for n, f, given, got, outcome, a, b in STALE
+    ]
+    old: list[Step] = [(8, "write", 88, None, "info", 0, 5), (9, "write", 99, None, "info", 1, None)]
+    history = build([*old, *later])
+    page = render(record(), history, [judge(history, "stale read", [2, 3, 4])])
+    part = page.partition("Every operation at that time")[2].partition("</details>")[0]
+    listed, _, folded = part.partition("2 earlier operations without an answer")
+    assert re.findall(r"<td>write x = (\d+)", listed) == ["4", "7"]
+    assert re.findall(r"<td>write x = (\d+)", folded) == ["88", "99"]
+
+
+def test_pages_and_notebooks_have_the_same_colours() -> None:
+    page = render(record(), build(STALE), [])
+    assert all(f"--{name}: {colour};" in page for name, colour in {**OUTCOMES, "fault": FAULT}.items())
+
+
+@pytest.mark.slow
+def test_matplotlib_shows_the_same() -> None:
+    pyplot = pytest.importorskip("matplotlib.pyplot")
+    pyplot.switch_backend("agg")
+    steps: Sequence[Step] = [*STALE, (3, "read", None, None, "info", 1200, None)]
+    axes = build(steps, nemesis=[*fault(0, "kill", 100, 300), *fault(1, "kill", 500, 600, "no target")]).plot()
+    succeeded, endless = axes.collections
+    assert succeeded.get_offsets().tolist() == [[0, 10], [0.2, 100], [0.4, 10]]
+    assert endless.get_offsets().tolist() == [[1.2, 1]]
+    assert axes.get_legend_handles_labels()[1] == ["fault", "ok", "info", "median", "95 %", "99 %"]
+    medians = axes.patches[1].get_data().values
+    assert medians[[0, 2, 4]].tolist() == [10, 100, 10]
+    pyplot.close(axes.figure)
