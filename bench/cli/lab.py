@@ -30,7 +30,7 @@ from .common_options import runs_dir
 from .explore import explore_and_show, search_options
 from .jobs import jobs, jobs_option
 from .option_types import number
-from .terminal import show
+from .terminal import announce, show
 
 FOLDER: Final = click.Path(exists=True, file_okay=False, path_type=Path)
 NEW_FOLDER: Final = click.Path(file_okay=False, path_type=Path)
@@ -175,11 +175,34 @@ def grade(handed_in: Path, secret: Path, out: Path, one: bool, own: Path | None)
 
 
 def _marks(pool: Workers, exam: Exam, numbers: Sequence[int], folder: Path) -> Iterator[Mark]:
+    """The marks in order. Most mistakes show with any seed, so all cases get their first seed before the others."""
+    if len(numbers) == 1 or len(exam.seeds) == 1:
+        yield from _case_by_case(pool, exam, numbers, folder)
+        return
+    announce(f"running {len(numbers)} cases, first with seed {exam.seeds[0]}")
+    failed: dict[int, Mark] = {}
+    for mark in _case_by_case(pool, replace(exam, seeds=exam.seeds[:1]), numbers, folder):
+        if mark.reason:
+            if not failed:
+                _announce_first(mark)
+            failed[mark.number] = mark
+    passed = [number for number in numbers if number not in failed]
+    later = _case_by_case(pool, replace(exam, seeds=exam.seeds[1:]), passed, folder)
+    yield from (failed.get(number) or next(later) for number in numbers)
+
+
+def _case_by_case(pool: Workers, exam: Exam, numbers: Sequence[int], folder: Path) -> Iterator[Mark]:
     """The marks in order. If there are more workers than cases, several share the seeds of a case."""
     size = -(-len(exam.seeds) // max(1, pool.count // len(numbers)))
     shares = [replace(exam, seeds=exam.seeds[first : first + size]) for first in range(0, len(exam.seeds), size)]
     for *earlier, last in [pool.begin([partial(grading.mark, each, n, folder) for each in shares]) for n in numbers]:
         yield next((mark for wait in earlier if (mark := wait()).reason), None) or last()
+
+
+def _announce_first(failed: Mark) -> None:
+    announce("The first failure; the results of all cases follow:")
+    for line in _lines(failed):
+        announce(line.text)
 
 
 def _lines(mark: Mark) -> Iterator[Line]:

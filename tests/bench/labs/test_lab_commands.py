@@ -17,7 +17,7 @@ import pytest
 from compose_project import until
 from lab_references import write_solution
 
-from splitbrain import run
+from splitbrain import Test, run
 from splitbrain.bench.cli import main
 from splitbrain.bench.labs import grading, handouts
 from splitbrain.bench.labs.catalogue import bundled
@@ -280,6 +280,28 @@ def test_the_verdicts_come_before_any_page(monkeypatch: pytest.MonkeyPatch, caps
     monkeypatch.setattr(grading, "with_page", lambda _, mark, *__: sys.stdout.write("explaining\n") and mark)
     assert main.run(["lab", "check", "mine", "--case", "1", "--case", "2", "--workers", "1"]) == 1
     assert capsys.readouterr().out.splitlines()[-3:] == ["0 of 4 points", "explaining", "explaining"]
+
+
+def test_a_failure_with_the_first_seed_is_shown_before_other_seeds_run(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    def attempt(test: Test) -> str:
+        case = numbers[test.workload]
+        sys.stderr.write(f"tried {case} {test.seed}\n")
+        return "wrong" if (case, test.seed) in ((1, 3), (2, 1), (2, 2)) else ""
+
+    pinging("pass")
+    numbers = {case.place: number for number, case in enumerate(cases_of("ping_pong"), 1)}
+    monkeypatch.setattr(grading, "_attempt", attempt)
+    monkeypatch.setattr(grading, "with_page", lambda _, mark, *__: mark)
+    assert main.run(["lab", "check", "mine", "--case", "1", "--case", "2", "--case", "3", "-j", "1"]) == 1
+    out, err = capsys.readouterr()
+    assert re.findall(r"tried (.*)", err.partition("FAIL")[0]) == ["1 1", "2 1"]
+    assert re.findall(r"^(PASS|FAIL).*?(?:seed (\d))?$", out, re.MULTILINE) == [
+        ("FAIL", "3"),
+        ("FAIL", "1"),
+        ("PASS", ""),
+    ]
 
 
 @pytest.mark.slow
