@@ -34,14 +34,15 @@ from .event_sentences import (
 from .extra_effects import moved_twice, repeated, took_effect, written_again
 from .interleaved import halfway, rounds
 from .leaders import leaders
-from .lost import went_back
+from .lost import lost_on_disk, went_back
 from .missed_messages import Fates
 from .replies import in_words, messages_about, replied
 from .services import is_packet
 from .state_changes import describe
 from .steps import ABSENT, Step
 from .story import Sentence, shortened, told_at
-from .trace import Trace, Turn, mentions
+from .trace import Trace, Turn
+from .values import mentions
 
 MISSING: Final = 3
 """How many operations are told of that the answer does not show."""
@@ -233,7 +234,12 @@ class Account:
         has_known = bool(turns) and turns[0].step.position <= last.position
         if has_known and (back := went_back(trace, self._fates, operation, it, culprit, last)):
             yield from back
-        elif all(step.node != last.node for step in trace.route(operation)[-1 if trace.has_programs else 0 :]):
+            return
+        for server in sorted(trace.servers, key=lambda server: server != last.node):
+            if lost := lost_on_disk(trace, self._fates, operation, it, server, last):
+                yield from lost
+                break
+        if all(step.node != last.node for step in trace.route(operation)[-1 if trace.has_programs else 0 :]):
             senders = trace.senders(last.node, operation.key, it, last.position)
             # A server may also have a value from a message in a format that cannot be read here.
             if not has_known or (senders and senders.isdisjoint(trace.servers)):

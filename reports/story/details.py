@@ -112,7 +112,8 @@ def _state_changes(narrator: Narrator, told: Sequence[Sentence], best: Sequence[
     at_servers = [step for step in steps if step.node in narrator.trace.servers and step.kind != "start"]
     named = [step for step in at_servers if any(map(narrator.is_named, narrator.changes(step)))]
     own = [step for step in at_servers if not all(map(is_nested, narrator.changes(step)))]
-    room = max(0, min(ADDED, ENOUGH - len(told)) - len(unusual))
+    is_explained = any(each.erases for each in told)  # by the disk, to which changes in memory add nothing
+    room = 0 if is_explained else max(0, min(ADDED, ENOUGH - len(told)) - len(unusual))
     for step in (*unusual, *[step for step in named or own if step not in unusual][:room]):
         text = narrator.brief(step)
         yield Sentence(time=step.time, node=step.node, text=text, position=step.position, aside=step not in unusual)

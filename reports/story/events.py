@@ -10,7 +10,7 @@ from splitbrain.histories.event import Invocation
 
 from ..words import clipped, counted, duration
 from .event_sentences import asks, begins, capitalized, invoked_operation, kind, listed, noun, oddity, payload
-from .services import file_phrases, is_control, is_packet, unsynced
+from .services import content, file_phrases, is_control, is_packet, unsynced
 from .state_changes import briefly, changes_of, describe, fields_of, in_words, lost_in_restart, place
 from .steps import ABSENT, Call, Change, Step
 from .story import Event, Scalar, StateChange
@@ -163,9 +163,10 @@ class Narrator:
     def _loss(self, step: Step, message: str) -> str:
         if step.kind == "drop":
             return capitalized(f"{message} from {step.src} to {step.node} is lost")
-        if files := [change for change in step.changes if change.file]:
-            others = f", and {counted(len(files) - 1, 'later change')} of its files" * (len(files) > 1)
-            return f"{unsynced(step.node, files)}; it loses that{others}"
+        if files := [(change.file, change.before) for change in step.changes if change.file]:
+            file, data = next((each for each in files if each[0].action != "create"), files[0])
+            others = f", and {counted(len(files) - 1, 'other change')} of its files" * (len(files) > 1)
+            return f"{unsynced(step.node, file, content(data, 50))}; it loses that{others}"
         lost = [place(change) for change in _stored(step)]
         return f"{step.node} is killed" + (
             f", and its disk loses the latest writes of {clipped(listed(lost), 60)}" if lost else ""

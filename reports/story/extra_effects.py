@@ -14,7 +14,8 @@ from .resent_requests import resend
 from .services import is_packet
 from .steps import ABSENT, Step
 from .story import Sentence, told_at
-from .trace import Trace, mentions, occurrences
+from .trace import Trace
+from .values import mentions, occurrences
 
 
 def repeated(trace: Trace, fates: Fates, operation: Operation, it: Value, last: Step) -> Iterator[Sentence]:

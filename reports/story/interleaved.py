@@ -16,7 +16,8 @@ from .services import is_control, is_packet
 from .state_changes import describe, fields_of
 from .steps import Step
 from .story import Sentence, shortened, told_at
-from .trace import Trace, is_place_of
+from .trace import Trace
+from .values import is_place_of
 
 ASKED: Final = 3
 """Number of sentences on the requests of a client that waits."""

@@ -18,7 +18,8 @@ from .resent_requests import resend
 from .state_changes import briefly, changes_of
 from .steps import ABSENT, Change, Step
 from .story import Sentence, told_at
-from .trace import Trace, is_place_of, mentions, occurrences
+from .trace import Trace
+from .values import is_place_of, mentions, occurrences
 
 MOST: Final = 200
 """Number of operations before the violation that are examined."""

@@ -1,6 +1,6 @@
 """Phrases for the steps of asyncio services: their connections and their files, without the names of the simulator."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from typing import Final
 
 from splitbrain.systems.services.segments import (
@@ -17,7 +17,7 @@ from splitbrain.systems.services.segments import (
 
 from ..words import plain
 from .state_changes import with_short_ids
-from .steps import Change, FileWrite, Step
+from .steps import FileWrite, Step
 
 NOUNS: Final[dict[type, str]] = {
     Data: "a message",
@@ -82,11 +82,9 @@ def file_phrases(step: Step, limit: int) -> Iterator[str]:
     yield from (f"syncs `{plain(name)}`" for name in dict.fromkeys(each.name for each in earlier))
 
 
-def unsynced(node: str, lost: Sequence[Change], what: str = "") -> str:
-    """The sentence on a kill that has undone these file operations. It names the first, whose data is `what`."""
-    file = lost[0].file
-    assert file is not None
-    done = f"{_DONE[file.action]} {_object(file, what or content(lost[0].before, 50))}"
+def unsynced(node: str, file: FileWrite, data: str = "") -> str:
+    """The sentence on a kill that has undone this file operation. `data` says what it had written."""
+    done = f"{_DONE[file.action]} {_object(file, data)}"
     if file.syncing:
         but = "but its sync was not finished"
     else:

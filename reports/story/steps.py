@@ -69,6 +69,7 @@ class Change:
 
     Where something grew at its end, `after` holds only what was added, and `added` is true. `stored` tells what is on
     disk from what is in memory. The stored changes of a program have the `file` operation that they stand for.
+    Those of a node have the `line` that wrote them, such as `store.py:25`.
     """
 
     path: tuple[object, ...]
@@ -77,6 +78,7 @@ class Change:
     added: bool = False
     stored: bool = False
     file: FileWrite | None = None
+    line: str = ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -41,7 +41,7 @@ class Sentence(msgspec.Struct, frozen=True, kw_only=True):
 
     `faults` are the numbers of the faults that caused it. An `aside` only helps to understand the other sentences. The
     sentence speaks of the `operation` with that index, or of the event at that `position`. `repeats` is the index of an
-    operation that is carried out again here.
+    operation that is carried out again here. `erases` says that a server gives up data on its disk here.
     """
 
     time: int
@@ -52,6 +52,7 @@ class Sentence(msgspec.Struct, frozen=True, kw_only=True):
     operation: int | None = None
     position: int | None = None
     repeats: int | None = None
+    erases: bool = False
     marks: tuple[Mark, ...] = ()
 
     @property

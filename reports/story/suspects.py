@@ -14,7 +14,7 @@ from splitbrain.histories.operation import Operation, Value
 
 from ..implied_values import READS
 from .event_sentences import written
-from .trace import occurrences
+from .values import occurrences
 
 MOST: Final = 20
 """How many appends are looked at beside those of the evidence."""

@@ -1,14 +1,12 @@
 """Questions about the steps of a run: which way a request went, what became of a message, who knew of a value."""
 
-import json
-import re
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import cached_property, lru_cache
+from functools import cached_property
 from itertools import takewhile
-from typing import Final, cast
+from typing import cast
 
 import msgspec
 
@@ -16,12 +14,8 @@ from splitbrain.histories.event import Invocation
 from splitbrain.histories.operation import Operation, Value
 
 from .services import is_control, is_packet
-from .steps import ABSENT, Change, FieldTuple, Sent, Step
-
-COUNTS: Final = frozenset(
-    {"count", "epoch", "in_reply_to", "index", "msg_id", "number", "sequence", "stamp", "term", "time", "version"}
-)
-"""Parts of rows and messages that have numbers of their own, which say nothing of a value."""
+from .steps import ABSENT, Change, Sent, Step
+from .values import file_tells, is_place_of, is_text, mentions, tells, tells_of
 
 HANDLED = ("deliver", "timer", "start", "invoke", "send", "pass")
 
@@ -383,132 +377,3 @@ def _inside(thing: object, key: Value) -> object:
     if key in thing:
         return thing[key]
     return next((found for item in thing.values() if (found := _inside(item, key)) != ABSENT), ABSENT)
-
-
-def is_place_of(place: object, key: Value) -> bool:
-    """Whether a place in memory or on disk is the key's: `x`, or `value x`."""
-    if place == key:
-        return True
-    return (
-        isinstance(place, str)
-        and isinstance(key, str)
-        and place.endswith(key)
-        and not place[: -len(key)][-1:].isalnum()
-    )
-
-
-def tells(change: Change, key: Value, value: Value) -> bool:
-    """Whether what was changed says afterwards that the key has the value, or is to have it."""
-    if change.after == ABSENT:
-        return False
-    if any(is_place_of(place, key) for place in change.path):
-        return mentions(change.after, value)
-    return tells_of(change.after, key, value)
-
-
-def tells_of(thing: object, key: Value, value: Value) -> bool:
-    """Whether a message or a state says, at any depth, that the key has the value, or is to have it.
-
-    Both have to stand together: the same number may be a term or an index elsewhere.
-    """
-    if key is None:
-        return mentions(thing, value)
-    if isinstance(thing, bytes):
-        return reads(thing, key) and reads(thing, value) and any(_has_both(each, key, value) for each in _parsed(thing))
-    if isinstance(thing, dict):
-        return any(
-            mentions(item, value, NEAR) if is_place_of(place, key) else tells_of(item, key, value)
-            for place, item in thing.items()
-        )
-    parts = _parts(thing)
-    if any(is_place_of(part, key) for part in parts) and any(mentions(part, value, NEAR) for part in parts):
-        return True
-    return any(tells_of(part, key, value) for part in parts)
-
-
-def is_text(content: bytes) -> bool:
-    """Whether values can be seen in the content of a file or a message. In a binary format they cannot."""
-    return not re.search(rb"[\x00-\x08\x0e-\x1f\x80]", content)
-
-
-def file_tells(content: object, key: Value, value: object) -> bool:
-    """Whether a line of a text file says that the key has the value."""
-    if not isinstance(content, bytes) or not is_text(content):
-        return False
-    return any(tells_of(line, key, cast(Value, value)) for line in content.splitlines())
-
-
-@lru_cache(maxsize=1024)
-def _parsed(data: bytes) -> Sequence[object]:
-    """The lines of JSON in the bytes, with tuples for lists; the text itself if it is something else."""
-    try:
-        return [_frozen(json.loads(line)) for line in data.splitlines()]
-    except (ValueError, RecursionError):
-        return [data.decode(errors="replace")]
-
-
-def _frozen(thing: object) -> object:
-    if isinstance(thing, dict):
-        return FieldTuple(map(_frozen, thing.values()), tuple(thing))
-    return tuple(map(_frozen, thing)) if isinstance(thing, list) else thing
-
-
-def _has_both(thing: object, key: Value, value: Value) -> bool:
-    """Whether the key and the value stand together in parsed JSON, or in one of its texts."""
-    if isinstance(thing, str):
-        data = thing.encode(errors="replace")
-        return reads(data, key) and reads(data, value)
-    names = thing.names if isinstance(thing, FieldTuple) else ()
-    fields = zip(names, thing, strict=True) if isinstance(thing, FieldTuple) else ()
-    if any(is_place_of(name, str(key)) and mentions(item, value, NEAR) for name, item in fields):
-        return True
-    parts = _parts(thing)
-    if any(is_place_of(part, key) for part in parts) and any(mentions(part, value, NEAR) for part in parts):
-        return True
-    return any(_has_both(part, key, value) for part in parts)
-
-
-NEAR: Final = 2
-"""How deep beside its key a value may be."""
-
-
-def mentions(thing: object, value: Value, depth: int = 20) -> bool:
-    """Whether the value is in a message or a state, up to a depth; nothing is in everything."""
-    if value is None or (type(thing) is type(value) and thing == value):
-        return True
-    if isinstance(thing, str):
-        return isinstance(value, str) and occurrences(thing, value) > 0
-    if isinstance(thing, bytes):
-        return reads(thing, value)
-    if isinstance(thing, dict):
-        return depth > 0 and any(mentions(each, value, depth - 1) for item in thing.items() for each in item)
-    return depth > 0 and any(mentions(each, value, depth - 1) for each in _parts(thing))
-
-
-def reads(data: bytes, value: Value) -> bool:
-    """Whether bytes that a program has sent or written, in whatever format, have the value as a word of their own."""
-    if value is None:
-        return True
-    head, end, body = data.partition(b"\r\n\r\n")
-    if end and b"HTTP/1." in head:  # whose headers are full of numbers
-        data = head.split(b" HTTP/1.")[0] + b" " + body
-    word = re.escape(str(value).encode())
-    return re.search(rb"(?<![0-9A-Za-z])" + word + rb"(?![0-9A-Za-z])", data) is not None
-
-
-def occurrences(text: str, piece: str) -> int:
-    """How often a piece is in a text; `1 ` is not in `11 `."""
-    if len(piece) < 2 or piece not in text:
-        return int(text == piece)
-    begins = r"(?<![0-9A-Za-z])" if piece[0].isalnum() else ""
-    return len(re.findall(begins + re.escape(piece), text))
-
-
-def _parts(thing: object) -> Sequence[object]:
-    if isinstance(thing, msgspec.Struct):
-        return [getattr(thing, name) for name in thing.__struct_fields__ if name not in COUNTS]
-    if isinstance(thing, Sent):  # whose version may be one with the value
-        return [item for name, item in thing.fields.items() if name not in COUNTS or isinstance(item, tuple | Sent)]
-    if isinstance(thing, FieldTuple):
-        return [item for name, item in zip(thing.names, thing, strict=True) if name not in COUNTS]
-    return tuple(thing) if isinstance(thing, tuple | frozenset) else ()

@@ -23,7 +23,8 @@ from splitbrain.reports.story.outline import outline
 from splitbrain.reports.story.resent_requests import resend
 from splitbrain.reports.story.state_changes import in_words, lost_in_restart
 from splitbrain.reports.story.steps import ABSENT, Change, Step
-from splitbrain.reports.story.trace import Trace, tells_of
+from splitbrain.reports.story.trace import Trace
+from splitbrain.reports.story.values import tells_of
 from splitbrain.reports.summary import event_lines
 from splitbrain.reports.violation import violation_of
 from splitbrain.systems.primary_backup.client import Client

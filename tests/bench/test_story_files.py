@@ -1,9 +1,11 @@
 """A story says what a service's files held, and which line took a value out of them."""
 
+import re
 from pathlib import Path
 
 import erasing_services
 import pytest
+import snapshot_stores
 
 from splitbrain import ContractError, Fault, Request, Test, run
 from splitbrain.bench.inquiry.inquiry import all_needed
@@ -42,6 +44,38 @@ def test_the_step_that_erased_a_value_is_told(name, step, tmp_path):
     assert step in text
     assert "has it" not in text
     assert "file_log" not in text
+
+
+def snapshot_story(name, where):
+    """The story of three writes, a compaction and a kill. Each line of code is named by its comment."""
+    writes = [Request("write", "x", 40 + number, at=f"{number}00ms") for number in (1, 2, 3)]
+    requests = [*writes, Request("read", "x", at="1s"), Request("read", "x", at="1.1s")]
+    kill = Fault(family="kill", at="500ms", lasts="100ms")
+    tests = (
+        Test(f"snapshot_stores:{name}", seed=seed, clients=1, requests=requests, schedule=[kill]) for seed in range(20)
+    )
+    failing = next(test for test in tests if run(test).grade == "invalid")  # A kill may keep unsynced writes.
+    text = "\n".join(run(failing, where / "run", trials=False).record.story.lines())
+    source = Path(snapshot_stores.__file__).read_text().splitlines()
+    return re.sub(r"snapshot_stores.py:(\d+)", lambda found: source[int(found[1]) - 1].partition("# ")[2], text)
+
+
+@pytest.mark.parametrize(
+    ("name", "steps"),
+    [
+        ("stale", ["to `snapshot` (the rename), which has x = 42", "`log` (the truncation), which had x = 43"]),
+        ("pickled", ["to `snapshot` (the rename), which has 21 bytes", "`log` (the truncation), which had 75 bytes"]),
+        ("unsynced", ["to `snapshot` (the rename), which is not synced", "(the snapshot's write) but not synced it"]),
+        ("unnamed", ["`log` (the truncation), which had x = 4", "(the rename) but not synced the directory"]),
+        ("stale_nodes", ["`snapshot` (the stale snapshot), which", "removes `log` (the deletion), which had x = 43"]),
+        ("late_nodes", ["removes `log` (the deletion), which had x = 4", "(the late snapshot) but not synced it"]),
+    ],
+)
+def test_a_mistake_in_a_snapshot_is_told_with_its_lines(name, steps, tmp_path):
+    text = snapshot_story(name, tmp_path)
+    assert [step for step in steps if step not in text] == []
+    assert "has it" not in text
+    assert "records" not in text
 
 
 def test_a_file_that_still_has_the_value_is_named_and_no_variable_of_a_peer(tmp_path):

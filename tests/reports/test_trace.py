@@ -3,7 +3,7 @@
 import pytest
 
 from splitbrain.histories.operation import Value
-from splitbrain.reports.story.trace import tells_of
+from splitbrain.reports.story.values import tells_of
 
 
 @pytest.mark.parametrize(

@@ -28,6 +28,7 @@ from .loop import MESSAGE
 from .programs import Programs
 from .records import Record
 from .simulator import Simulator
+from .write_lines import WriteLines
 
 Window = tuple[float, float]
 
@@ -68,6 +69,7 @@ class ObservedSimulator(Simulator):
         self._files: defaultdict[str, dict[object, FileWrite]] = defaultdict(dict)
         """For each program, the file operations behind the keys of its storage."""
         self._histories: defaultdict[str, FileHistory] = defaultdict(FileHistory)
+        self._write_lines: defaultdict[str, WriteLines] = defaultdict(WriteLines)
         self._begun: dict[str, int] = {}
         """The positions of events whose handlers go on after they have let something go, by node."""
 
@@ -140,8 +142,9 @@ class ObservedSimulator(Simulator):
     def _following(self, host: Host) -> AbstractContextManager[None]:
         if not self._is_watching or not host.up:
             return nullcontext()
-        programs = self._programs
-        return self._tracer.following(host.name, None if programs is None else partial(programs.at_line, host.node))
+        if self._programs is None:
+            return self._tracer.following(host.name, partial(self._write_lines[host.name].at_line, host.disk))
+        return self._tracer.following(host.name, partial(self._programs.at_line, host.node))
 
     def _take_lines(self, host: Host, position: int) -> None:
         code = self._tracer.take(host.name)
@@ -174,7 +177,7 @@ class ObservedSimulator(Simulator):
             return ()
         in_memory, stored = changed((), known[0], memory), tuple(changed((), known[1], disk, stored=True))
         if self._programs is None:
-            return (*in_memory, *stored)
+            return (*in_memory, *self._write_lines[host.name].added_to(stored))
         history = self._histories[host.name]
         history.read(disk)
         for key in (change.path[0] for change in stored if change.path[0] in history.operations):
@@ -187,7 +190,7 @@ class ObservedSimulator(Simulator):
     def _with_files(self, name: str, disk: Mapping[str, object], stored: Iterator[Change]) -> Iterator[Change]:
         """The changes of a disk. Those of a program have their file operations, also if no step was seen to do them."""
         if self._programs is None:
-            return stored
+            return self._write_lines[name].added_to(stored)
         self._histories[name].read(disk)
         files = ChainMap(self._files[name], self._histories[name].operations)
         return (replace(each, file=files[each.path[0]]) for each in stored if each.path[0] in files)
