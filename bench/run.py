@@ -197,28 +197,30 @@ def run(
     system: str | System | None = None,
     **options: Unpack[Arguments],
 ) -> RunResult:
-    """Run the test, and judge it: `run("raft", seed=1, time="3s")`.
+    """Run a test, judge it, and return the result: `run("raft", seed=1, time="3s")`.
 
-    Give a `Test`, or a system with the keywords of `Test`. With `directory`, everything is kept there, the history
-    while it happens.
+    A failed run does not raise an exception, so look at the result's `grade`. Ctrl-C ends the run with the grade
+    `interrupted`, and keeps what has happened so far. After the verdict, Ctrl-C ends only the search for evidence.
 
-    If there is a run in it already, that stays, and this one gets a directory of its own beside it, which the result
-    names. Only a simulated run takes the place of the one before it, if it was the very same. Without `keep_valid` a
-    simulated run is kept only if it does not pass.
+    `run` raises UsageError if the test names something that does not exist, ContractError if the system does not start,
+    and RunDirectoryError if the directory cannot be written.
 
-    `tell` is given the result as soon as the verdict is known, and again each time that more is: evidence, then what a
-    history that is not linearizable still is. `budget` bounds each checker: for example `"10s"`.
-
-    With `stop_on_violation`, the run ends at the first violation that a checker or a monitor sees: nothing is healed
-    then, and nothing more is asked. Where the code of the system goes wrong, the run ends too, and is graded `crashed`.
-    An interrupt (Ctrl-C) ends the run; what happened so far is kept, and graded `interrupted`. After the verdict it
-    only ends the search for more. With `pcap` all packets are kept in the directory as well, and with `keep_data` what
-    servers that are programs have in their own directories in the end. A `recording` is repeated with the faults that
-    were planned for it, whatever its seed would draw today. With `trials`, a kept simulated run that fails is repeated
-    with other faults and delays, to find out which faults it needs.
-
-    Raises UsageError if the test names what does not exist, ContractError if the system does not start, and
-    RunDirectoryError if the directory cannot be written.
+    Args:
+        test: A complete `Test`, or the system to test.
+        directory: Where to keep the run. If another run is there, the new one gets a directory beside it, which the
+            result names. Only an identical simulated run is replaced.
+        progress: A function that is called now and then with the progress of the run.
+        budget: The limits of each checker, or only a time limit such as `"10s"`.
+        pcap: Whether to keep all network packets in the directory.
+        tell: A function that receives the result as soon as the verdict is known, and again when the evidence and the
+            weaker guarantees are added.
+        keep_valid: If false, a simulated run is kept only if it does not pass.
+        keep_data: Whether to keep the files that real servers have on disk at the end.
+        recording: A recorded run whose planned faults are used, whatever the seed would draw today.
+        trials: Whether a simulated run that fails and is kept is repeated with other faults and delays, to find the
+            faults that it needs.
+        system: The system to test, as an alternative to `test`.
+        options: The fields of `Test`, such as `seed` or `time`.
     """
     test = _test_of(test, system, options)
     _require_meant(directory, progress, tell)

@@ -59,9 +59,12 @@ def test_the_faults_are_all_described_and_the_schedule_loads(tmp_path: Path) -> 
 
 
 def test_the_files_of_campaigns_are_as_they_are_described(tmp_path: Path) -> None:
-    (text,) = re.findall(r"```toml\n(.*?)```", (ROOT / "docs/how-to/campaigns.md").read_text(), flags=re.DOTALL)
-    (tmp_path / "campaign.toml").write_text(text)
+    page = (ROOT / "docs/how-to/campaigns.md").read_text()
+    example, nightly = re.findall(r"```toml\n(.*?)```", page, flags=re.DOTALL)
+    (tmp_path / "campaign.toml").write_text(example)
     assert len(read(tmp_path / "campaign.toml").tests) == 9
+    (tmp_path / "nightly.toml").write_text(nightly.replace("my_etcd.py", "raft"))
+    assert len(read(tmp_path / "nightly.toml").tests) == 1
 
 
 def test_the_example_of_the_readme_runs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
