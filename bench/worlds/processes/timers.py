@@ -29,7 +29,7 @@ class Timers:
 
     def call(self, delay: int, function: Callable[..., None], *arguments: object) -> None:
         """Call the function after `delay` nanoseconds."""
-        heapq.heappush(self._heap, (self.now + delay, next(self._order), function, arguments))
+        heapq.heappush(self._heap, (self._clock.now + delay, next(self._order), function, arguments))
 
     def standstill(self) -> AbstractContextManager[None]:
         """Do nothing: foreign programs go on, and a fault is aimed at the state that was seen last."""
@@ -37,7 +37,7 @@ class Timers:
 
     def run_next(self) -> bool:
         """Make the earliest call that is due. Returns False if none is due."""
-        if not self._heap or self._heap[0][0] > self.now:
+        if not self._heap or self._heap[0][0] > self._clock.now:
             return False
         _, _, function, arguments = heapq.heappop(self._heap)
         function(*arguments)

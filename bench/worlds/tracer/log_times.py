@@ -1,5 +1,6 @@
 """Gives each line of a traced server's log the virtual time at which it was written, with or without a time stamp."""
 
+import os
 from bisect import bisect_left
 from collections.abc import Iterator
 from contextlib import suppress
@@ -10,14 +11,14 @@ class LogTimes:
     """The sizes that a log file had after the slices in which it grew."""
 
     def __init__(self, path: Path) -> None:
-        self._path = path
+        self._path = str(path)  # It is looked at after each slice, and a `Path` takes three times as long.
         self._sizes = [0]
         self._times = [0]
 
     def look(self, now: int) -> None:
         """A slice has ended at this time (nanoseconds)."""
         try:
-            size = self._path.stat().st_size
+            size = os.stat(self._path).st_size
         except OSError:  # The run does not depend on its logs.
             return
         if size > self._sizes[-1]:
@@ -26,7 +27,7 @@ class LogTimes:
 
     def lines(self) -> Iterator[tuple[int, str]]:
         """The lines that are not empty, each after its time."""
-        with suppress(OSError), self._path.open("rb") as file:
+        with suppress(OSError), open(self._path, "rb") as file:
             start = 0
             for line in file:
                 place = bisect_left(self._sizes, start + 1)

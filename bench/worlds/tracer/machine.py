@@ -38,7 +38,7 @@ class Machine:
         self._tracer = simulation.tracer
         self._ran = ran
         self._address = address
-        self._clock = WrongClock(simulation.timers)
+        self._clock = WrongClock(simulation.clock)
         self._input = bytearray()
         self._free = 0
         """When its last slice ends, or its programs begin."""
@@ -73,7 +73,8 @@ class Machine:
 
     def wake(self) -> None:
         """Plan a slice as soon as possible, because one of its sockets has become ready."""
-        self._plan(max(self._time, self._free))
+        now = self._time
+        self._plan(max(now, self._free), now)
 
     def terminate(self) -> None:
         """Ask its programs to end (SIGTERM)."""
@@ -115,14 +116,14 @@ class Machine:
         """The time of its monotonic clock, which drifts but does not jump."""
         return self._clock.now - self._clock.step
 
-    def _delay(self, time: int) -> int:
-        """How long it takes until its monotonic clock shows this time."""
-        return max(0, self._clock.takes(time - self._time))
+    def _delay(self, time: int, now: int) -> int:
+        """How long it takes until its monotonic clock, which shows `now`, shows this time."""
+        return self._clock.takes(time - now) if time > now else 0
 
-    def _plan(self, time: int) -> None:
+    def _plan(self, time: int, now: int) -> None:
         if self._wakes is None or time < self._wakes:
             self._wakes = time
-            self._simulation.timers.call(self._delay(time), self._run_if_planned, time)
+            self._simulation.timers.call(self._delay(time, now), self._run_if_planned, time)
 
     def _run_if_planned(self, time: int) -> None:
         if self._wakes == time:
@@ -136,12 +137,12 @@ class Machine:
         if self._is_before_moment:  # a kill may wait for that moment
             self._is_due = True
             return
-        wall = self._simulation.epoch + self._clock.step
-        done = self._tracer.advance(self.number, max(self._time, self._free), wall, bytes(self._input))
+        now, wall = self._time, self._simulation.epoch + self._clock.step
+        done = self._tracer.advance(self.number, max(now, self._free), wall, bytes(self._input))
         self._input.clear()
         self._free, self.code = done.time, done.code
         self._simulation.note(self.name, done)
-        lasts = self._delay(done.time)
+        lasts = self._delay(done.time, now)
         self._ran(done, lasts)
         for number in done.woken:
             self._simulation.timers.call(lasts, self._simulation.wakes[number])
@@ -149,7 +150,7 @@ class Machine:
             self._is_before_moment, self._is_due = True, False
             self._simulation.timers.call(lasts, self._pass_moment, *done.moment, self.starts)
         if done.next is not None:
-            self._plan(done.next)
+            self._plan(done.next, now)
 
     def _pass_moment(self, moment: Moment, type_: str, starts: int) -> None:
         if not self.up or self.starts != starts:
