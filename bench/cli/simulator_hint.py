@@ -9,6 +9,7 @@ from splitbrain.reports.record import RunRecord
 from splitbrain.reports.summary import Line
 from splitbrain.systems.external.catalogue import DATABASES
 
+from ..definition.defaults import defaults_of
 from ..definition.test import Test
 from ..driving.preparation import prepare
 from ..driving.replay_command import command
@@ -23,6 +24,8 @@ def simulator_hint(test: Test, record: RunRecord) -> list[Line]:
     if test.system in DATABASES and DATABASES[test.system].spins:
         return []
     simulated = replace(test, world="simulated", network="loopback")
+    if test.rate == defaults_of(test.system, test.workload, test.world).get("rate"):
+        simulated = replace(simulated, rate=defaults_of(test.system, test.workload, "simulated").get("rate"))
     with suppress(SplitbrainError):
         prepare(simulated, None, pcap=False, keep_data=False)
         if (words := command(simulated)).startswith("splitbrain run"):  # not a line of Python

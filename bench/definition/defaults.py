@@ -31,6 +31,9 @@ GENERAL: Final[Mapping[str, object]] = {
 REAL_TIME: Final[Mapping[str, object]] = {"operations": 300}
 """Where nodes are processes, which take a second to start again: there the time under faults has to be longer."""
 
+SIMULATED_RATE: Final = 50
+"""The highest default rate of a simulated database. Operations cost CPU time there, and few suffice to show a bug."""
+
 
 def defaults_of(system: str, workload: str | None = None, world: str | None = None) -> Mapping[str, object]:
     """What tests of the system with that workload in that world have by default, by the name of the test's field.
@@ -50,9 +53,14 @@ def defaults_of(system: str, workload: str | None = None, world: str | None = No
             "servers": tested.servers,
             **(REAL_TIME if world not in (None, "simulated") else {}),
             **tested.defaults,
+            **(_slower(tested.defaults) if tested.database and world == "simulated" else {}),
             **(impatient(workload) if speaks(system) else {}),
         }
     return {**GENERAL, "workload": None}
+
+
+def _slower(defaults: Mapping[str, int]) -> Mapping[str, int]:
+    return {"rate": min(defaults["rate"], SIMULATED_RATE)} if "rate" in defaults else {}
 
 
 def _network(database: Database, world: str | None) -> str:

@@ -111,6 +111,15 @@ def test_a_failure_in_real_time_suggests_the_simulator_if_that_has_its_faults(fa
     assert len(hints) == is_suggested
     assert not simulator_hint(changed(test, system="mongodb"), record)  # its runs would not replay
     assert all("--faults kill --world simulated --seed 7" in hint for hint in hints)
+    assert not any("--rate" in hint for hint in hints)
+
+
+@pytest.mark.parametrize(
+    ("system", "given", "rate"),
+    [("etcd", {}, 50), ("etcd", {"world": "local"}, 300), ("etcd", {"rate": 300}, 300), ("s3", {}, 30)],
+)
+def test_a_simulated_database_has_a_lower_default_rate(system: str, given: dict[str, Any], rate: int) -> None:
+    assert Test(system, **{"world": "simulated", "network": "loopback", **given}).rate == rate
 
 
 @pytest.mark.parametrize(
