@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from splitbrain.checkers.verdict import Verdict
-from splitbrain.reports.story.causes import of_fault
+from splitbrain.reports.story.causes import of_fault, with_again
 from splitbrain.reports.story.connections import with_connections
 from splitbrain.reports.story.outline import outline
 from splitbrain.reports.story.story import MOST, Story
@@ -27,7 +27,7 @@ def story_of_servers(played: Played, verdicts: Sequence[Verdict], *, minimal: bo
         needed = [each for each in played.effects if each.started is not None]
         faults = [of_fault(each.started or 0, each.family, each.detail, (each.unit,)) for each in needed]
         others = [each for each in story.sentences if not each.aside]
-        told = [*(each for each in faults[-MOST:] if each.time <= until), *others]
+        told = [*with_again(each for each in faults[-MOST:] if each.time <= until), *others]
         story = replace(
             story,
             sentences=tuple(sorted(told, key=lambda each: each.time)),

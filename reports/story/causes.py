@@ -2,7 +2,7 @@
 
 import re
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
 from typing import Final
 
@@ -48,6 +48,15 @@ def of_fault(time: int, family: str, targets: str, units: tuple[int, ...]) -> Se
     label = f"{family} {targets.partition(' (')[0]}".strip()
     mark = Mark(time=time, kind="fault", node=targets if targets.isidentifier() else "", label=label, text=text)
     return Sentence(time=time, node="", text=text, faults=units, marks=(mark,))
+
+
+def with_again(faults: Iterable[Sentence]) -> Iterator[Sentence]:
+    """The sentences on faults, in which one that equals an earlier one says so: `n1 is killed again`."""
+    told = set()
+    for each in faults:
+        what, colon, targets = each.text.partition(":")
+        yield replace(each, text=f"{what} again{colon}{targets}") if each.text in told else each
+        told.add(each.text)
 
 
 def _faults(narrator: Narrator, told: Sequence[Sentence], faults: Sequence[Effect], until: int) -> Iterator[Sentence]:

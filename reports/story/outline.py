@@ -15,7 +15,7 @@ from ..clients import client_names
 from ..faults import Span, active, spans
 from ..server_record import ServerRecord
 from ..words import answer, clipped, counted, keyed_request, plain
-from .causes import of_fault
+from .causes import of_fault, with_again
 from .event_sentences import acknowledges, asks, with_name
 from .story import Mark, Sentence, Story
 from .suspects import named_operations
@@ -42,11 +42,12 @@ def outline(history: History, verdicts: Sequence[Verdict], servers: ServerRecord
     leaders = [] if servers is None else _failovers(servers, first, last, during)
     at_failover = [each for each in during if leaders and active([each], leaders[0].time, leaders[0].time)]
     chosen = sorted(during, key=lambda each: each in at_failover[-1:])[-FAULTS:]
+    chosen.sort(key=lambda each: each.start)
     faults = [
         replace(of_fault(each.start, each.family, each.detail or " ".join(each.targets), ()), aside=True)
         for each in chosen
     ]
-    told = [*faults, *leaders, *(_operation(each, names[each.process], servers) for each in shown)]
+    told = [*with_again(faults), *leaders, *(_operation(each, names[each.process], servers) for each in shown)]
     told = [replace(each, text=with_name(each.text, each.operation, evidence)) for each in told]
     told[-1] = replace(told[-1], time=shown[-1].completed or shown[-1].invoked)  # the wrong answer comes last
     notes = (
