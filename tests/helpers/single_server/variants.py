@@ -20,6 +20,9 @@ while not flag[0]: pass
 """
 """A process that waits for another one without a system call."""
 
+DEAF = 'import socket, time; listener = socket.create_server(("", 7000)); time.sleep(1000)'
+"""A server that listens, and never answers."""
+
 
 class Scripted(Registerd):
     """Starts the server from a line of shell, in which `{server}` stands for its command."""
@@ -79,4 +82,7 @@ sharing = replace(system, database=Sharing())
 forgetful = replace(system, database=Scripted("rm -f registers.json; exec {server}"))
 talkative = replace(system, database=Scripted("echo starting afresh; rm -f registers.json; exec {server}"))
 mortal = replace(system, database=Scripted("{server} & sleep 3; exit 3"))
+deaf = Scripted(f"test -e started && exec {sys.executable} -ISc '{DEAF}'; touch started; exec {{server}}")
+stalling = replace(system, database=deaf, fault_model=replace(system.fault_model, liveness="3s"))
+brittle = replace(system, database=Scripted("test -e started && exit 3; touch started; exec {server}"))
 spinning = replace(system, database=Scripted(f"{sys.executable} -ISc '{SPIN}'; exec {{server}}"))

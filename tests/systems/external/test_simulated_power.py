@@ -59,3 +59,12 @@ def test_a_database_that_syncs_survives(system: str, installed: Installed, tmp_p
 def test_a_database_that_does_not_sync_loses_writes(system: str, installed: Installed, tmp_path: Path) -> None:
     result = with_power_failures(system, SETTINGS[system].weak, installed, tmp_path)
     assert result.record.sentence.startswith("lost")
+
+
+def test_postgres_sees_the_errors_of_its_syncs_and_loses_nothing(installed: Installed, tmp_path: Path) -> None:
+    installed("postgres")
+    errors = Fault(family="files.errors", on="all", at="300ms", lasts="300ms", rate=0.2)
+    given = {"schedule": [errors], "time": "2s", "beyond_tolerance": True}
+    result = run("postgres", tmp_path, workload="set", world="simulated", seed=1, **given)
+    assert result.grade == "valid", result.record.sentence
+    assert "PANIC:  could not fdatasync file" in (tmp_path / "nodes" / "n1.log").read_text()
