@@ -72,6 +72,8 @@ def _too_many(family: Family, name: str, cluster: Cluster, model: FaultModel) ->
     whom = f"the {len(members)} servers" if members == {*cluster.groups} else f"the {len(members)} in group {group}"
     if family in ("power", "upgrade", "members"):
         most = limit(family, tolerance)
+        if not most:
+            return f"the system's `Tolerance` has {family}=0: raise that, or use --beyond-tolerance"
         return f"only {most} of {whom} may be away at once" if len(down | stopped | {name}) > most else ""
     if not (pause if family == "pause" else kill):
         return f"{name} may not be {'paused' if family == 'pause' else 'killed'}"
