@@ -1,5 +1,7 @@
 """What a service has synced survives a power cut, however it does so, and what it has not synced is lost sometimes."""
 
+import subprocess
+import sys
 from pathlib import Path
 
 import called_service
@@ -34,3 +36,11 @@ def test_sqlite_keeps_its_shared_memory_beside_the_database(tmp_path: Path, monk
         assert asked.ask("evaluate", "s1", opened)
         asked.kill("s1")
     assert not [*tmp_path.iterdir()]
+
+
+@pytest.mark.slow
+def test_python_exits_cleanly_while_a_service_has_sqlite_open(tmp_path: Path) -> None:
+    service = Path(__file__).parents[3] / "benchmarks" / "correct_services" / "chain.py"
+    program = f"import splitbrain; splitbrain.run({str(service)!r}, seed=1, operations=10, faults='none')"
+    done = subprocess.run([sys.executable, "-c", program], cwd=tmp_path, capture_output=True, text=True)
+    assert (done.returncode, done.stderr) == (0, "")

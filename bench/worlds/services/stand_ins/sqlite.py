@@ -4,6 +4,7 @@ SQLite is a library in C, which Python's functions for files know nothing of. It
 functions, its VFS (https://www.sqlite.org/vfs.html). Here is one that asks SQLite's own for most things.
 """
 
+import atexit
 import ctypes
 import os
 import sys
@@ -133,7 +134,19 @@ class Sqlite:
             own.date = _Date(_or(real.date, _date))
             own.time = _Time(_or(real.time, _time))
             self._library = library
+            atexit.register(self._retire)
         return True
+
+    def _retire(self) -> None:
+        """Put SQLite's own functions into our tables, and keep the tables for ever.
+
+        A connection that a service left open is closed while Python exits. It still points to these tables, and our
+        functions may have been freed by then.
+        """
+        self.remove()
+        for own, real in ((self._vfs, self._real), *self._methods.values()):
+            ctypes.memmove(ctypes.byref(own), ctypes.byref(real), ctypes.sizeof(own))
+            ctypes.pythonapi.Py_IncRef(ctypes.py_object(own))
 
     def _opened(self, vfs: int, name: int | None, file: int, flags: int, given: int) -> int:
         machine = here.machine
