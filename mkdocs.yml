@@ -63,6 +63,7 @@ nav:
       - reference/beyond.md
       - reference/histories.md
       - reference/results.md
+      - reference/report.md
       - reference/json.md
   - Explanation:
       - explanation/concepts.md

@@ -288,7 +288,9 @@ def _at_most(most: int, groups: Mapping[str, list[T]]) -> Mapping[str, list[T]]:
 
 
 def _latency(operation: Operation) -> int | None:
-    return None if operation.completed is None else max(0, operation.completed - operation.invoked)
+    if operation.completed is None:
+        return None
+    return operation.completed - operation.invoked if operation.completed > operation.invoked else 0
 
 
 def _x(axis: Axis, time: int | None) -> int:

@@ -46,7 +46,9 @@ class Intervals:
     def index(self, time: int) -> int:
         """The number of the interval that has this time. The last interval includes its end."""
         found = (time - self.first) * self.number // (self.last - self.first)
-        return min(max(found, 0), self.number - 1)
+        if found < 0:
+            return 0
+        return found if found < self.number else self.number - 1
 
 
 def counts(operations: Iterable[Operation]) -> tuple[Count, ...]:

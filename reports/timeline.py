@@ -50,8 +50,11 @@ class Axis:
 
     def x(self, time: int | None) -> int:
         """The place of a time; None stands for the end."""
-        within = self.last if time is None else min(max(time, self.first), self.last)
-        return LEFT + (within - self.first) * (WIDTH - LEFT - RIGHT) // max(1, self.last - self.first)
+        if time is None or time > self.last:
+            time = self.last
+        if time <= self.first:
+            return LEFT
+        return LEFT + (time - self.first) * (WIDTH - LEFT - RIGHT) // (self.last - self.first)
 
     def ticks(self) -> range:
         """Up to eight round times."""
