@@ -21,14 +21,14 @@ from .timeline import LEFT, RIGHT, WIDTH, Axis
 from .words import clipped, duration
 
 SPAN: Final = WIDTH - LEFT - RIGHT
-LATENCY_HEIGHT, RATE_HEIGHT, EXTRA_ROW = 150, 50, 18
+LATENCY_HEIGHT, RATE_HEIGHT, EXTRA_ROW = 180, 50, 18
 """Pixels: of the two plots, and of a row for the latencies that a logarithmic scale does not have."""
 
 MOST_KINDS: Final = 5
 """If there are more kinds of operations, the rarest share the last plot."""
 MOST_EXACT: Final = 5000
 """In a plot of more operations, points move sideways by up to one pixel, so that more of them merge."""
-MOST_SPARSE: Final = 1000
+MOST_SPARSE: Final = 250
 """In a plot of more operations, points are smaller, and the quantiles are drawn over them and not under them."""
 MOST_BARS, MOST_ROWS = 100, 4
 """If a lane has more bars, or more that overlap, they are merged and have no text."""

@@ -29,6 +29,8 @@ MOST_ROWS: Final = 24
 """If a history has more processes than this, they share rows."""
 MOST_LABELLED: Final = 2000
 """In a timeline of more operations than this, no bar has room for a label."""
+NARROWER: Final = {"info": 11, "fail": 6}
+"""Pixels: in such a timeline failures lie on the bars of successes, and are narrower so that all can be seen."""
 LETTER: Final = 6.7
 """Pixels: the width of a letter in a label, as in page.css."""
 
@@ -95,7 +97,7 @@ def timeline(
             titles.append(title)
         bars[titles.index(title), css_class].add((axis.x(start), axis.x(stop)))
     parts = [f'<text y="{row * ROW + 16}">{escape(clipped(title, 20))}</text>' for row, title in enumerate(titles)]
-    parts += [f'<path class="{css}" d="{_path(row, found)}"/>' for (row, css), found in sorted(bars.items())]
+    parts += _bars(bars, NARROWER if len(operations) > MOST_LABELLED else {})
     if evidence is not None:
         indexes = {evidence.culprit, *(each.index for each in evidence.operations[-100:])}
         proof = [(each, rows[names[each.process]]) for each in operations if each.index in indexes]
@@ -117,6 +119,13 @@ def _backdrop(
             yield span.server, "leads" if span.role in PRIMARY_ROLES else "follows", span.start, span.end
     for fault in sorted(active(faults, axis.first, axis.last), key=lambda fault: fault.family):
         yield fault.family, "fault", fault.start, fault.stop
+
+
+def _bars(bars: Mapping[tuple[int, str], Iterable[tuple[int, int]]], heights: Mapping[str, int]) -> Iterator[str]:
+    """A path for each row and CSS class. The classes in `heights` come last, and the narrowest lies on top."""
+    for row, css_class in sorted(bars, key=lambda bar: (-heights.get(bar[1], ROW), bar)):
+        style = f' style="stroke-width:{heights[css_class]}"' if css_class in heights else ""
+        yield f'<path class="{css_class}"{style} d="{_path(row, bars[row, css_class])}"/>'
 
 
 def _path(row: int, bars: Iterable[tuple[int, int]]) -> str:

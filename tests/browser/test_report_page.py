@@ -7,11 +7,12 @@ from typing import Any
 
 import pytest
 from failing_runs import EVERY_SYSTEM, failing_run
-from samples.handmade import Step, build, judge, record
+from samples.handmade import MS, Step, build, judge, record
 from served_runs import LINE, served
 
 from splitbrain import check
 from splitbrain.bench.cli import main
+from splitbrain.histories.event import NemesisEvent
 from splitbrain.reports.page import render, render_check
 
 HOSTILE = "</script><img src=x onerror=\"document.title='broken in'\">"
@@ -107,6 +108,36 @@ def test_a_long_history_with_hostile_values(quiet: int, reader: Reader, tmp_path
     assert page.locator(".tie.top, .tie.bottom").count() == 2
     page.locator("summary").first.press("Enter")
     assert page.locator("details:not([open])").count() == 1
+
+
+@pytest.mark.parametrize("width", [1280, 390])
+def test_plots_fit_the_window_and_share_one_axis(width: int, reader: Reader) -> None:
+    """A pause lasts from 100 to 150 ms. A stale read of 10 ms is requested as it begins."""
+    steps: list[Step] = [(0, "write", 4, None, "ok", 0, 1), (1, "write", 7, None, "ok", 20, 90)]
+    pause = [NemesisEvent(what="start", time=100 * MS, fault="pause"), NemesisEvent(what="heal", time=150 * MS)]
+    history = build([*steps, (2, "read", None, 4, "ok", 100, 110)], nemesis=pause)
+    page = reader.plain
+    page.set_viewport_size({"width": width, "height": 900})
+    page.set_content(render(record(), history, [judge(history, "stale read", range(3))]))
+    page.evaluate("document.querySelectorAll('details').forEach(each => each.open = true)")
+
+    def box(selector: str) -> Any:
+        return page.locator(selector).last.evaluate("each => each.getBoundingClientRect().toJSON()")
+
+    def middle(selector: str) -> tuple[float, float]:
+        found = box(selector)
+        return found["x"] + found["width"] / 2, found["y"] + found["height"] / 2
+
+    try:
+        start, stop = middle(".times :text-is('0.100 s')")[0], middle(".times :text-is('0.150 s')")[0]
+        for selector in (".track.fault i", ".plot .shade", *([".chart .fault"] if width == 1280 else [])):
+            assert (box(selector)["left"], box(selector)["right"]) == pytest.approx((start, stop), abs=1.5)
+        assert middle(".plot .ring") == pytest.approx((start, middle(".plot :text-is('10 ms')")[1]), abs=1.5)
+        assert middle(".plot .points") == pytest.approx(middle(".plot .ring"), abs=1.5)
+        assert middle(".plot .violation")[0] == pytest.approx(start + (stop - start) / 5, abs=1.5)
+        assert box(".plot")["right"] <= width
+    finally:
+        page.set_viewport_size(WIDE)
 
 
 def test_transactions_show_their_cycle(reader: Reader, tmp_path: Path) -> None:

@@ -1,6 +1,8 @@
 """The static timeline."""
 
-from samples.handmade import MS, build
+import re
+
+from samples.handmade import MS, Step, build
 
 from splitbrain.reports.clients import client_names
 from splitbrain.reports.faults import Span
@@ -26,6 +28,13 @@ def test_ticks_are_at_round_times() -> None:
 def test_its_size_does_not_grow_with_the_run() -> None:
     operations = build([(n % 3, "write", n, None, "ok", 2 * n, 2 * n + 1) for n in range(3000)]).operations
     assert len(timeline(Axis(0, 6000 * MS, 0), operations, client_names(operations), (), None, None)) < 2000
+
+
+def test_no_failure_is_hidden_by_the_successes_around_it() -> None:
+    steps: list[Step] = [(0, "write", n, None, "fail" if n == 1500 else "ok", n, n + 1) for n in range(3000)]
+    operations = build(steps).operations
+    svg = timeline(Axis(0, 3000 * MS, 0), operations, client_names(operations), (), None, None)
+    assert re.findall(r'class="(ok|fail)"[^>]* d="([^"]*)', svg) == [("ok", "M150 12H1150"), ("fail", "M650 12H652")]
 
 
 def test_a_role_lasts_until_another_is_reported() -> None:
