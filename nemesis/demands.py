@@ -12,7 +12,7 @@ from splitbrain.systems.system import FaultModel
 
 from .draws import log_uniform
 from .fault import Fault, Trigger
-from .selection import limit
+from .selection import limit, promises_answers
 
 SHARES: Mapping[str, float] = {"between-writes": 1 / 2, "old-messages": 1 / 3, "patient-clients": 1 / 2, "away": 1}
 """The share of runs of the swarm in which each takes part."""
@@ -27,16 +27,21 @@ RARE = (1, 2)
 """A sequence of writes is rare until it came this often for each server."""
 COMMON = 1_000_000
 OLD_RATE = (0.2, 1.0)
+PATIENCE = 5000 * MILLISECOND
+"""Stands for the failover time of a system that has none."""
 
 
 @dataclass(frozen=True)
 class Draw:
-    """The servers and their fault model, the first free unit, and the expected length of the fault phase."""
+    """The servers and their fault model, the first free unit, and the expected length of the fault phase.
+
+    `overtime` is the longest time that outages add to it."""
 
     model: FaultModel
     servers: int
     first: int
     duration: int
+    overtime: int
     random: Random
 
 
@@ -49,6 +54,7 @@ def demands(
     duration: int,
     root: int,
     swarm: bool,
+    overtime: int = 0,
 ) -> tuple[Fault, ...]:
     """The faults of these names, to be added to the schedule. The `swarm` draws which names take part."""
     first = 1 + max((fault.unit for fault in schedule), default=-1)
@@ -57,7 +63,7 @@ def demands(
     for name, draw in _DRAW.items():
         random = Random(f"{root} {name}")
         if name in names and (random.random() < SHARES[name] or not swarm):
-            drawn += draw(Draw(model, len(groups), first + len(drawn), duration, random))
+            drawn += draw(Draw(model, len(groups), first + len(drawn), duration, overtime, random))
     return tuple(drawn)
 
 
@@ -96,11 +102,14 @@ def _between_writes(draw: Draw) -> list[Fault]:
 def _old_messages(draw: Draw) -> list[Fault]:
     """One fault from the start, since only messages that arrived while it was active can be repeated."""
     rate = round(log_uniform(draw.random, *OLD_RATE), 4)
-    return [Fault(unit=draw.first, family="old-messages", at=0, lasts=draw.duration, rate=rate)]
+    return [Fault(unit=draw.first, family="old-messages", at=0, lasts=draw.duration + draw.overtime, rate=rate)]
 
 
 def _patient_clients(draw: Draw) -> list[Fault]:
-    return [Fault(unit=draw.first, family="patient-clients", at=0, lasts=2 * draw.duration)]
+    """Without the promise of an answer, clients wait only for long enough to see an old leader return."""
+    timeout = 0 if promises_answers(draw.model) else 2 * (draw.model.failover or PATIENCE)
+    lasts = 2 * draw.duration + draw.overtime
+    return [Fault(unit=draw.first, family="patient-clients", at=0, lasts=lasts, timeout=timeout)]
 
 
 def _away(draw: Draw) -> list[Fault]:

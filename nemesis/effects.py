@@ -54,7 +54,7 @@ def detail(unit: Unit) -> str:
     if unit.nodes and unit.writes and fault.family in KILLS:
         return f"{' '.join(unit.nodes)} {BETWEEN_WRITES} ({unit.writes})"
     if fault.family == "patient-clients":
-        return "without a timeout"
+        return f"every second client, for {milliseconds(fault.timeout)}" if fault.timeout else "without a timeout"
     if unit.nodes:
         return " ".join(unit.nodes) + (f" for {fault.rate:.0%} of the time" if fault.family == "cpu.slow" else "")
     if fault.family == "clients.timeout":

@@ -12,8 +12,11 @@ from .family import FAMILIES, Family
 
 Moment = Literal[
     "invoke", "complete", "role", "before_send", "after_send", "deliver", "sync_start", "sync_done", "start", "stop",
-    "writes", "served",
+    "writes", "served", "outage", "failover", "return",
 ]  # fmt: skip
+
+OF_OUTAGE: Final = ("outage", "failover", "return")
+"""The moments in the course of an outage."""
 
 UNNUMBERED: Final = -1
 """The `unit` of a fault until a test numbers it."""
@@ -42,6 +45,9 @@ class Trigger(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknow
     writes. `type` names the sequence of writes, as `Effect.writes` does. Without a `type`, the trigger fires at the
     first sequence that came at most `n` times so far. For other programs in the simulator, `writes` is just before a
     change of a file: of the `type` `after_send` if the program has just sent something, and `other` before some others.
+
+    The moments `outage`, `failover` and `return` are when the outage `follows` begins, when another server takes over,
+    and when the outage ends. Of the other fields only `wait` counts. An outage may begin at the `return` of another.
 
     The moment `served` is after the heal, when clients were served again. After a kill or pause at this moment they
     ask once more. If its `until` is `served` too, a client asks while it is in force. It then takes away only as many
@@ -77,8 +83,9 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
     `unit` numbers the faults of a run from 0. `on` is a selector: `one`, `minority`, `majority`, `primaries`, `all`,
     `trigger` (the node at which the trigger fired), `role:NAME` (those in that role), `group` (all of one group),
     `unit:3` (those that unit 3 hit), `others:3` (the servers that it did not hit) or node names joined by commas.
-    `leader` is the latest server to lead, `ex-leader` the one before it, `followers` are the others. `rest:3` are those
-    that unit 3 hit, without one that does not lead. `A > B` aims at the links from the nodes A to the nodes B only.
+    `leader` is the latest server to lead, `ex-leader` the one before it, `followers` are the others, and `follower` is
+    one of these. `rest:3` are those that unit 3 hit, without one that does not lead. `A > B` aims at the links from the
+    nodes A to the nodes B only.
 
     `shape` is the name of a partition shape or, for faults of messages and packets, which of them: `requests` of
     clients, `replies` to them, those between `servers`, all if empty; `type` limits messages to a class. `at` is a time
@@ -96,7 +103,8 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
 
     The run waits for an `outage`: it begins once clients are served, and other faults come that much later. It ends
     after a failover, no sooner than `linger` after it, and `lasts` is its bound. With `linger` 0 it lasts in full.
-    Operations that are invoked during a fault have the time `timeout`, if this is longer than the test's.
+    Operations that are invoked during a fault have the time `timeout`, if this is longer than the test's. For
+    `patient-clients`, a `timeout` is how long every second client waits, and no answer is demanded.
     """
 
     unit: int = UNNUMBERED
@@ -145,6 +153,11 @@ class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_
     def after_heal(self) -> bool:
         """Whether it stops servers after the heal."""
         return isinstance(self.at, Trigger) and self.at.moment == "served"
+
+    @property
+    def in_outage(self) -> bool:
+        """Whether it waits for a moment in the course of an outage."""
+        return isinstance(self.at, Trigger) and self.at.moment in OF_OUTAGE
 
     @property
     def until_served(self) -> bool:

@@ -11,7 +11,7 @@ from splitbrain.histories import files
 from splitbrain.support.units import SHORTEST, length_of
 
 from .family import DISKS, FAMILIES, PACKETS, Family
-from .fault import TIMES, TRIGGER_TIMES, Fault, Trigger
+from .fault import OF_OUTAGE, TIMES, TRIGGER_TIMES, Fault, Trigger
 from .partitions import SHAPES
 from .resolve import BY_SUCCESSION, MESSAGES
 from .selection import NONE, PATTERNS, SWARM
@@ -82,6 +82,7 @@ def load_schedule(path: Path, nodes: Collection[str] | None = None) -> tuple[Fau
 def require_sense(faults: Sequence[Fault], nodes: Collection[str] | None, where: str) -> None:
     """Raises UsageError that says which fault is wrong and why, if one is, beginning with `where` they are from."""
     units = {fault.unit for fault in faults}
+    plain = {fault.unit for fault in faults if not fault.outage}
     for position, fault in enumerate(faults):
         _require_family(where, position, fault.family)
         try:
@@ -90,6 +91,9 @@ def require_sense(faults: Sequence[Fault], nodes: Collection[str] | None, where:
             raise UsageError(f"{where}: fault {position}: {error}") from None
         for wrong in _complaints(fault, nodes, units):
             raise UsageError(f"{where}: fault {position}: {wrong}")
+        if fault.in_outage and isinstance(fault.at, Trigger) and fault.at.follows in plain:
+            advice = "give it `outage`, or use the moments `start` and `stop`"
+            raise UsageError(f"{where}: fault {position}: unit {fault.at.follows} is no outage: {advice}")
     if len(units) != len(faults):
         raise UsageError(f"{where}: two faults have the same `unit`; number them differently")
 
@@ -108,6 +112,10 @@ def _complaints(fault: Fault, nodes: Collection[str] | None, units: Collection[i
         yield "only a fault that begins at the moment `served` can end at it"
     if fault.until is not None and fault.until.moment == "writes":
         yield "a fault cannot end at the moment `writes`: choose another `until`"
+    if fault.until is not None and fault.until.moment in OF_OUTAGE:
+        yield f"a fault cannot end at the moment `{fault.until.moment}`: use `stop`, or `role` for a failover"
+    if fault.outage and isinstance(fault.at, Trigger) and fault.at.moment in ("outage", "failover"):
+        yield "outages cannot overlap: let it begin at the `return` of the other, or leave out `outage`"
     if fault.lasts <= 0:
         yield '`lasts` must be a positive time, such as "2s"'
     if fault.outage and fault.family not in ("partition", "kill", "pause"):
@@ -163,6 +171,8 @@ def _moment(trigger: Trigger, nodes: Collection[str] | None, units: Collection[i
         yield f"follows unit {trigger.follows}, which does not exist"
     if trigger.moment in ("start", "stop") and trigger.follows is None:
         yield f"`{trigger.moment}` needs `follows`, the unit that begins or ends"
+    if trigger.moment in OF_OUTAGE and trigger.follows is None:
+        yield f"`{trigger.moment}` needs `follows`, the unit of the outage"
 
 
 def _names(on: str, nodes: Collection[str] | None, units: Collection[int], selectors: Collection[str]) -> Iterator[str]:

@@ -1,13 +1,15 @@
 """Draws outages: faults that take a server away until another one has taken over.
 
 The faults of a schedule last three seconds at most, which a system with slower timers does not even notice. An outage
-comes before them, and the run waits for it (bench/driving/outage.py).
+comes before them, and the run waits for it (bench/driving/outage.py). Other faults are put into it in combinations.py.
 """
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from random import Random
 from typing import Final
+
+from msgspec.structs import replace
 
 from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.system import FaultModel
@@ -28,6 +30,8 @@ QUICK: Final = SECOND
 """Many faults of a schedule outlast a failover of this length, so that no outage is needed."""
 LINGER: Final = (400 * MILLISECOND, 800 * MILLISECOND)
 """The least time for which an outage goes on after the failover."""
+SLOW_LINGER: Final = (1 / 10, 1 / 2)
+"""The same as a part of a stated failover time."""
 MOST_TEMPO: Final = 6
 
 SHARE: Final = 1 / 3
@@ -58,11 +62,19 @@ def bound(model: FaultModel) -> int:
 
 
 def outages(
-    names: Collection[str], target: Target, *, swarm: bool, first: int, duration: int, random: Random
+    names: Collection[str],
+    target: Target,
+    *,
+    swarm: bool,
+    first: int,
+    duration: int,
+    random: Random,
+    count: int | None = None,
 ) -> tuple[Fault, ...]:
     """The outages of a run with these families and patterns, numbered from `first`.
 
-    `duration` is the expected length of the fault phase without them, in nanoseconds.
+    `duration` is the expected length of the fault phase without them, in nanoseconds. `count` is their number, where
+    the system has stated a slow failover and the planner has chosen one.
     """
     model = target.model
     named = allowed(model) if "leaders" in names else names
@@ -77,6 +89,10 @@ def outages(
         )
     if model.failover is not None and model.failover <= (0 if model.foreign else QUICK):
         return ()
+    if count is not None:
+        chosen = [weighted(families, random) for _ in range(count)]
+        drawn = (_outage(unit, family, MILLISECOND, target, random) for unit, family in enumerate(chosen, first))
+        return tuple(_lingering(outage, model.failover or 0, random) for outage in drawn)
     if model.foreign and target.roles:
         stops = [family for family in families if family != "partition"]
         left_out = random.choice(stops) if swarm and len(stops) > 1 else None
@@ -87,6 +103,12 @@ def outages(
         certain = model.failover is not None and (model.foreign or model.interval or not swarm)
         chosen = [weighted(families, random)] if certain or random.random() > (1 - share) ** chances else []
     return tuple(_outage(unit, family, MILLISECOND, target, random) for unit, family in enumerate(chosen, first))
+
+
+def _lingering(outage: Fault, failover: int, random: Random) -> Fault:
+    """The outage with more time after the failover, because the clients of a slow system find the new leader late."""
+    linger = int(failover * log_uniform(random, *SLOW_LINGER))
+    return replace(outage, linger=max(outage.linger, linger)) if outage.linger else outage
 
 
 def _outage(unit: int, family: Family, at: int, target: Target, random: Random) -> Fault:

@@ -13,12 +13,14 @@ from splitbrain.systems.system import FaultModel
 from .draws import log_uniform
 from .family import Family
 from .fault import Fault, Moment, Trigger
-from .selection import limit
+from .selection import PLANNER, limit
 
 STEP = (50 * MILLISECOND, 1500 * MILLISECOND)
 """How long each partition of a moving one stands; around the times after which systems take a node for dead."""
 AWAY = (30 * MILLISECOND, 3000 * MILLISECOND)
 """How long whoever led is away."""
+TURN = 1000 * MILLISECOND
+"""The longest turn of leaders that take turns. Once a majority is away, no leader comes to end a turn."""
 STOPPING: Sequence[Family] = ("kill", "pause")
 SURE: Sequence[Moment] = ("before_send", "after_send", "deliver")
 """Moments that come wherever somebody leads. Only these are followed, since the others may never come."""
@@ -37,7 +39,7 @@ MOST_STEPS, MOST_HITS = 12, 24
 @dataclass(frozen=True)
 class Stage:
     """What a pattern is drawn for: the servers and their fault model, the classes of messages by name, the first unit
-    number that is free, and when it begins and must have begun (nanoseconds)."""
+    number that is free, and when it begins and must have begun (nanoseconds). `version` is the planner's."""
 
     groups: Mapping[str, str]
     model: FaultModel
@@ -47,6 +49,7 @@ class Stage:
     start: int
     end: int
     random: Random
+    version: int = PLANNER
 
 
 def moving(stage: Stage) -> list[Fault]:
@@ -80,6 +83,7 @@ def leaders(stage: Stage) -> list[Fault]:
     random = stage.random
     hits = _hits(stage)
     turns = random.random() < 0.5
+    turn = TURN if stage.version > 2 else AWAY[1]
     around = log_uniform(random, *AWAY)
     most = log_uniform(random, 2, 60)
     patience = int(log_uniform(random, 1, 100) * MILLISECOND)
@@ -100,7 +104,7 @@ def leaders(stage: Stage) -> list[Fault]:
                     follows=last,
                     wait=int(patience * random.random()) if moment == "role" else 0,
                 ),
-                lasts=int(AWAY[1] if turns else around * random.uniform(0.3, 1.7)),
+                lasts=int(turn if turns else around * random.uniform(0.3, 1.7)),
                 on="trigger",
                 shape=shape,
                 until=Trigger(moment="start", follows=unit + 1) if turns else None,

@@ -20,7 +20,7 @@ from .partitions import SHAPES, Nodes
 from .selection import away, limit, tolerates
 
 PER_BILLION = 1_000_000_000
-BY_SUCCESSION = ("leader", "ex-leader", "followers")
+BY_SUCCESSION = ("leader", "ex-leader", "followers", "follower")
 
 
 def resolve(
@@ -71,7 +71,7 @@ def _aim(fault: Fault, cluster: Cluster, model: FaultModel, random: Random, beyo
     if fault.family in ("clients.timeout", "patient-clients"):
         return Unit(fault=fault)
     unit = _disturb(fault, cluster, limits, random)
-    if fault.family == "old-messages" and (model.reliable or model.fifo):
+    if fault.family == "old-messages" and (model.reliable or model.fifo) and not model.sockets:
         return replace(unit, grudge=(), downgraded="links keep the order of messages here")
     if model.reliable and fault.family in LOSSY:
         return replace(unit, grudge=(), downgraded="links lose and repeat nothing here")
@@ -230,6 +230,7 @@ def _select(on: str, candidates: Sequence[str], cluster: Cluster, random: Random
         return sorted(random.sample(found, len(found)), key=lambda each: cluster.roles.get(each) in PRIMARY_ROLES)[1:]
     elif on in BY_SUCCESSION and on not in cluster.groups:
         found = [each for each in candidates if each in _by_succession(on, cluster)]
+        found = random.sample(found, 1) if found and on == "follower" else found
     elif on == "group":
         one = random.choice(sorted({cluster.groups[each] for each in candidates if each in cluster.groups}) or [""])
         found = [each for each in candidates if cluster.groups.get(each) == one]
@@ -243,4 +244,4 @@ def _by_succession(on: str, cluster: Cluster) -> Sequence[str]:
     leader = [name for name in cluster.leaders if cluster.roles.get(name) in PRIMARY_ROLES][-1:]
     before = [name for name in cluster.leaders if name not in leader][-1:]
     others = [name for name in cluster.groups if name not in leader + before]
-    return {"leader": leader, "ex-leader": before, "followers": others}[on]
+    return {"leader": leader, "ex-leader": before, "followers": others, "follower": others}[on]

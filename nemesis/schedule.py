@@ -50,6 +50,8 @@ JITTER = (0.01, 1.0)
 """The part of a delay by which packets differ."""
 BANDWIDTH = (2_000, 1_000_000)
 """Bytes a second. Little of it is ever used."""
+FAR_JUMPS, FURTHEST = 2 / 3, 1 / 2
+"""The share of runs in which clocks jump by more than DELAY, and the share of these with the furthest jump."""
 
 TRIGGERED = 1 / 3
 """The share of faults that wait for an event: these hit short windows, as during a sync, far sooner than timed ones."""
@@ -183,6 +185,8 @@ def plan(
         start += section
         if any(fault.family == "crash" for fault in drawn):
             names = tuple(name for name in names if name != "crash")
+    if version > 2:
+        planned = _with_far_jumps(planned, model, random)
     return tuple(planned if model.tempo == 1 else (_stretched(fault, model.tempo) for fault in planned))
 
 
@@ -199,6 +203,26 @@ def upgrades(servers: Sequence[str], duration: int, first: int, tempo: float) ->
         )
         for turn, name in enumerate(servers)
     )
+
+
+def clock_step(model: FaultModel, random: Random) -> int:
+    """How far clocks jump at most: often as far as the model allows, else anything down to a second (nanoseconds)."""
+    furthest = _furthest_jump(model)
+    if furthest <= DELAY[1] or random.random() < FURTHEST:
+        return furthest
+    return int(log_uniform(random, DELAY[1], furthest))
+
+
+def _furthest_jump(model: FaultModel) -> int:
+    return max((tolerance.jump for tolerance in model.groups.values()), default=0)
+
+
+def _with_far_jumps(faults: list[Fault], model: FaultModel, random: Random) -> list[Fault]:
+    """In most runs, clocks jump further than messages are delayed, if the model allows that."""
+    if _furthest_jump(model) <= DELAY[1] or random.random() >= FAR_JUMPS:
+        return faults
+    step = clock_step(model, random)
+    return [replace(fault, delay=step) if fault.family == "clock.jump" else fault for fault in faults]
 
 
 def _between(start: int, end: int, fault: Fault) -> Fault:
@@ -292,6 +316,7 @@ def _further(run: Run, name: str, first: int, random: Random) -> list[Fault]:
             start=start,
             end=run.duration,
             random=random,
+            version=run.version,
         )
     )
 

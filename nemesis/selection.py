@@ -26,7 +26,7 @@ DEMANDS = ("old-messages", "patient-clients", "between-writes", "away")
 SIMULATED = ("old-messages", "between-writes")
 """The families and patterns that need the simulator."""
 
-PLANNER = 2
+PLANNER = 3
 """The version of the planner. Raise it when a seed draws other faults, and keep what the earlier versions draw."""
 
 
@@ -56,9 +56,9 @@ def tolerates(tolerance: Tolerance, family: Family, model: FaultModel) -> bool:
     if family == "clients.timeout":
         return tolerance.cut
     if family == "patient-clients":
-        return model.retries and model.liveness is not None
+        return model.sockets or promises_answers(model)
     if family == "old-messages":
-        return tolerance.cut and not (model.foreign or model.reliable or model.fifo)
+        return tolerance.cut and (model.sockets or not (model.foreign or model.reliable or model.fifo))
     if family == "links.hold":
         return tolerance.cut and model.holds
     if family in ("power", "upgrade") and not model.foreign:
@@ -78,6 +78,11 @@ def tolerates(tolerance: Tolerance, family: Family, model: FaultModel) -> bool:
     if family.startswith("messages.") and model.foreign:
         return False
     return tolerance.cut and not (model.reliable and family in LOSSY)
+
+
+def promises_answers(model: FaultModel) -> bool:
+    """Whether a client that waits long enough gets an answer to each operation, also to one from before the heal."""
+    return model.retries and model.liveness is not None
 
 
 def limit(family: Family, tolerance: Tolerance) -> int:

@@ -146,6 +146,8 @@ class FaultModel:
     if that is not known. It bounds how long a fault waits for a failover.
 
     `traced` is set by the bench where it sees the writes and syncs of other programs, so that kills are aimed at them.
+    `sockets` is set for simulated services. Although their links are `reliable`, their datagrams may be repeated, and a
+    kill may lose the data that they have sent into a partition.
     """
 
     groups: Mapping[str, Tolerance]
@@ -169,6 +171,7 @@ class FaultModel:
     repair: int = 0
     failover: int | None = None
     traced: bool = False
+    sockets: bool = False
 
     def __post_init__(self) -> None:
         """Raises UsageError for groups that tolerate nothing that is known, and for a `liveness` in seconds."""

@@ -52,13 +52,18 @@ class Absence:
 
 
 def after_heal(
-    test: Test, calls: Calls, plan: Sequence[Fault], bound: int, by_each: Callable[[Asked], Probes]
+    test: Test,
+    calls: Calls,
+    plan: Sequence[Fault],
+    bound: int,
+    by_each: Callable[[Asked], Probes],
+    reads: Sequence[Request] = (),
 ) -> tuple[Asked, list[Absence]]:
     """The probes for right after the heal, and the absences that follow them.
 
     The workload's probes must be answered for every client (`by_each`), but for only one while servers are away.
     Requests that the test has chosen are asked once: each absence takes one of the last, and there is no absence before
-    one of them was answered.
+    one of them was answered. If there are `reads`, they take the place of the workload's probes.
     """
     faults = [fault for fault in plan if fault.after_heal]
     threads = range(test.clients)
@@ -68,10 +73,9 @@ def after_heal(
         probes = _dealt(chosen[:first], threads)
         later = [_dealt([request], threads) for request in chosen[first:]]
     else:
-        probes = dict.fromkeys(threads, calls.probes)
-        later = [
-            {turn % test.clients: calls.probes} if fault.until_served else probes for turn, fault in enumerate(faults)
-        ]
+        probes = _dealt(reads, threads) if reads else dict.fromkeys(threads, calls.probes)
+        of_one = [partial(replace, read) for read in reads] or calls.probes
+        later = [{turn % test.clients: of_one} if fault.until_served else probes for turn, fault in enumerate(faults)]
 
     def while_away(asked: Asked) -> AnyClientProbes:
         thread = max(asked, key=lambda thread: len(asked[thread]))

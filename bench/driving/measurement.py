@@ -80,6 +80,8 @@ def measure(prepared: Prepared, played: Played) -> Measured:
         return Measured(tested, errors=errors)
     longest = max((_stop(each, end) - (each.started or 0) for each in on_leaders), default=0)
     caveat = _caveat(prepared, tested, longest, ", ".join(leaders.at(end)))
+    # Service after the heal does not make up for faults under which clients were turned away.
+    also_tested = () if active.turns_away(operations) else after_heal
     objection: tuple[Grade, str] | None = None
     if tested.writes == 0:
         objection = "vacuous", _no_write([each for each in operations if each.invoked < end], writes)
@@ -91,7 +93,7 @@ def measure(prepared: Prepared, played: Played) -> Measured:
         faults = f"{counted(len(effective), 'fault')} in {duration(active.length)}"
         advice = "let faults last longer, or let clients send more operations (--rate)"
         objection = "inert", f"no operation ran while a fault was active ({faults}): {advice}"
-    elif effective and not _is_any_tested(effective, after_heal, end, played.history.operations, prepared):
+    elif effective and not _is_any_tested(effective, also_tested, end, played.history.operations, prepared):
         objection = "vacuous", UNTESTED.format(families=tested.families)
     elif _could_split(prepared, tested) and not tested.succeeded_during_faults and active.turns_away(operations):
         objection = "vacuous", NO_SPLIT_BRAIN.format(families=tested.families)

@@ -3,19 +3,23 @@
     calm ──▶ away ──▶ recovery
 
 It is calm until clients were served. Then the server is away until a failover was seen and somewhat longer, or until
-the bound. If the test has few operations, they are spread over the stages.
+the bound. If the test has few operations, they are spread over the stages. Other faults may wait for the moments
+`outage`, `failover` and `return` (nemesis/combinations.py). An outage that waits for a `return` has no calm.
 """
 
+import heapq
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final, Literal
 
-from splitbrain.nemesis.fault import Fault, Unit
+from splitbrain.nemesis.fault import Fault, Moment, Trigger, Unit
 from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.database import READS
 
-from ..definition.generators import DONE, Context, Generator, Request, Step, Update, Wait
+from ..definition.generators import DONE, Context, Generator, Step, Update, Wait
 from ..definition.test import Test
 from ..worlds.actions import Action, Inject, Undo
+from .outline import Outline
 
 SERVED: Final = 8
 """This many operations must succeed before an outage begins."""
@@ -51,38 +55,58 @@ def recovery(away: int) -> int:
 
 
 class Outages:
-    """Carries out the outages of a run, one at a time. It is also the generator of the fault phase.
+    """Carries out the outages of a plan, one at a time, and begins the faults that wait for their moments.
 
-    It passes on the requests of `generator` until the test's time is over, which comes later if the test is
-    `open_ended`. `warnings` tell of failovers that did not come.
+    The fault phase lasts for the outline's time, and longer by the outages if the test is `open_ended`. `length` is the
+    time that the finished outages have taken, `ended_any` whether there is one, and `warnings` tell of failovers that
+    did not come.
     """
 
-    def __init__(self, test: Test, generator: Generator, *, real_time: bool) -> None:
+    def __init__(self, test: Test, plan: Sequence[Fault], outline: Outline, *, real_time: bool) -> None:
         self.current: Outage | None = None
+        self.length = 0
+        self.ended_any = False
         self.warnings: list[str] = []
         self._test = test
-        self._generator = generator
+        self._outline = outline
         self._real_time = real_time
-        self._left = test.operations
+        self._to_come = sum(fault.outage for fault in plan)
+        self._unused = test.operations
+        self._reserved = 0
+        """The operations that the present outage must leave to later outages and to the schedule."""
+        self._following = [fault for fault in plan if fault.in_outage]
+        self._soon: list[tuple[int, int, Fault]] = []
+        """The faults whose moment has come, by the time at which they begin."""
+        self._next_outage: Fault | None = None
         self._last = 0
         """The time of the last request."""
-        self._end = test.time
+        self._end = outline.time
         self._wake: int | None = None
-        """The time of the next action; None while the world is carrying one out."""
+        """The time of the present outage's next action; None while the world is carrying one out."""
         self._cut = self._in_vain = False
 
     def begin(self, now: int) -> None:
         """The fault phase begins."""
-        self._last, self._end = now, now + self._test.time
+        self._last, self._end = now, now + self._outline.time
+
+    def end(self) -> None:
+        """The fault phase is over."""
+        self.current = None
+        self._following.clear()
+        self._soon.clear()
 
     @property
     def away(self) -> bool:
         """Whether an outage has taken a server away."""
         return self.current is not None and self.current.stage.name == "away"
 
-    def wake(self, now: int) -> int | None:
-        """When to call `actions` again at the latest, if no operation completes before."""
-        return self._wake if self.current is not None and self._wake is not None and self._wake > now else None
+    def wake(self, now: int, latest: int) -> int:
+        """When to call `actions` again, if no operation completes before, and not after `latest`."""
+        if self._soon:
+            latest = min(latest, self._soon[0][0])
+        if self.current is not None and self._wake is not None and self._wake > now:
+            return min(latest, self._wake)
+        return latest
 
     def deadline(self, now: int) -> int:
         """When the fault phase ends at the latest. The time of an open-ended test is never over during an outage."""
@@ -92,25 +116,19 @@ class Outages:
 
     def is_due(self, fault: Fault, now: int) -> None:
         """The time of an outage has come. Real servers get time to recover from the outage before it."""
+        self._reserve()
         calm = Stage("calm", now, self._end, self._left - self._left // 4)
         self.current = Outage(fault, self._test.clients, calm)
         self._wake = now + min(fault.linger if self._real_time else 0, (self._end - now) // 8)
 
     def actions(self, now: int) -> list[Action]:
         """The actions that are due."""
-        outage = self.current
-        if outage is None or self._wake is None or now < self._wake:
-            return []
-        if outage.stage.name == "recovery":
-            self.current = None
-        elif outage.stage.name == "away":
-            self._wake = None
-            self._warn(outage)
-            return [Undo(outage.fault.unit)]
-        elif outage.may_begin(self._left) or 2 * now > (outage.stage.since or 0) + self._end:
-            self._wake = None
-            return [Inject(outage.fault)]
-        return []
+        actions: list[Action] = []
+        while self._soon and self._soon[0][0] <= now:
+            actions.append(Inject(heapq.heappop(self._soon)[2]))
+        if self.current is not None and self._wake is not None and now >= self._wake:
+            actions += self._go_on(self.current, now)
+        return actions
 
     def began(self, unit: Unit, now: int) -> bool:
         """A fault has begun. Returns whether it is an outage, whose end is decided here."""
@@ -126,56 +144,100 @@ class Outages:
         self._cut = most < lasts
         self.current.begin(unit, now, min(lasts, most), self._left)
         self._wake = self.current.stage.end
+        self._reach("outage", fault.unit, now)
         return True
 
     def failed_over(self, unit: int, now: int) -> None:
         """Another server leads in place of the one that this unit has hit."""
         if self.current is not None and self.current.fault.unit == unit:
             self.current.failed_over(now, self._left)
-            self._follow(self.current)
+            self._follow(self.current, now)
 
-    def ended(self, unit: int, now: int) -> int:
-        """A fault has ended. Returns how long it lasted if it was the outage, else 0."""
+    def ended(self, unit: int, now: int) -> None:
+        """A fault has ended."""
         outage = self.current
         if outage is None or outage.fault.unit != unit or outage.start is None:
-            return 0
+            return
         away = now - outage.start
+        self.length += away
+        self.ended_any = True
         self._wake = now + (0 if self._real_time else recovery(away))
+        self._reach("return", unit, now)
         # If no client has noticed the outage, the remaining operations are better spent on the other faults.
         outage.stage = Stage("recovery", None, self._wake, self._left // 3 if outage.noticed else self._left)
         if self._test.open_ended:
             self._end += max(0, self._wake - outage.start - outage.fault.linger)
-        return away
 
-    def next(self, context: Context) -> Step:
-        stage, end = self.current and self.current.stage, self.deadline(context.now)
-        if context.now >= end:
-            return DONE
-        if stage and not self._test.requests and (due := stage.next_operation(self._last, self._left)) > context.now:
-            return Wait(min(due, end))
-        step = self._generator.next(context)
-        if isinstance(step, Request):
-            self._last, self._left = context.now, self._left - 1
-        elif isinstance(step, Wait) and (step.until is None or step.until > end):
-            return Wait(end)
-        return step
+    def next_operation(self) -> int:
+        """The earliest time of the next operation, so that each stage of an outage gets some."""
+        if self.current is None or self._test.requests:
+            return 0
+        return self.current.stage.next_operation(self._last, self._left)
 
-    def update(self, update: Update) -> None:
-        self._generator.update(update)
+    def observe(self, update: Update) -> None:
+        """An operation was invoked or completed."""
+        if update.completion is None:
+            self._last, self._unused = update.op.time, self._unused - 1
         if self.current is not None:
             self.current.update(update, self._left)
-            self._follow(self.current)
+            self._follow(self.current, (update.completion or update.op).time)
 
-    def _follow(self, outage: "Outage") -> None:
+    @property
+    def _left(self) -> int:
+        """The number of operations that the present outage may still use."""
+        return max(0, self._unused - self._reserved)
+
+    def _reserve(self) -> None:
+        """An outage is due. It gets an equal share of the operations that the schedule does not need."""
+        if self._outline.for_schedule is not None:
+            for_outages = max(0, self._unused - int(self._outline.for_schedule * self._test.operations))
+            self._reserved = self._unused - for_outages // max(1, self._to_come)
+            self._to_come -= 1
+
+    def _go_on(self, outage: "Outage", now: int) -> list[Action]:
+        """End the outage's stage, if it is over."""
+        if outage.stage.name == "away":
+            self._wake = None
+            self._warn(outage)
+            return [Undo(outage.fault.unit)]
+        if outage.stage.name == "calm":
+            if not outage.may_begin(self._left) and 2 * now <= (outage.stage.since or 0) + self._end:
+                return []
+            self._wake = None
+            return [Inject(outage.fault)]
+        following, self._next_outage, self.current = self._next_outage, None, None
+        if following is None:
+            return []
+        self.is_due(following, now)
+        self._wake = None
+        return [Inject(following)]
+
+    def _reach(self, moment: Moment, unit: int, now: int) -> None:
+        """A moment of an outage has come. An outage that waits for its `return` cuts the recovery short."""
+        for fault in tuple(self._following):
+            at = fault.at
+            if not isinstance(at, Trigger) or (at.moment, at.follows) != (moment, unit):
+                continue
+            self._following.remove(fault)
+            if fault.outage:
+                self._next_outage, self._wake = fault, now + at.wait
+            else:
+                heapq.heappush(self._soon, (now + at.wait, fault.unit, fault))
+
+    def _follow(self, outage: "Outage", now: int) -> None:
         """A failover moves the end of the outage."""
         if outage.stage.name == "away" and self._wake is not None:
             self._wake = outage.stage.end
+            if outage.seen:
+                self._reach("failover", outage.fault.unit, now)
 
     def _warn(self, outage: "Outage") -> None:
         """The outage ends. If it has waited in vain, later ones do not wait."""
         waited, unit = outage.stage.end - (outage.start or 0), outage.fault.unit
         if outage.seen or self._in_vain or not waited or not outage.fault.linger:
             return
+        if outage.fault.in_outage:
+            return  # The server that had just returned may have been unable to take over.
         self._in_vain = True
         if self._cut and (self._real_time or outage.by_roles):
             self.warnings.append(
@@ -187,6 +249,29 @@ class Outages:
                 f"no other server led within {waited / SECOND:.3g} s after fault {unit} took the leader away; if the "
                 "system needs longer, state its failover time (`failover`)"
             )
+
+
+class Rationed:
+    """The requests of a generator, spread over the stages of the outages, until the fault phase is over."""
+
+    def __init__(self, outages: Outages, generator: Generator) -> None:
+        self._outages = outages
+        self._generator = generator
+
+    def next(self, context: Context) -> Step:
+        end = self._outages.deadline(context.now)
+        if context.now >= end:
+            return DONE
+        if (due := self._outages.next_operation()) > context.now:
+            return Wait(min(due, end))
+        step = self._generator.next(context)
+        if isinstance(step, Wait) and (step.until is None or step.until > end):
+            return Wait(end)
+        return step
+
+    def update(self, update: Update) -> None:
+        self._generator.update(update)
+        self._outages.observe(update)
 
 
 class Outage:

@@ -1,6 +1,7 @@
 """The fault `patient-clients`: operations outlast their timeout, and must be answered after the heal.
 
-A client that gives up is replaced by a fresh one, which hides a retry that never comes or is never answered.
+A client that gives up is replaced by a fresh one, which hides a retry that never comes or is never answered. It also
+hides a wrong answer that comes late. So where no answer is promised, some clients still wait for a longer `timeout`.
 """
 
 from collections import Counter
@@ -8,25 +9,36 @@ from collections import Counter
 from splitbrain.histories.event import Invocation
 from splitbrain.support.units import SECOND
 
+from .plan_clock import NEVER
+
 
 class Patience:
-    """The `units` of this family that are in force, and the operations that are `overdue` under them.
+    """The `units` of this family that are in force, each with its `timeout`, or 0 if clients wait for ever.
 
-    `counts` are the numbers of such operations by unit. `unanswered` is the first that got no answer in the end.
+    `counts` are the numbers of awaited operations by unit. Those that are `overdue` must be answered, and `unanswered`
+    is the first that got no answer in the end.
     """
 
     def __init__(self) -> None:
-        self.units: set[int] = set()
+        self.units: dict[int, int] = {}
         self.overdue: set[int] = set()
         self.counts = Counter[int]()
         self.unanswered: Invocation | None = None
 
-    def waits_for(self, operation: int) -> bool:
-        """An operation has reached its timeout in the fault phase. Returns whether its client goes on waiting."""
-        if self.units:
-            self.overdue.add(operation)
-            self.counts.update(self.units)
-        return bool(self.units)
+    def deadline(self, thread: int, op: Invocation, now: int) -> int | None:
+        """An operation has reached its timeout in the fault phase. Returns until when its client waits, if it does."""
+        if not self.units:
+            return None
+        if not all(self.units.values()):
+            self.overdue.add(op.operation)
+            self.counts.update(self.units.keys())
+            return NEVER
+        # The other clients give up, or all would wait for the same server, and none would find its successor.
+        longer = op.time + max(self.units.values())
+        if thread % 2 or longer <= now:
+            return None
+        self.counts.update(self.units.keys())
+        return longer
 
     def given_up(self, op: Invocation) -> None:
         """An operation has had all its time after the heal."""

@@ -8,10 +8,11 @@ from pathlib import Path
 import msgspec
 
 from splitbrain.errors import ContractError, UsageError
+from splitbrain.nemesis.combinations import combined
 from splitbrain.nemesis.demands import demands
 from splitbrain.nemesis.fault import ANY_CLASS, Fault
 from splitbrain.nemesis.handwritten import is_plan, load_schedule, require_sense
-from splitbrain.nemesis.outages import Target, outages
+from splitbrain.nemesis.outages import Target, bound, outages
 from splitbrain.nemesis.schedule import plan, upgrades
 from splitbrain.nemesis.selection import SIMULATED, SWARM, demanded, parse
 from splitbrain.systems.database import Database
@@ -26,6 +27,7 @@ from ..worlds.choice import kind_of
 from ..worlds.kind import WorldKind
 from ..worlds.nodes.host import messages_of
 from ..worlds.provenance import Provenance
+from .outline import outline_of
 
 
 @dataclass(frozen=True)
@@ -159,38 +161,47 @@ def provenance_of(test: Test) -> Provenance:
 def _plan(test: Test, system: System, workload: Workload, deployment: Deployment) -> tuple[Fault, ...]:
     if own_faults := kind_of(system, test).own_faults:
         return test.schedule or own_faults.plan(system, test)
-    faults = test.schedule or plan(
-        test.faults,
-        model=system.fault_model,
-        groups=deployment.groups,
-        messages=_messages(test, deployment),
-        duration=workload.lasts(test),
-        random=stream(test.seed, "nemesis", "plan"),
-        beyond_tolerance=test.beyond_tolerance,
-        version=test.planner,
-    )
-    if not test.schedule:
-        faults += demands(
-            _demanded(test, system, deployment),
-            faults,
-            model=system.fault_model,
-            groups=deployment.groups,
-            duration=workload.lasts(test),
-            root=derive(test.seed, "nemesis", "demands"),
-            swarm=test.faults == SWARM,
-        )
-        faults += _outages(test, system, deployment, faults, workload.lasts(test))
+    faults = test.schedule or _drawn(test, system, deployment, workload.lasts(test))
     if not test.upgrade or any(fault.family == "upgrade" for fault in faults):
         return faults
     first = 1 + max((fault.unit for fault in faults), default=-1)
     return faults + upgrades(tuple(deployment.servers), workload.lasts(test), first, system.fault_model.tempo)
 
 
+def _drawn(test: Test, system: System, deployment: Deployment, expected: int) -> tuple[Fault, ...]:
+    """The schedule, the demands and the outages. `expected` is the length of the fault phase at the usual pace."""
+    outline = outline_of(test, system.fault_model)
+    model = replace(system.fault_model, tempo=system.fault_model.tempo * outline.stretch)
+    duration = expected if outline.stretch == 1 else int(expected * outline.stretch)
+    faults = plan(
+        test.faults,
+        model=model,
+        groups=deployment.groups,
+        messages=_messages(test, deployment),
+        duration=duration,
+        random=stream(test.seed, "nemesis", "plan"),
+        beyond_tolerance=test.beyond_tolerance,
+        version=test.planner,
+    )
+    faults += demands(
+        _demanded(test, system, deployment),
+        faults,
+        model=model,
+        groups=deployment.groups,
+        duration=duration,
+        root=derive(test.seed, "nemesis", "demands"),
+        swarm=test.faults == SWARM,
+        overtime=(outline.outages or 0) * bound(model),
+    )
+    return faults + _outages(test, system, deployment, faults, expected, outline.outages)
+
+
 def _demanded(test: Test, system: System, deployment: Deployment) -> Collection[str]:
     """The families and patterns that may be added to the test's schedule, in its world."""
     if test.faults == SWARM and test.planner == 1:
         return ()
-    names = demanded(test.faults, system.fault_model.among(deployment.groups), beyond_tolerance=test.beyond_tolerance)
+    model = system.fault_model.among(deployment.groups)
+    names = demanded(test.faults, model, beyond_tolerance=test.beyond_tolerance)
     return [name for name in names if name not in SIMULATED or kind_of(system, test).inspect is not None]
 
 
@@ -202,19 +213,26 @@ def _messages(test: Test, deployment: Deployment) -> tuple[str, ...]:
 
 
 def _outages(
-    test: Test, system: System, deployment: Deployment, schedule: tuple[Fault, ...], duration: int
+    test: Test, system: System, deployment: Deployment, schedule: tuple[Fault, ...], duration: int, count: int | None
 ) -> tuple[Fault, ...]:
-    """The faults that wait for a failover, to be added to the schedule."""
+    """The faults that wait for a failover, and those that combine with them, to be added to the schedule."""
     model = system.fault_model.among(deployment.groups)
     names = parse(test.faults, model, beyond_tolerance=test.beyond_tolerance)
     if test.planner == 1:
         return ()
     roles = model.leaders if system.database is None else type(system.database).role is not Database.role
-    return outages(
+    target = Target(model, tuple(deployment.servers), roles)
+    drawn = outages(
         names,
-        Target(model, tuple(deployment.servers), roles),
+        target,
         swarm=test.faults == SWARM,
         first=1 + max((fault.unit for fault in schedule), default=-1),
         duration=duration,
         random=stream(test.seed, "nemesis", "outages"),
+        count=count,
     )
+    # Further faults delay the failover, for which a given --time has no room. With an `interval`, faults come singly.
+    if not drawn or test.planner == 2 or not test.open_ended or model.interval:
+        return drawn
+    names = (*names, *_demanded(test, system, deployment))
+    return combined(drawn, names, target, stream(test.seed, "nemesis", "combinations"))

@@ -64,11 +64,14 @@ from ..worlds.actions import (
     Undo,
     Undone,
 )
-from .fault_phase import NEVER, fault_phase
+from .fault_phase import fault_phase
 from .faults_after_heal import Absence, Asked, after_heal, is_stranded, try_timeout
 from .liveness import Probes
+from .only_reads import reads_of
+from .outline import outline_of
 from .patient_clients import Patience
 from .phase import Phase
+from .plan_clock import NEVER
 from .warm_up import warm_up
 
 T = TypeVar("T")
@@ -170,11 +173,16 @@ class Runner:
         self._is_stranded = partial(is_stranded, test, system)
         has_sessions = system.processes is not None or system.fault_model.foreign
         self._try_timeout = try_timeout(test, self._bound) if has_sessions else None
-        probes, self._absences = after_heal(test, calls, plan, self._bound, self._by_each)
+        outline = outline_of(test, system.fault_model)
+        reads = reads_of(workload, calls) if outline.reads_first and any(fault.outage for fault in plan) else ()
+        probes, self._absences = after_heal(test, calls, plan, self._bound, self._by_each, reads)
         self._patience = Patience()
         self._probed = self._drawn or any(probes.values())
-        self._probes = self._by_each(probes)
-        self._faults, requests = fault_phase(test, system, workload, calls, plan)
+        self._probes = [self._by_each(probes)]
+        """The probes right after the heal. If these only read, the workload's own follow after the absences."""
+        if reads:
+            self._probes.append(self._by_each(dict.fromkeys(self._threads, calls.probes)))
+        self._faults, requests = fault_phase(test, system, workload, calls, plan, outline)
         self._phases = self._plan_phases(test, calls, requests)
         self._warmed_at = self._faults_from = 0
         self._warm_up = warm_up(test, system, workload, calls, promised)
@@ -204,7 +212,7 @@ class Runner:
 
     def expect(self, recovery: int) -> None:
         """Faults leave time for a system that may take this long to serve again (nanoseconds)."""
-        self._faults.expect(recovery)
+        self._faults.clock.expect(recovery)
 
     @property
     def done(self) -> bool:
@@ -225,7 +233,7 @@ class Runner:
         """When to call `next` again at the latest, if nothing is reported before (nanoseconds)."""
         if not self._phases:
             return self._now
-        wake = min(self._next_deadline, NEVER if self.phase == "warm-up" else self._faults.wake)
+        wake = min(self._next_deadline, NEVER if self.phase == "warm-up" else self._faults.wake(self._now))
         if self._wait is not None and self._wait < wake:
             wake = self._wait
         return None if wake == NEVER else wake
@@ -242,13 +250,13 @@ class Runner:
             liveness=self._liveness(),
             lost=tuple(self._lost),
             crashes=tuple(self._crashes),
-            waited=self._faults.waited,
+            waited=self._faults.clock.waited,
             started_at=self._begun,
             warmed_at=self._warmed_at,
             faults_from=self._faults_from,
             left=self._faults.left,
             awaited=self._patience.counts,
-            warnings=self._faults.warnings,
+            warnings=tuple(self._faults.outages.warnings),
         )
 
     def next(self, now: int) -> list[Action]:
@@ -289,7 +297,7 @@ class Runner:
                     self._timeouts[unit.fault.unit] = unit.fault.delay
                     self._find_next_deadline()
                 if unit.fault.family == "patient-clients":
-                    self._patience.units.add(unit.fault.unit)
+                    self._patience.units[unit.fault.unit] = unit.fault.timeout
                 effect = begin(unit, now)
                 self._journal.write(
                     NemesisEvent(
@@ -302,12 +310,12 @@ class Runner:
                     )
                 )
             case FailedOver(unit):
-                self._faults.failed_over(unit, now)
+                self._faults.outages.failed_over(unit, now)
             case Undone(unit, since):
                 self._faults.ended(unit, now)
                 if self._timeouts.pop(unit, None) is not None:
                     self._find_next_deadline()
-                self._patience.units.discard(unit)
+                self._patience.units.pop(unit, None)
                 family = self._faults.units[unit].fault.family
                 self._journal.write(NemesisEvent(what="stop", time=since or now, unit=unit, fault=family))
             case FaultsOver() if self.phase == "faults":
@@ -339,23 +347,26 @@ class Runner:
 
     def _plan_phases(self, test: Test, calls: Calls, requests: Generator) -> list[Phase]:
         away = [phase for each in self._absences for phase in each.phases()]
+        probes, *later = self._probes
         longer = self._faults.timeouts
         faults = Phase("faults", requests, lambda thread, now: now + max((test.timeout, *longer.values())))
         if test.requests:
             return [
                 faults,
-                Phase("probes", After(calls.settle, self._probes), self._probes.deadline),
+                Phase("probes", After(calls.settle, probes), probes.deadline),
                 *away,
             ]
         patience = max(test.timeout, self._bound)
-        if calls.final and any(each.fault.until_served for each in self._absences):
+        if later:
+            away.append(Phase("probes", later[0], later[0].deadline))
+        elif calls.final and any(each.fault.until_served for each in self._absences):
             # The final requests are tried only once, so each client first finds the servers that have come back.
             back = self._by_each(dict.fromkeys(self._threads, calls.probes[:1]))
             away.append(Phase("away", back, back.deadline))
         final = Each(calls.final) if isinstance(calls.final, tuple) else calls.final
         return [
             faults,
-            Phase("probes", self._probes, self._probes.deadline),
+            Phase("probes", probes, probes.deadline),
             *away,
             Phase("final", After(calls.settle, final), lambda thread, now: now + patience),
         ]
@@ -373,7 +384,7 @@ class Runner:
         return all(self._is_stranded(thread, (*away, *self._crashed())) for thread in self._threads)
 
     def _pass(self, now: int) -> None:
-        self._faults.pass_time(now)
+        self._faults.clock.pass_time(now)
         self._now = now
 
     def _deadline(self, one: Open) -> int:
@@ -389,8 +400,8 @@ class Runner:
         for operation, one in list(self._open.items()):
             if self._deadline(one) > now:
                 continue
-            if not self._timeouts and self._patience.waits_for(operation):
-                self._open[operation] = replace(one, deadline=NEVER)
+            if not self._timeouts and (longer := self._patience.deadline(one.thread, one.op, now)):
+                self._open[operation] = replace(one, deadline=longer)
                 self._find_next_deadline()
             else:
                 if self._healed_at is not None:
@@ -401,7 +412,7 @@ class Runner:
     def _invoke(self, now: int) -> None:
         self._wait = None
         if not self._free and self._only_overdue():  # No client is left who could ask the generator for the time.
-            if now < (end := self._faults.deadline(now)):
+            if now < (end := self._faults.outages.deadline(now)):
                 self._wait = end
             else:
                 self._end_phase()
@@ -488,7 +499,7 @@ class Runner:
             raise _answered(one.op, problem) from None
         if outcome == "ok":
             self._answered.add(one.op.f)
-            self._faults.succeeded(now)
+            self._faults.succeeded()
         if outcome == "info" or (outcome == "fail" and self._phases and self._phases[0].renews_sessions()):
             # The operation may still take effect (or its session is given up):
             # neither its process nor its client may be used again. The fresh
@@ -536,7 +547,7 @@ class Runner:
             return Liveness(promised=False, met=False, sentence=sentence)
         away = [" ".join(unit.nodes) for unit in self._faults.units.values() if unit.fault.until_served and unit.nodes]
         also = f", and one without {', then without '.join(away)}" if away else ""
-        who = "every client of a remaining server" if self._probes.stranded else "every client"
+        who = "every client of a remaining server" if any(each.stranded for each in self._probes) else "every client"
         sentence = f"{who} was served within {bound} after the faults ended{also}"
         return Liveness(promised=True, met=True, sentence=sentence)
 
@@ -545,13 +556,13 @@ class Runner:
         since: int | None
         if self._patience.unanswered is not None:
             sentence, since = self._patience.sentence(self._bound), self._patience.unanswered.time
-        elif self._probes.missed:
-            never = sorted(self._probes.kinds - self._answered) if self._drawn else []
+        elif probes := next((each for each in self._probes if each.missed), None):
+            never = sorted(probes.kinds - self._answered) if self._drawn else []
             hint = f"; no {' or '.join(never)} was ever ok: choose a --workload without it" if never else ""
             hint = hint if self._answered else "; no operation was ever ok"
-            if error := self._probes.commonest_error:  # after a semicolon, so that it is no part of the run's cause
+            if error := probes.commonest_error:  # after a semicolon, so that it is no part of the run's cause
                 hint += f"; the clients' commonest error: {error}"
-            sentence, since = "; ".join(self._probes.missed) + hint, self._probes.since
+            sentence, since = "; ".join(probes.missed) + hint, probes.since
         elif failed := next(
             (each for each in self._absences if each.probes.missed and not self._strands_all(each)), None
         ):

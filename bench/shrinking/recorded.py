@@ -73,11 +73,26 @@ def _without_outages(
     for fault in sorted(plan, key=lambda fault: (fault.begins, fault.unit)):
         at = fault.at + late if isinstance(fault.at, int) else replace(fault.at, after=fault.at.after + late)
         plain[fault.unit] = replace(fault, at=at, by=fault.by and fault.by + late)
-        if fault.outage and fault.unit in effects:
-            start, lasts = (effects[fault.unit].started or 0) - began, _lasted(effects[fault.unit], healed)
-            plain[fault.unit] = replace(fault, at=start, lasts=lasts, outage=False, linger=0)
-            late = (start - fault.at if isinstance(fault.at, int) else late) + lasts + recovery(lasts)
+        if fault.unit not in effects or not (fault.outage or fault.in_outage):
+            continue
+        start, lasts = (effects[fault.unit].started or 0) - began, _lasted(effects[fault.unit], healed)
+        plain[fault.unit] = replace(fault, at=start, lasts=lasts, outage=False, linger=0)
+        if fault.in_outage:
+            plain[fault.unit] = replace(plain[fault.unit], until=None)
+        else:
+            last = effects[_last_of_chain(fault, plan, effects).unit]
+            away = _lasted(last, healed)
+            waited = (last.started or 0) - began - start + away + recovery(away)
+            late = (start - fault.at if isinstance(fault.at, int) else late) + waited
     return [plain[fault.unit] for fault in plan]
+
+
+def _last_of_chain(outage: Fault, plan: Sequence[Fault], effects: Mapping[int, Effect]) -> Fault:
+    """The last of the outages that have followed this one, each at the `return` of the one before."""
+    for fault in plan:
+        if fault.outage and fault.in_outage and outage.unit in fault.refers_to and fault.unit in effects:
+            return _last_of_chain(fault, plan, effects)
+    return outage
 
 
 def _begun(plan: Sequence[Fault], effects: Mapping[int, Effect], began: int) -> Iterator[Fault]:

@@ -53,6 +53,14 @@ class Unreachable(Datagram, frozen=True):
     """Nobody has the port to which a datagram was sent. `port` is the one that it came from."""
 
 
+def after_loss(message: Message) -> Message:
+    """What arrives in place of a message that was lost with its sender's machine: the end of its connection.
+
+    A clean end of file would tell the peer that it has read everything.
+    """
+    return Rst(message.connection) if isinstance(message, Segment) else message
+
+
 def refusal(message: Message) -> Message | None:
     """What a machine answers to a message for a connection, or a port, that nobody has there."""
     if isinstance(message, Syn | SynAck | Data):

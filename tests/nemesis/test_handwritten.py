@@ -82,7 +82,7 @@ def test_an_empty_schedule_is_one(tmp_path: Path) -> None:
         (
             [{**CUT, "on": "s1,s9"}],
             "fault 0: no node 's9'; use one, minority, majority, primaries, all, group, trigger, leader, ex-leader, "
-            "followers, role:…, unit:…, others:…, rest:…, or s1",
+            "followers, follower, role:…, unit:…, others:…, rest:…, or s1",
         ),
         ([{**CUT, "rate": 0.5}], "fault 0: a partition has no `rate`"),
         ([{**CUT, "delay": 5_000_000}], "fault 0: a partition has no `delay`"),

@@ -1,19 +1,44 @@
 """A seed gives the events that it gave when it was released, and a stored run replays to the same events."""
 
+import hashlib
 import json
 from pathlib import Path
 
+import msgspec
 import pytest
 
 import splitbrain
 from splitbrain.bench.cli.main import run
 from splitbrain.bench.definition.test import run_id
 from splitbrain.bench.directories.directory import read_recorded
+from splitbrain.bench.driving.preparation import plan_of
 from splitbrain.bench.driving.replay_command import command
 
 HERE = Path(__file__).parent
 HASHES = json.loads((HERE / "event_hashes.json").read_text())
 """For each system, the hash of all events with the seeds 1, 2 and 3 of the first planner."""
+SECOND_PLANNER = json.loads((HERE / "second_planner.json").read_text())
+"""Hashes from release 0.4. `plans` are those of ten seeds, by system and faults. `events` are by system and seed."""
+
+
+def hash_of_plans(system, faults):
+    plans = [plan_of(splitbrain.Test(system, seed=seed, faults=faults, planner=2)) for seed in range(10)]
+    fields = [{name: value for name, value in msgspec.to_builtins(each).items() if value} for each in sum(plans, ())]
+    return hashlib.blake2b(json.dumps(fields).encode(), digest_size=8).hexdigest()
+
+
+def hash_of_events(system, seed):
+    return splitbrain.run(splitbrain.Test(system, seed=int(seed), operations=20, planner=2)).record.event_log
+
+
+@pytest.mark.parametrize("case", SECOND_PLANNER["plans"])
+def test_the_second_planner_draws_the_same_plans(case):
+    assert hash_of_plans(*case.split()) == SECOND_PLANNER["plans"][case]
+
+
+@pytest.mark.parametrize("case", SECOND_PLANNER["events"])
+def test_the_second_planner_gives_the_same_events(case):
+    assert hash_of_events(*case.split()) == SECOND_PLANNER["events"][case]
 
 
 @pytest.mark.parametrize("system", HASHES)
@@ -46,7 +71,7 @@ def test_a_planner_of_the_future_is_refused():
         splitbrain.Test(system="ping_pong", seed=1, planner=99)
 
 
-@pytest.mark.parametrize("planner", [1, 2])
+@pytest.mark.parametrize("planner", [1, 2, 3])
 def test_a_test_keeps_the_name_of_its_run_directory(planner):
     kill = splitbrain.Fault(unit=0, family="kill", at=10**9, lasts=10**9)
     assert run_id(splitbrain.Test("raft", seed=1, planner=planner)) == "c8dfa8ae7e38"

@@ -15,7 +15,7 @@ from splitbrain.errors import ContractError
 from splitbrain.nemesis.fault import Effect, Fault
 from splitbrain.systems.codec import check_message, tag
 from splitbrain.systems.node import Message
-from splitbrain.systems.services.segments import Datagram
+from splitbrain.systems.services.segments import Datagram, Rst, after_loss
 
 STEPS = 4095
 """A mask: distributions have this many quantiles, and one more."""
@@ -98,6 +98,13 @@ class Link:
             return []
         parcels = sorted(self.kept.pop(unit), key=place if self.ordered else itemgetter(0))
         return [parcel for parcel in parcels if not self._held(parcel) and not self._waits_for_earlier(parcel)]
+
+    def lose_unsent(self) -> None:
+        """The sender's machine has lost power. The segments that waited there for the end of a cut are gone."""
+        for unit in self.cuts.keys() & self.kept.keys():
+            self.kept[unit] = [(number, after_loss(each), path, sent) for number, each, path, sent in self.kept[unit]]
+            if Rst not in self.keys:
+                self.key_of(Rst)
 
     def _waits_for_earlier(self, parcel: "Parcel") -> bool:
         """On an ordered link, keep the message back with another unit that keeps one which was not sent later."""

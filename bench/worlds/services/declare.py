@@ -42,6 +42,7 @@ def service(
     note: str = "what the service promises beyond that is not known",
     liveness: Duration | None = None,
     failover: Duration | None = None,
+    retries: bool = False,
     leads: Callable[[], object] | None = None,
     defaults: Mapping[str, int] = MappingProxyType({}),
 ) -> System:
@@ -68,6 +69,8 @@ def service(
         liveness: The time after the faults within which every client must be served again. None makes no such promise.
         failover: The longest time that the servers need to replace a leader that is down. 0 means that they never do,
             and None that the time is not known.
+        retries: Whether a session repeats a request until it is answered. Then `liveness` also holds for the operations
+            that began before the heal.
         leads: A function without arguments that is called inside each server, and returns whether that server is the
             leader.
         defaults: Other defaults for `time`, `operations`, `rate`, `timeout`, `clients` and `keys`. Times are
@@ -105,6 +108,8 @@ def service(
             note=note,
             fifo=True,
             reliable=True,
+            sockets=True,
+            retries=retries,
             leaders=role is not None,
             failover=failover,  # type: ignore[arg-type]
         ),

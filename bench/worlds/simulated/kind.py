@@ -1,5 +1,6 @@
 """The kind of the simulated world: nodes and asyncio services in this process, in virtual time."""
 
+from dataclasses import replace
 from typing import Final
 
 from splitbrain.systems.system import System
@@ -9,6 +10,13 @@ from ..abilities import Abilities
 from ..kind import Setting, WorldKind
 from ..provenance import KERNEL, Provenance, provenance
 from .world import Simulation
+
+
+def _fit(system: System, test: Test) -> System:
+    """The first two planners knew none of the faults that only services have."""
+    if test.planner > 2 or not system.fault_model.sockets:
+        return system
+    return replace(system, fault_model=replace(system.fault_model, sockets=False))
 
 
 def _provenance(system: System, test: Test) -> Provenance:
@@ -31,7 +39,7 @@ def _open(setting: Setting) -> Simulation:
 
 
 KIND: Final = WorldKind(
-    fit=lambda system, test: system,
+    fit=_fit,
     abilities=lambda test: Abilities(name="the simulated world"),
     provenance=_provenance,
     open=_open,

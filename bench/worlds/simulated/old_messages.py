@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 from splitbrain.nemesis.fault import Effect, Fault
 from splitbrain.support.units import MILLISECOND
 from splitbrain.systems.node import Message
+from splitbrain.systems.services.segments import Datagram
 
 from ..nodes.host import SEND, Host
 from ..nodes.links import chance
@@ -22,6 +23,8 @@ BURST = 4
 """The number of messages of one class that are repeated together: enough for a majority of answers."""
 WITHIN = MILLISECOND
 """The longest delay of a repeat. Most repeats come before the first true answer."""
+ECHOES = 1 / 4
+"""The share of a service's datagrams that old ones follow, at the rate 1."""
 
 
 class Received(NamedTuple):
@@ -92,3 +95,35 @@ class OldMessages:
         loses = kind is answer and (host.name, output[1].dst) in self.links and draw(4) < 0.5
         delays = (int(draw(5, number) * WITHIN) for number in range(BURST))
         return Repeat(paths[0], [*zip(old, delays, strict=False)], output if loses else None)
+
+
+class OldDatagrams:
+    """The same fault for a service. Its connections repeat nothing, and its datagrams have no classes.
+
+    So when a server sends a datagram, an earlier one from that receiver may reach it again, most often a recent one.
+    """
+
+    def __init__(self, fault: Fault, effect: Effect) -> None:
+        self.links: set[tuple[str, str]] = set()
+        self._fault = fault
+        self._effect = effect
+        self._received: defaultdict[tuple[str, str], list[Received]] = defaultdict(list)
+        self._known: set[int] = set()
+
+    def after(self, host: Host, received: Received | None, root: int) -> Repeat | None:
+        """As in `OldMessages`."""
+        if received is not None and type(received.message) is Datagram and (received.src, host.name) in self.links:
+            if id(received.message) in self._known:
+                return None
+            self._known.add(id(received.message))
+            self._received[received.src, host.name].append(received)
+        repeats = []
+        for output in host.outputs:
+            if output[0] != SEND or type(output[2]) is not Datagram:
+                continue
+            earlier, draw = self._received[output[1].dst, host.name], partial(chance, *output[4], root)
+            if earlier and draw(self._fault.unit, 0) < ECHOES * self._fault.rate:
+                age = int((len(earlier) + 1) ** draw(self._fault.unit, 1))
+                repeats.append((earlier[-age], int(draw(self._fault.unit, 2) * WITHIN)))
+        self._effect.count += len(repeats)
+        return Repeat("", repeats, None) if repeats else None

@@ -16,8 +16,13 @@ from splitbrain.systems.storage import Disk, kind_of_write
 from ..nodes.host import Host
 from ..nodes.links import Link, Parcel, chance, pick, place
 from .loop import CALL, MESSAGE, TIMER, Loop
-from .old_messages import OldMessages, Received
+from .old_messages import OldDatagrams, OldMessages, Received
 from .write_watch import Writes, WriteWatch
+
+POWER_FAILURES = 3 / 4
+"""The share of the kills of a service that take its machine too. After the others the kernel goes on sending."""
+_UNSENT = -2
+"""Tells this draw from the draws of what the disk loses."""
 
 
 class Simulator(Loop):
@@ -26,6 +31,8 @@ class Simulator(Loop):
     It is the levers `Time`, `Servers`, `Links` and `Clocks` (nemesis/levers.py).
     """
 
+    loses_unsent = False
+    """Whether a kill may lose the data that a service has sent into a partition."""
     _write_watch: WriteWatch | None = None
     _writes: Writes | None = None
     """The writes of the handler that is ending, while a trigger may fire in them."""
@@ -33,7 +40,7 @@ class Simulator(Loop):
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
-        self._old: dict[int, OldMessages] = {}
+        self._old: dict[int, OldMessages | OldDatagrams] = {}
 
     def watch_writes(self) -> None:
         """Report the moment `writes` from now on."""
@@ -83,6 +90,9 @@ class Simulator(Loop):
         host = self._hosts[name]
         unsynced = host.disk.unsynced
         self._damage(host, family)
+        if self.loses_unsent and chance(host.key, host.epoch, self._root, _UNSENT) < POWER_FAILURES:
+            for link in host.links.values():
+                link.lose_unsent()
         self._stop(host, family)
         self._note("kill", host, unsynced)
 
@@ -117,7 +127,7 @@ class Simulator(Loop):
         if not self._old:
             self._aims.insert(0, self._repeat_old)
         if fault.unit not in self._old:
-            self._old[fault.unit] = OldMessages(fault, effect)
+            self._old[fault.unit] = (OldMessages if self._platform is None else OldDatagrams)(fault, effect)
         self._old[fault.unit].links.add((src, dst))
 
     def mend(self, src: str, dst: str, unit: int) -> None:

@@ -97,6 +97,7 @@ class Simulation(BaseWorld[LeverInjector]):
         if isinstance(self._platform, Programs):
             self._assertions = Collector(lambda: simulator.now)
             self._platform.report_to(self._assertions)
+        simulator.loses_unsent = model.sockets
         makers: dict[str, Callable[[], Node]] = dict(deployment.servers)
         threads = [f"c{thread}" for thread in range(clients)]
         makers |= dict.fromkeys(threads, deployment.client)

@@ -1,0 +1,137 @@
+"""Faults go on during outages, outages follow each other, and the run grows with the system's failover time."""
+
+from collections import Counter
+from itertools import takewhile
+
+import pytest
+
+from splitbrain import Fault, Test, Trigger, UsageError, run
+from splitbrain.bench.driving.outline import outline_of
+from splitbrain.bench.driving.preparation import plan_of, resolve
+from splitbrain.bench.shrinking.recorded import chosen
+from splitbrain.nemesis.handwritten import require_sense
+from splitbrain.support.units import MILLISECOND, SECOND
+
+SLOW = "slow_raft:system"
+
+
+def outage(at=MILLISECOND):
+    return Fault(family="partition", shape="isolate", on="leader", at=at, lasts="9s", outage=True, linger="300ms")
+
+
+def restart(moment, on, wait=0):
+    return Fault(family="kill", on=on, at=Trigger(moment=moment, follows=0, wait=wait), lasts="10ms")
+
+
+def effects_of(*faults):
+    result = run(Test("raft", seed=1, servers=3, operations=200, faults=list(faults)))
+    assert result.record.grade == "valid"
+    return sorted(result.record.effects, key=lambda each: each.unit), result
+
+
+def seed_with(**wanted):
+    """The first seed whose outline has these values."""
+    model = resolve(Test(SLOW))[0].fault_model
+    outlines = ((seed, outline_of(Test(SLOW, seed=seed), model)) for seed in range(200))
+    return next(seed for seed, each in outlines if all(getattr(each, name) == wanted[name] for name in wanted))
+
+
+def test_faults_come_at_the_moments_of_an_outage():
+    faults = restart("outage", "follower", "5ms"), restart("failover", "leader"), restart("return", "unit:0", "7ms")
+    (away, follower, successor, returned), _ = effects_of(outage(), *faults)
+    assert follower.started == away.started + 5 * MILLISECOND
+    assert follower.stopped < successor.started <= away.stopped - 300 * MILLISECOND
+    assert returned.started == away.stopped + 7 * MILLISECOND
+    assert len(follower.targets) == 1
+    assert returned.targets not in (follower.targets, successor.targets)
+
+
+def test_the_new_leader_is_taken_just_as_the_old_one_returns():
+    later = Fault(family="pause", on="one", at="10ms", lasts="10ms")
+    (first, second, pause), result = effects_of(outage(), outage(Trigger(moment="return", follows=0)), later)
+    assert second.started == first.stopped
+    assert second.detail != first.detail
+    assert pause.started > second.stopped
+    assert result.record.tested.failovers >= 2
+
+
+def test_a_run_with_combined_faults_has_the_same_times_as_a_plain_plan():
+    later = Fault(family="pause", on="one", at="10ms", lasts="10ms")
+    chained = outage(Trigger(moment="return", follows=0, wait="20ms"))
+    effects, result = effects_of(outage(), chained, restart("failover", "follower"), later)
+    plain = next(chosen(result, result.test.schedule)).schedule
+    assert [(each.at, each.at + each.lasts) for each in plain] == [(each.started, each.stopped) for each in effects]
+
+
+@pytest.mark.parametrize(
+    ("fault", "complaint"),
+    [
+        (Fault(family="kill", at=Trigger(moment="failover"), lasts="1s"), "needs `follows`"),
+        (Fault(family="kill", at=Trigger(moment="return", follows=1), lasts="1s"), "unit 1 is no outage"),
+        (outage(Trigger(moment="failover", follows=0)), "outages cannot overlap"),
+        (Fault(family="kill", at=0, lasts="1s", until=Trigger(moment="return", follows=0)), "cannot end at"),
+    ],
+)
+def test_mistakes_with_the_moments_of_an_outage_are_named(fault, complaint):
+    plain = Fault(family="kill", at=0, lasts="1s")
+    with pytest.raises(UsageError, match=complaint):
+        run(Test("raft", faults=[outage(), plain, fault]))
+
+
+def test_each_plan_of_a_slow_system_has_outages_and_many_combine_faults():
+    plans = [plan_of(Test(SLOW, seed=seed)) for seed in range(40)]
+    for plan in plans:
+        require_sense(plan, ("s1", "s2", "s3"), "plan")
+    assert set(Counter(sum(each.outage for each in plan) for plan in plans)) == {1, 2, 3}
+    assert sum(any(each.outage and each.in_outage for each in plan) for plan in plans) >= 10
+    assert sum(any(each.family == "kill" and each.in_outage for each in plan) for plan in plans) >= 20
+
+
+def test_some_schedules_of_a_slow_system_are_in_slow_motion():
+    def last_start(planner):
+        return max(each.begins for seed in range(40) for each in plan_of(Test(SLOW, seed=seed, planner=planner)))
+
+    assert last_start(2) < 4 * SECOND < 6 * SECOND < last_start(3)
+
+
+def test_only_named_families_are_put_into_outages():
+    plans = [plan_of(Test(SLOW, seed=seed, faults="partition,pause")) for seed in range(20)]
+    assert {each.family for plan in plans for each in plan if each.in_outage} == {"partition", "pause"}
+
+
+def test_a_given_time_gets_one_plain_outage():
+    for seed in range(10):
+        plan = plan_of(Test(SLOW, seed=seed, time="20s"))
+        assert (sum(each.outage for each in plan), sum(each.in_outage for each in plan)) == (1, 0)
+
+
+def test_a_database_gets_as_many_outages_as_from_the_second_planner():
+    for seed in range(20):
+        old, new = (plan_of(Test("etcd", seed=seed, planner=planner)) for planner in (2, 3))
+        assert [each.family for each in new if each.outage] == [each.family for each in old if each.outage]
+        assert [each for each in new if not (each.outage or each.in_outage)] == [e for e in old if not e.outage]
+
+
+def test_clocks_jump_as_far_as_the_tolerance_allows():
+    plans = [plan_of(Test(SLOW, seed=seed, faults="clock.jump")) for seed in range(20)]
+    steps = {each.delay for plan in plans for each in plan}
+    assert min(steps) < SECOND < max(steps) == 600 * SECOND
+
+
+def test_clients_write_again_only_after_the_last_absence():
+    result = run(Test(SLOW, seed=seed_with(stops_writing=True)))
+    record, operations = result.record, result.history.operations
+    first_outage = min(each.unit for each in plan_of(result.test) if each.outage)
+    since = next(each.stopped for each in record.effects if each.unit == first_outage)
+    until = max(each.stopped for each in record.effects if each.started > record.healed_at)
+    reads = list(takewhile(lambda each: each.f == "read", (each for each in operations if each.invoked > since)))
+    assert reads[-1].invoked >= until or reads[-1].completed >= until
+    assert {each.key for each in reads if each.invoked > record.healed_at} == {"x", "y", "z"}
+    assert {each.f for each in operations if each.invoked >= until} == {"read", "write", "cas"}
+
+
+def test_a_correct_system_passes_combined_faults(share):
+    for seed in range(round(20 * share)):
+        record = run(Test(SLOW, seed=seed)).record
+        assert record.grade == "valid", f"seed {seed}: {record.sentence}"
+        assert record.tested.failovers
