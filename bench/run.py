@@ -424,7 +424,9 @@ class _Analysis:
 
     def _story_of_programs(self) -> Story | None:
         """The story of a failure where the bench cannot look into the nodes."""
-        from .inquiry.assertions import story_of_assertion  # A valid run does without their many modules.
+        from splitbrain.reports.story.lost_changes import with_lost_changes  # A valid run does without these modules.
+
+        from .inquiry.assertions import story_of_assertion
         from .inquiry.connections import story_of_servers
         from .inquiry.messages import story_of
 
@@ -433,8 +435,10 @@ class _Analysis:
         if played.world.findings and not any(verdict.evidence for verdict in verdicts):
             return story_of_assertion(played, played.world.findings[0], minimal=minimal)
         if played.world.trace.transfers:
-            return story_of_servers(played, verdicts, minimal=minimal)
-        return story_of(played, self._driven.events, verdicts, minimal=minimal)
+            return with_lost_changes(story_of_servers(played, verdicts, minimal=minimal), played.effects)
+        story = story_of(played, self._driven.events, verdicts, minimal=minimal)
+        story = story or outline(played.history, verdicts, played.world.servers)
+        return story and with_lost_changes(story, played.effects)
 
     def _repeat(self) -> None:
         """Repeat a failed run of programs, before anybody is told that it replays exactly."""

@@ -368,8 +368,10 @@ class LeverInjector:
         for name in names:
             self._servers.kill(name, "power")
         if names:
-            files = sum(map(_needed(self._levers.power, "power").drop_writes, names))
-            self.effects[number].detail += f" (unsynced writes to {files} file{'s' * (files != 1)} dropped)"
+            power = _needed(self._levers.power, "power")
+            lost = [f"{name}/{path}" for name in names for path in power.drop_writes(name)]
+            if lost:
+                self.effects[number].detail += f" ({lost_changes(lost)})"
 
     def _go_on(self, name: str) -> None:
         """Resume or start a server whose unit has ended."""

@@ -82,8 +82,8 @@ class Power(Protocol):
     def track_writes(self, name: str) -> str:
         """Record the writes of a paused server from now on. Returns why they cannot be dropped; "" if they can."""
 
-    def drop_writes(self, name: str) -> int:
-        """Drop the unsynced writes of a server that was killed. Returns the number of files that changed."""
+    def drop_writes(self, name: str) -> Sequence[str]:
+        """Drop the unsynced writes of a server that was killed. Returns the paths that have changed."""
 
 
 class Disks(Protocol):

@@ -11,6 +11,9 @@ from splitbrain.nemesis.fault import BETWEEN_WRITES, NO_TARGET
 from .times import TimeFormat
 from .words import plain
 
+LOST_CHANGES: Final = re.compile(r" \(unsynced changes of (.*) lost\)$")
+"""The end of the detail of a kill at which files lost changes (nemesis/effects.py:lost_changes)."""
+
 _DONE: Final = {
     "kill": "killed",
     "pause": "paused",
@@ -85,6 +88,9 @@ def in_words(fault: Span, clock: TimeFormat) -> str:
 
 def fault_sentence(family: str, targets: str) -> str:
     """The start of a fault as a sentence, such as `The network splits: s1 | s2 s3`."""
+    if lost := LOST_CHANGES.search(targets):
+        killed = fault_sentence(family, targets[: lost.start()])
+        return f"{killed}, and the disk loses unsynced changes of {plain(lost[1], 160)}"
     if family in _DONE and re.fullmatch(r"\w[\w ./-]*", targets):
         *most, last = targets.split()
         return f"{', '.join(most)} and {last} are {_DONE[family]}" if most else f"{last} is {_DONE[family]}"

@@ -75,7 +75,7 @@ class DatabaseSupervisor(Supervisor[Server]):
     def track_writes(self, name: str) -> str:
         return self.seen[name].track_writes()
 
-    def drop_writes(self, name: str) -> int:
+    def drop_writes(self, name: str) -> list[str]:
         return self.seen[name].drop_writes()
 
 

@@ -119,9 +119,9 @@ class LocalServer(Server):
         self._outage = Outage(self.site.directory, self.interceptor)
         return ""
 
-    def drop_writes(self) -> int:
+    def drop_writes(self) -> list[str]:
         outage, self._outage = self._outage, None
-        return 0 if outage is None else outage.end()
+        return [] if outage is None else outage.end()
 
     def close(self) -> None:
         super().close()

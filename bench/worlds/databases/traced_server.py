@@ -108,8 +108,8 @@ class TracedServer(Server):
         self.disk.stall()
         return ""
 
-    def drop_writes(self) -> int:
-        return len(self.disk.lose_unsynced("power"))
+    def drop_writes(self) -> list[str]:
+        return self.disk.lose_unsynced("power")
 
     def close(self) -> None:
         super().close()

@@ -43,7 +43,7 @@ def test_no_sync_returns_for_a_write_that_is_lost(tmp_path: Path, sync: str) -> 
                 assert not returns(sync, 0.2)
             finally:
                 writer.kill()
-        assert outage.end() == 2
+        assert len(outage.end()) == 2
     assert {file.name: file.read_text() for file in data.iterdir()} == {"log": "kept"}
 
 

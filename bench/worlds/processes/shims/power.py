@@ -21,9 +21,10 @@ class Outage:
         self._snapshot = Snapshot(directory, directory.with_name(f"{directory.name}.durable"))
         interceptor.stalled = True
 
-    def end(self) -> int:
-        """Drop the unsynced writes of the program, which was killed. Returns how many files had some."""
-        changed = self._snapshot.restore()
+    def end(self) -> list[str]:
+        """Drop the unsynced writes of the program, which was killed. Returns the files that had some."""
+        changed = self._snapshot.changed()
+        self._snapshot.restore()
         self._snapshot.drop()
         self._interceptor.stalled = False
         return changed

@@ -18,13 +18,17 @@ class Snapshot:
         self._copy = copy
         _copy(directory, copy)
 
+    def changed(self) -> list[str]:
+        """The paths of the files that are not what they were."""
+        before, after = _states(self._copy), _states(self._directory)
+        return sorted(name for name in {*before, *after} if before.get(name) != after.get(name))
+
     def restore(self) -> int:
         """Put everything back, and return how many files are not what they were. Nothing may have them open.
 
         The snapshot stays, to be restored again.
         """
-        before, after = _states(self._copy), _states(self._directory)
-        changed = sum(before.get(name) != after.get(name) for name in {*before, *after})
+        changed = len(self.changed())
         for entry in self._directory.iterdir():
             if entry.is_dir() and not entry.is_symlink():
                 shutil.rmtree(entry)
