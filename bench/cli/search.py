@@ -77,11 +77,12 @@ class Search:
         self._progress(Progress("running", 0, 0))
         is_bundled = test.system in SYSTEMS and ":" not in test.workload  # Other code may have threads or connections.
         earlier_runs = set((series.runs / self._campaign).glob("*"))
-        rows: list[Row] = []
+        unpassed: list[Row] = []
 
         def tell(row: Row) -> None:
             had_failure = series.failure is not None
-            rows.append(row)
+            if not row.passed:
+                unpassed.append(row)
             self._tell(row)
             if series.failure is not None and not had_failure:
                 pool.interrupt()  # Only later seeds still run.
@@ -95,7 +96,7 @@ class Search:
                     pool.interrupt()
                     work_off((), pool, tell, self._goes_on)
         finally:
-            self._remove_surplus(rows, earlier_runs)
+            self._remove_surplus(unpassed, earlier_runs)
 
     def _remove_surplus(self, rows: list[Row], earlier_runs: set[Path]) -> None:
         """Remove the runs of seeds after the first failure, which a single job would not have begun.
@@ -105,10 +106,15 @@ class Search:
         failure = self._series.failure
         surplus = (row for row in rows if failure is not None and row.number > failure.number)
         with PRESSES.held():
-            for row in surplus:
-                wanted = place(self._series.runs, self._campaign, replace(self._first.test, seed=row.seed))
-                for directory in set(wanted.parent.glob(f"{wanted.name}*")) - earlier_runs:
-                    rmtree(directory, ignore_errors=True)
+            for directory in {each for row in surplus for each in self._directories_of(row)} - earlier_runs:
+                rmtree(directory, ignore_errors=True)
+
+    def _directories_of(self, row: Row) -> list[Path]:
+        """Where a run was kept. One that was interrupted before it had a result cannot say which name it took."""
+        if row.directory:
+            return [Path(row.directory)]
+        wanted = place(self._series.runs, self._campaign, replace(self._first.test, seed=row.seed))
+        return list(wanted.parent.glob(f"{wanted.name}*"))
 
     def _tell(self, row: Row) -> None:
         with PRESSES.held(), self._progress.silent():

@@ -3,15 +3,17 @@
 import json
 import os
 import re
+import signal
 import subprocess
 import sys
-from itertools import count
+from itertools import count, islice
 from pathlib import Path
 
 import pytest
 
 from splitbrain.bench.campaign.job import carry_out
 from splitbrain.bench.cli import main, search
+from splitbrain.bench.worlds.processes.throttling import tree
 
 OWN_SYSTEM = """
 from dataclasses import replace
@@ -75,6 +77,25 @@ def without_times(fields: dict[str, object]) -> dict[str, object]:
 )
 def test_three_jobs_report_what_one_job_reports(tmp_path, arguments):
     assert outcome(tmp_path / "three", 3, arguments) == outcome(tmp_path / "one", 1, arguments)
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="looks for processes in /proc")
+def test_a_worker_that_dies_and_ctrl_c_lose_no_seed_and_leave_no_process():
+    command = [sys.executable, "-c", WITH_WORKERS, "run", *FAILING, "--seeds", "100000", "-j", "2", "-v"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
+        verdicts = (line for line in process.stdout if line.startswith("INVALID  seed"))
+        seen = [*islice(verdicts, 4)]
+        os.kill(tree(process.pid)[1].pid, signal.SIGKILL)
+        seen += islice(verdicts, 8)
+        workers = tree(process.pid)[1:]
+        process.send_signal(signal.SIGINT)
+        rest = process.stdout.read()
+    assert process.returncode == 1
+    assert [int(line.split()[2]) for line in seen] == [*range(1, 13)]
+    assert " failed" in rest.splitlines()[-1]
+    assert [each for each in workers if Path(f"/proc/{each.pid}").exists()] == []
+    assert Path("runs/latest/results.json").exists()
 
 
 class Backwards:
