@@ -36,6 +36,8 @@ PATIENCE: Final = 10
 """Seconds that the scheduler has to answer."""
 AHEAD: Final = 2
 """How many tests are given out for each thread of a worker, so that none waits for the next."""
+LOOK: Final = 0.1
+"""Seconds between two looks at a test that runs again."""
 ADDRESS: Final = re.compile(r"(?:(?:tcp|tls)://)?(?:\[[^]]+\]|[^/:\[\]]+):\d+")
 RUN: Final = "run"
 
@@ -115,10 +117,15 @@ class Cluster:
             if self._client.status != "running":
                 raise ConnectionError(f"{self._address}: the scheduler is gone") from None
             return []
+        status = future.status
+        if status in ("lost", "pending"):  # its worker died with the result, so Dask runs it again
+            self._over.put(future)  # a new callback would be called at once, because the future has ended before
+            time.sleep(min(seconds, LOOK))
+            return []
         job = self._running.pop(future)
-        if future.status == "error":  # it killed one worker after the other
+        if status == "error":  # it killed one worker after the other
             return [without_result(job, DIED, f"{future.exception()}")]
-        if future.status != "finished":
+        if status != "finished":
             raise ConnectionError(f"{self._address}: the scheduler is gone, or was started anew")
         with self._connected():
             line, files = future.result()

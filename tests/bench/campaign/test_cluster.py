@@ -15,7 +15,10 @@ from pathlib import Path
 import pytest
 from killable import CYCLES, DIRECTORY, begin, require_complete, wait_for_a_moment
 
+from splitbrain import Test
 from splitbrain.bench.campaign import dask_pool
+from splitbrain.bench.campaign.job import Job
+from splitbrain.bench.campaign.pool import Limits
 from splitbrain.bench.cli import main
 
 distributed = pytest.importorskip("distributed")
@@ -69,6 +72,25 @@ def test_a_cluster_without_splitbrain_is_refused_at_the_start(
     assert line.startswith(f"splitbrain: the {request.node.callspec.params['address']} tcp://127.0.0.1:")
     assert "cannot load Splitbrain" in line
     assert not Path("runs/ping_pong").exists()
+
+
+@pytest.mark.slow
+def test_a_result_that_is_lost_with_its_worker_is_computed_again(address: str) -> None:
+    job = Job(test=Test(system="ping_pong", faults="none"))
+    with (
+        distributed.Client(address, set_as_default=False) as client,
+        dask_pool.Cluster(address, Limits(300, 1 << 31), [job]) as cluster,
+    ):
+        cluster.begin(job)
+        (future,) = cluster._running
+        future.result()
+        for worker in client.run(os.getpid).values():
+            os.kill(worker, signal.SIGKILL)  # its nanny starts another
+        while future.status == "finished":
+            time.sleep(0.01)
+        while not (rows := cluster.wait(1)):
+            pass
+    assert [row.grade for row in rows] == ["valid"]
 
 
 @pytest.mark.slow
