@@ -128,7 +128,8 @@ def _reason(error: Exception, remote: Remote, route: Route, logging_in: bool) ->
         case TimeoutError() | EOFError() if not route.command:
             return f"it does not answer as SSH within {CONNECT:g} s"
         case _ if logging_in or isinstance(error, paramiko.AuthenticationException):
-            return f"it refuses all keys for {route.user}: use ssh-add, --identity, or another user"
+            ignored = f" ({' and '.join(route.ignored)} in ~/.ssh/config cannot be followed)" if route.ignored else ""
+            return f"it refuses all keys for {route.user}{ignored}: use ssh-add, --identity, or another user"
         case _ if route.command:
             return f"cannot be reached by its ProxyCommand: try `{route.command}`"
         case _:

@@ -4,16 +4,20 @@
 """
 
 import getpass
+import hashlib
 import os
 import pwd
 import re
 import shlex
 import shutil
+import socket
 import subprocess
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
+
+from msgspec.structs import replace
 
 from splitbrain.errors import UsageError
 
@@ -26,6 +30,7 @@ NEED_SSH: Final = ("include", "match", "canonicalizehostname")
 """The keywords that only ssh can follow."""
 PROXIES: Final = {"proxycommand", "proxyjump"}
 """The first of them that applies to a host counts, even if it is `none`."""
+IGNORED: Final = ("IdentityAgent", "CertificateFile")
 
 Settings = dict[str, list[str]]
 """The values of each keyword in lower case."""
@@ -44,6 +49,8 @@ class Route:
     key_alias: str | None
     jumps: list[Host]
     command: str | None
+    ignored: list[str]
+    """The settings for the login that ssh would follow, and Splitbrain does not."""
 
 
 def route_to(host: Host) -> Route:
@@ -55,6 +62,7 @@ def route_to(host: Host) -> Route:
     if not port.isdecimal():
         raise UsageError(f"{CONFIG} cannot be used: the port of {host.name} is {port!r}, not a number")
     tokens = {"h": name, "p": port, "r": user, "n": host.name, "k": first.get("hostkeyalias", host.name)}
+    tokens |= _local_tokens(tokens)
     known = first.get("userknownhostsfile", "~/.ssh/known_hosts"), first.get("globalknownhostsfile", "")
     jumps = _expanded(first.get("proxyjump", ""), tokens).split(",")
     identities = _paths((each for each in settings.get("identityfile", ()) if each != "none"), tokens)
@@ -65,7 +73,8 @@ def route_to(host: Host) -> Route:
         identities=[path for path in identities if os.path.isfile(path)],
         known_hosts=_paths(re.split(r" (?=[/~%$])", " ".join(known).strip()), tokens),
         key_alias=first.get("hostkeyalias"),
-        jumps=[parse_host(each.strip().removeprefix("ssh://")) for each in jumps if each],
+        jumps=[_jump_host(each.strip().removeprefix("ssh://")) for each in jumps if each],
+        ignored=[keyword for keyword in IGNORED if keyword.lower() in first],
         command=_expanded(first.get("proxycommand", ""), tokens) or None,
     )
 
@@ -78,6 +87,19 @@ def matches(name: str, patterns: Iterable[str]) -> bool:
         if re.fullmatch(re.escape(pattern.removeprefix("!")).replace(r"\*", ".*").replace(r"\?", "."), name)
     ]
     return bool(fitting) and not any(pattern.startswith("!") for pattern in fitting)
+
+
+def _jump_host(text: str) -> Host:
+    """A host of `ProxyJump`, whose address may stand in brackets, as in `me@[::1]:2222`."""
+    found = re.search(r"\[(.+)\]", text)
+    return replace(parse_host(text.replace(found[0], "host")), name=found[1]) if found else parse_host(text)
+
+
+def _local_tokens(tokens: Mapping[str, str]) -> dict[str, str]:
+    """The tokens of ssh_config(5) that name this machine and the whole connection."""
+    machine = socket.gethostname()
+    connection = "".join((machine, tokens["h"], tokens["p"], tokens["r"])).encode()
+    return {"l": machine, "L": machine.partition(".")[0], "C": hashlib.sha1(connection).hexdigest()}
 
 
 def _from_ssh(host: Host) -> Settings:

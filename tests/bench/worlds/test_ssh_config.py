@@ -2,15 +2,17 @@
 
 import getpass
 import shutil
+import socket
 from pathlib import Path
 
 import pytest
 
 from splitbrain import UsageError
-from splitbrain.bench.definition.hosts import parse_host
+from splitbrain.bench.definition.hosts import Host, parse_host
 from splitbrain.bench.worlds.ssh.ssh_config import route_to
 
 WRONG, RIGHT = "Host db1\n HostName 127.0.0.9\n", "Host db1\n HostName 127.0.0.2\n"
+OF_MACHINE = f"key_{socket.gethostname()}"
 PLAIN = {
     "": {"name": "db1", "port": 22, "user": getpass.getuser(), "identities": [], "command": None},
     "Host db1\n HostName 127.0.0.2 # staging\n User me # me\n Port 2222 # why": {
@@ -23,6 +25,9 @@ PLAIN = {
     "Host db1\n ProxyCommand nc %h %p\nHost *\n ProxyJump jump": {"command": "nc db1 22", "jumps": []},
     "Host db1\n ProxyCommand none\nHost *\n ProxyJump jump": {"command": None, "jumps": []},
     "Host db1\n User me\n ProxyJump %r@jump:23": {"jumps": [parse_host("me@jump:23")]},
+    "Host db1\n ProxyJump me@[::1]:2222": {"jumps": [Host("me", "::1", 2222)]},
+    "IdentityFile ~/.ssh/key_%l": {"identities": [f"HOME/.ssh/{OF_MACHINE}"]},
+    "IdentityAgent ~/agent.sock\nCertificateFile ~/cert": {"ignored": ["IdentityAgent", "CertificateFile"]},
     "IdentityFile ${HOME}/.ssh/%h.key\nIdentityFile ~/absent": {"identities": ["HOME/.ssh/db1.key"]},
 }
 ADVANCED = {
@@ -43,6 +48,7 @@ def configure(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
         (tmp_path / ".ssh").mkdir()
         for name, text in {"config": config, "right": RIGHT, "a b": RIGHT, "wrong": WRONG, "db1.key": ""}.items():
             (tmp_path / ".ssh" / name).write_text(text.replace("HOME/", f"{tmp_path}/"))
+        (tmp_path / ".ssh" / OF_MACHINE).touch()
         if not ssh:
             monkeypatch.setenv("PATH", str(tmp_path))
 
