@@ -200,9 +200,18 @@ class LazyWithReady(Lazy):
         return accepts(site)
 
 
-class Crashing(Broken):
+class Crashing(Plain):
+    """Its process ends in the tenth operation, after the server has carried it out."""
+
+    def connect(self, site):
+        self.client = Client(site)
+        return self
+
     def invoke(self, op):
-        os.kill(os.getpid(), 9)
+        answer = self.client.invoke(op)
+        if op.operation == 9:
+            os.kill(os.getpid(), 9)
+        return answer
 
 
 class Late(Plain):

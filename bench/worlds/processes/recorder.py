@@ -2,6 +2,7 @@
 
 import re
 import threading
+from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from datetime import UTC, datetime
@@ -29,6 +30,7 @@ class Recorder:
     def __init__(self, clock: RunClock) -> None:
         self.spans: dict[int, tuple[int, int]] = {}
         """When the adapter was called for each operation that was answered, and when it returned."""
+        self._deaths: Counter[str] = Counter()
         self._asked: dict[int, str] = {}
         self._clock = clock
         self._changes: dict[str, list[tuple[int, str]]] = {}
@@ -41,6 +43,19 @@ class Recorder:
     def timed(self, operation: int, started: int, ended: int) -> None:
         """Note a worker's times for an operation, by the machine's monotonic clock."""
         self.spans[operation] = started - self._clock.origin, ended - self._clock.origin
+
+    def died(self, client: str) -> None:
+        """Note that the process of a client has ended by itself."""
+        self._deaths[client] += 1
+
+    @property
+    def warnings(self) -> list[str]:
+        """A sentence for each client whose process has died."""
+        return [
+            f"the process of client {client} has ended ({count} time{'s' * (count > 1)}): its driver may have crashed; "
+            "the outcome of its operation is unknown, and a new process took over"
+            for client, count in self._deaths.items()
+        ]
 
     def server_of(self, operation: int) -> str:
         """The server of an operation; "" if it is not known."""

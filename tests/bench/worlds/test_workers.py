@@ -92,10 +92,11 @@ def test_a_later_exception_of_a_client_is_a_crash_that_names_its_line():
     assert result.record.sentence.startswith("client c0: KeyError: 'x' (adapters.py:")
 
 
-def test_a_driver_that_ends_its_process_does_not_end_the_bench():
+def test_a_driver_that_ends_its_process_costs_only_the_outcome_of_its_operation():
     result = run(of("Crashing", clients=1))
-    assert not result
-    assert "the process of client c0 has ended: its driver may have crashed" in result.record.sentence
+    assert result, result.record.sentence
+    assert [each.outcome for each in result.history.operations].count("info") == 1
+    assert "the process of client c0 has ended (1 time): its driver may have crashed" in result.record.warnings[0]
 
 
 def test_an_adapter_that_cannot_be_pickled_is_loaded_by_its_name():

@@ -7,7 +7,7 @@ from typing import Any
 
 from msgspec.structs import astuple
 
-from splitbrain.errors import ContractError, SplitbrainError, WorldError
+from splitbrain.errors import ContractError, SplitbrainError
 from splitbrain.histories.event import Invocation
 from splitbrain.support.tracebacks import is_mistake
 from splitbrain.systems.database import Site
@@ -48,6 +48,8 @@ class Client:
 
     def invoke(self, op: Invocation) -> None:
         """Carry out an operation."""
+        if self._worker.line.closed:  # the worker has died
+            self._start()
         site = self._contact()
         order: Order = astuple(op), None if site is self._site else packed(site), self._renew
         self._open, self._site, self._renew = op.operation, site, False
@@ -82,7 +84,10 @@ class Client:
             answer = self._worker.line.recv()
         except (EOFError, OSError):
             self.close()
-            self._mailbox.add(WorldError(f"the process of client {self.name} has ended: its driver may have crashed"))
+            self._recorder.died(self.name)
+            if self._open is not None:
+                self._mailbox.add(Completed(self._open, "info", error="the client's process has ended"))
+                self._open = None
             return
         if isinstance(answer, Raised):
             self._mailbox.add(self._explained(error_of(answer)))
