@@ -44,6 +44,26 @@ class Containers(msgspec.Struct, frozen=True, kw_only=True):
     ended: tuple[str, ...] = ()
 
 
+class Placement(msgspec.Struct, frozen=True, kw_only=True):
+    """The container of a node, and the way to it.
+
+    `engine` is a shell command with a fixed context, such as `ssh db1 docker --context default`. `identity` tells the
+    engine that answered there at the start from any other.
+    """
+
+    engine: str
+    identity: str
+    id: str
+    name: str
+
+
+class Risk(msgspec.Struct, frozen=True):
+    """Why a kill is not known to be safe. If the risk `is_certain`, a kill destroys data or a server."""
+
+    reason: str
+    is_certain: bool = False
+
+
 class RunningCluster(msgspec.Struct, frozen=True, kw_only=True):
     """A cluster, and how faults are injected into it.
 
@@ -52,6 +72,7 @@ class RunningCluster(msgspec.Struct, frozen=True, kw_only=True):
     long the cluster may take to recover, `failover_time` how long to replace a server (nanoseconds). `notes` are
     warnings about the description. `refusals` say by verb why a fault cannot be injected, and `remarks` in which way
     it differs from what its name says. With `containers`, the addresses of nodes are looked up when they are needed.
+    `placements` has the nodes whose containers are known. `kill_risk` is None only if kills were shown to be safe.
     """
 
     source: str
@@ -68,6 +89,8 @@ class RunningCluster(msgspec.Struct, frozen=True, kw_only=True):
     refusals: dict[str, str] = {}
     remarks: dict[str, str] = {}
     containers: Containers | None = None
+    placements: dict[str, Placement] = {}
+    kill_risk: Risk | None = None
 
     def __repr__(self) -> str:
         return f"<RunningCluster: {self.source}>"

@@ -16,7 +16,7 @@ def command(forget: bool) -> int:
     """Undo the faults and remove the processes and data that killed runs have left behind.
 
     Only things that a run recorded as its own are removed. Runs that are still going on are left alone. A cluster's
-    password comes from its file or from SPLITBRAIN_PASSWORD. The exit code is 2 if a cluster could not be restored.
+    password comes from its file or from SPLITBRAIN_PASSWORD. The exit code is 2 if a cluster is not as it was.
     """
     restored = _restore_clusters(forget) if find_spec("fcntl") else []
     found = sys.platform.startswith("linux") and _remove_workspaces()  # nowhere else does a bench start processes
@@ -24,7 +24,6 @@ def command(forget: bool) -> int:
         click.echo("nothing was left behind")
     if all(restored):
         return 0
-    click.echo("run `splitbrain clean` again when that is corrected, or with --forget if the cluster is gone")
     return NOT_A_PASS
 
 
@@ -40,6 +39,8 @@ def _restore_clusters(forget: bool) -> list[bool]:
             ledger.remove()
             click.echo(f"forgot the run {ledger.name}")
         restored.append(done or forget)
+    if abandoned() and not all(restored):
+        click.echo("run `splitbrain clean` again when that is corrected, or with --forget if the cluster is gone")
     return restored
 
 

@@ -61,6 +61,7 @@ class Arguments(TypedDict, total=False):
     time: Duration | None
     timeout: Duration | None
     beyond_tolerance: bool
+    disposable: bool
     stop_on_violation: bool
     task_order: str
     schedule: Fault | Iterable[Fault]
@@ -174,6 +175,14 @@ class Test(_OfSystem, frozen=True, kw_only=True):
         Option(
             arguments.flag,
             "Also inject faults that the system does not promise to survive. Only its safety is judged then.",
+            usual=False,
+        ),
+    ] = False
+    disposable: Annotated[
+        bool,
+        Option(
+            arguments.flag,
+            "The running cluster may be lost: kill its servers even if that destroys data or a server.",
             usual=False,
         ),
     ] = False
@@ -310,7 +319,7 @@ _OPTIONAL: Final = tuple(field.name for field in msgspec.structs.fields(Test) if
 def as_data(test: Test) -> dict[str, Any]:
     """The test as it is stored: without some fields that few tests have, if they are empty."""
     data: dict[str, Any] = msgspec.to_builtins(test)
-    optional = ("requests", "probe", "upgrade", "trace", "open_ended")
+    optional = ("requests", "probe", "upgrade", "trace", "open_ended", "disposable")
     return {name: value for name, value in data.items() if value or name not in optional}
 
 

@@ -46,6 +46,8 @@ def record_of(
             sentence = _passed(sentence, measured)
         if grade not in ("invalid", "crashed") and ERRORS not in sentence:
             sentence += measured.errors
+    if played.world.caveat and grade not in ("invalid", "crashed", "interrupted"):
+        sentence += f"; {played.world.caveat}"
     names = client_names(played.history.operations) if grade != "valid" else {}
     return RunRecord(
         grade=grade,

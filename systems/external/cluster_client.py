@@ -79,6 +79,10 @@ class ClusterClient:
         """Whether these servers have no data, so that clients must use the announced addresses."""
         return False
 
+    def loss_by_kill(self, site: Site) -> str:
+        """Why this server is certain to lose data by a kill, as in "keeps its keys only in memory"; else ""."""
+        return ""
+
     def set_up(self, site: Site) -> None:
         """Create the run's schema, bucket or queue, or check that its keys may be written."""
         self.database.set_up(site)

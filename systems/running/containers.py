@@ -1,24 +1,26 @@
 """Describes a cluster in containers by asking their engine: for a compose file, or for a cluster file's recipe."""
 
+import json
 import os
 import re
 import time
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
-from functools import lru_cache
+from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any, Final, TypeVar
 
 from splitbrain.errors import UsageError
 
-from ..cluster import Address, Containers, Member
+from ..cluster import Address, Containers, Member, Placement, Risk
 from .clients import client_named
 from .compose import extension_of, files_of, members_of, named, project_of
-from .engine import Container, Engine, output_of
+from .engine import SHELL, Container, Engine, output_of
 from .images import login_of, port_of
+from .kill_risks import kill_risk, worst
 from .obstacles import refusals_of
-from .recipes import engine_of, is_compose
+from .recipes import engine_of, is_compose, local_engine_of, without_compose
 from .roles import PROXIES, Occupied, client_for, may_be_proxy, servers_among
 
 K = TypeVar("K")
@@ -39,6 +41,8 @@ class Found:
     keys: Mapping[str, Any] = field(default_factory=dict, repr=False)
     nodes: Mapping[str, Address] = field(default_factory=dict)
     notes: tuple[str, ...] = ()
+    placements: Mapping[str, Placement] = field(default_factory=dict)
+    kill_risk: Risk | None = None
 
 
 def of_compose_file(path: Path, choice: str) -> Found:
@@ -46,11 +50,11 @@ def of_compose_file(path: Path, choice: str) -> Found:
     changed = path.stat().st_mtime_ns
     extension = _extension(path, changed, tuple(os.environ.items()))
     recipe = str(extension.get("recipe", ""))
-    engine = Engine(engine_of(recipe) or Engine.command)
+    engine = Engine(local_engine_of(recipe) or Engine.command).pinned()
     project = re.search(r"\s(?:-p|--project-name)[ =](\S+)", recipe)
     name = project[1] if project else os.environ.get("COMPOSE_PROJECT_NAME", "")
     ids = engine.labelled("project")
-    question = (path, changed, choice, name, *ids)
+    question = (path, changed, choice, name, engine, *ids)
     if question not in _ANSWERS or time.monotonic() > _ANSWERS[question][1]:
         everyone = named(project_of(path, engine.inspect(ids), name))
         _ANSWERS[question] = (
@@ -62,10 +66,10 @@ def of_compose_file(path: Path, choice: str) -> Found:
 
 def of_recipe(recipe: str, targets: Mapping[str, str], directory: Path) -> Found:
     """The containers of the nodes with these targets. If they cannot be found, all faults are refused."""
-    engine = Engine(engine_of(recipe))
     try:
+        engine = Engine(engine_of(recipe)).pinned()
         if is_compose(recipe):
-            ids = output_of(("/bin/sh", "-c", f"{recipe} ps --all --quiet"), cwd=directory)
+            ids = output_of((*SHELL, f"{recipe} ps --all --quiet"), cwd=directory)
             everyone = [each for each in engine.inspect(ids.decode().split()) if each.label("oneoff") != "True"]
             return _of_targets(engine, targets, named(everyone))
         everyone = engine.inspect(targets.values())
@@ -75,6 +79,22 @@ def of_recipe(recipe: str, targets: Mapping[str, str], directory: Path) -> Found
         return _of_targets(engine, targets, {each.name: each for each in everyone})
     except UsageError as error:
         return Found(None, dict.fromkeys(VERBS, str(error)))
+
+
+def through_shell(ways: Mapping[str, tuple[str, str]], directory: Path) -> Found:
+    """The containers of nodes with these recipes and targets, which only a shell can follow. Raises UsageError.
+
+    Each node may have an engine of its own, as with `ssh {node} docker`.
+    """
+    placements: dict[str, Placement] = {}
+    risks = []
+    for recipe in dict.fromkeys(recipe for recipe, _ in ways.values()):
+        engine = Engine((without_compose(recipe),), shell_in=str(directory)).pinned()
+        targets = {node: target for node, (its, target) in ways.items() if its == recipe}
+        servers = _at_once(partial(_container_through, engine, recipe), targets)
+        placements |= _placements(engine, servers)
+        risks.append(kill_risk(engine, servers))
+    return Found(None, {}, placements=placements, kill_risk=worst(risks))
 
 
 def target_of(template: str, node: str) -> str:
@@ -184,7 +204,31 @@ def _found(
     )
     failed = ", ".join(name for name, each in ended.items() if each.described["State"]["ExitCode"])
     notes = (f"{failed}: it has failed or was killed; if it is a server, start it before the test",) if failed else ()
-    return Found(containers, refusals_of(engine, servers, list(everyone.values())), nodes=nodes, notes=notes)
+    return Found(
+        containers,
+        refusals_of(servers),
+        nodes=nodes,
+        notes=notes,
+        placements=_placements(engine, servers),
+        kill_risk=kill_risk(engine, servers),
+    )
+
+
+def _container_through(engine: Engine, recipe: str, target: str) -> Container:
+    names = f"$({recipe} ps --all --quiet {target})" if is_compose(recipe) else target
+    printed = output_of((*SHELL, f"{engine.line} container inspect {names}"), cwd=engine.shell_in)
+    described = json.loads(printed or "[]")
+    if len(described) != 1:
+        raise UsageError(f"{target} names {len(described)} containers")
+    return Container(described[0])
+
+
+def _placements(engine: Engine, servers: Mapping[str, Container]) -> dict[str, Placement]:
+    identity = engine.identity()
+    return {
+        node: Placement(engine=engine.line, identity=identity, id=each.id, name=each.name)
+        for node, each in servers.items()
+    }
 
 
 def _occupied(engine: Engine, containers: Mapping[str, Container]) -> dict[str, Occupied]:

@@ -1,8 +1,8 @@
 """Reads a running cluster from a URL, a cluster file or a compose file, and makes a system under test of it."""
 
+import json
 import os
 import re
-import shlex
 import tomllib
 from collections.abc import Mapping
 from dataclasses import replace
@@ -15,15 +15,16 @@ import msgspec
 from splitbrain.errors import UsageError
 from splitbrain.support.units import SECOND, nanoseconds
 
-from ..cluster import Address, RunningCluster, address_of, is_secret
+from ..cluster import Address, Risk, RunningCluster, address_of, is_secret
 from ..external.cluster_client import ClusterClient
 from ..node import ClientNode, Node
 from ..system import TRANSACTIONAL, Deployment, FaultModel, System, Tolerance, one_or_minority
 from .clients import ALIASES, CLIENTS, client_named, client_of
-from .containers import Found, of_compose_file, of_recipe, target_of
+from .containers import Found, of_compose_file, of_recipe, target_of, through_shell
 from .interpolation import interpolated
 from .names import is_url, public, secrets_of
-from .recipes import CONTAINER, commands_of, engine_of, remarks_of
+from .pods import pinning_options, pod_risk
+from .recipes import ENGINES, commands_of, container_commands, engine_of, filled, remarks_of, tool_of
 from .settings import COMMON, read_text, settings_of
 
 DEFAULTS: Final = {"time": 60 * SECOND, "rate": 100}
@@ -31,6 +32,8 @@ WORKLOADS: Final = ("register", "readers", "objects", "set", "bank", "queue", *T
 """The workloads that touch nothing outside the run's own data. Compaction, for example, would."""
 OF_DRIVERS: Final = ("application_name", "connect_timeout", "target_session_attrs", "heartbeat", "charset")
 """Parameters that applications have in their URLs, and that a test does not need."""
+UNSEEN: Final = "Splitbrain cannot see whether the servers come back with their data"
+OWN_KILL: Final = "Splitbrain cannot tell what the file's own commands kill and start do to the data"
 
 
 class _File(msgspec.Struct, kw_only=True):
@@ -152,13 +155,54 @@ def _cluster(source: str, directory: Path, data: Mapping[str, Any], found: Found
         options=_options(file.options, options_of(client)),
         commands=commands_of(file.recipe or ("docker" if found else ""), file.target, file.commands),
         remarks=remarks_of(file.recipe, file.commands),
+        kill_risk=Risk(UNSEEN),
         **times,
     )
-    if file.recipe and (not engine_of(file.recipe) or "{" in target_of(file.target, "")):  # only a shell finds these
-        return msgspec.structs.replace(cluster, containers=found and found.containers)
-    if file.recipe and found is None:
-        found = of_recipe(file.recipe, {node: target_of(file.target, node) for node in file.nodes}, directory)
-    return _in_containers(cluster, found, file.commands) if found else cluster
+    replaces_kill = bool(file.commands.keys() & {"kill", "start"})
+    needs_shell = not engine_of(file.recipe) or "{" in target_of(file.target, "")
+    if file.recipe and needs_shell:
+        cluster = _by_other_tool(cluster, file, found)
+    elif file.recipe and found is None:
+        targets = {node: target_of(file.target, node) for node in file.nodes}
+        cluster = _in_containers(cluster, of_recipe(file.recipe, targets, directory), file.commands)
+    elif found:
+        cluster = _in_containers(cluster, found, file.commands)
+    if replaces_kill and (cluster.kill_risk is None or cluster.kill_risk.is_certain):
+        doubt = cluster.kill_risk.reason if cluster.kill_risk else OWN_KILL  # the user's `start` may know of the risk
+        return msgspec.structs.replace(cluster, kill_risk=Risk(doubt))
+    return cluster
+
+
+def _by_other_tool(cluster: RunningCluster, file: _File, found: Found | None) -> RunningCluster:
+    """The cluster with all that can be learned through a recipe for a shell, such as `ssh db1 docker` or `kubectl`.
+
+    If the recipe answers no questions, its commands stay as they are, and nothing is known about kills.
+    """
+    if found and found.containers:
+        cluster = msgspec.structs.replace(cluster, containers=found.containers, refusals=dict(found.refusals))
+    directory, ways = Path(cluster.directory), {}
+    for node, address in cluster.nodes.items():
+        values = {"node": node, "host": address.host, "port": address.port}
+        recipe, target = (cluster.unmasked(filled(text, values)) for text in (file.recipe, file.target or "{node}"))
+        ways[node] = recipe, target
+    try:
+        if tool_of(file.recipe) == "kubectl":
+            options = pinning_options(next(iter(ways.values()))[0], directory)
+            commands = commands_of(f"{file.recipe} {options}".strip(), file.target, file.commands)
+            cluster = msgspec.structs.replace(cluster, commands=commands)
+            return msgspec.structs.replace(cluster, kill_risk=pod_risk(ways, directory))
+        if tool_of(file.recipe) not in ENGINES:
+            return cluster
+        seen = through_shell(ways, directory)
+    except (UsageError, json.JSONDecodeError) as error:
+        reason = cluster.masked(f"the recipe does not show how the servers run: {error}")
+        return msgspec.structs.replace(cluster, kill_risk=Risk(reason))
+    placements = {
+        node: msgspec.structs.replace(each, engine=cluster.masked(each.engine))
+        for node, each in seen.placements.items()
+    }
+    commands = container_commands(file.commands)
+    return msgspec.structs.replace(cluster, commands=commands, placements=placements, kill_risk=seen.kill_risk)
 
 
 def _in_containers(cluster: RunningCluster, found: Found, own: Mapping[str, str]) -> RunningCluster:
@@ -167,11 +211,16 @@ def _in_containers(cluster: RunningCluster, found: Found, own: Mapping[str, str]
     refusals = {verb: why for verb, why in found.refusals.items() if verb not in replaced}
     if own.get("cut") == "":
         refusals["cut"] = 'the file has cut = ""'
-    commands = cluster.commands
-    if found.containers:
-        commands = commands_of(shlex.join(found.containers.engine), f"{{{CONTAINER}}}", own)
+    if found.containers is None:
+        return msgspec.structs.replace(cluster, refusals=refusals)
     return msgspec.structs.replace(
-        cluster, commands=commands, notes=found.notes, refusals=refusals, containers=found.containers
+        cluster,
+        commands=container_commands(own),
+        notes=found.notes,
+        refusals=refusals,
+        containers=found.containers,
+        placements=dict(found.placements),
+        kill_risk=found.kill_risk,
     )
 
 

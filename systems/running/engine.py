@@ -3,12 +3,15 @@
 import io
 import json
 import os
+import re
 import shlex
+import socket
 import subprocess
+import sys
 import tarfile
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from splitbrain.errors import UsageError
@@ -17,8 +20,11 @@ from ..cluster import Address
 
 PATIENCE: Final = 120
 """Seconds that the engine has for an answer."""
+SHELL: Final = ("/bin/sh", "-c")
 _LISTENING: Final = "0A"
 _EVERYWHERE: Final = {"": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}
+_CHOOSES_ENGINE: Final = re.compile(r"docker\s(.*\s)?(-c|--context|-H\S*|--host)[\s=]")
+_SIGNS_OF_CONTAINER: Final = ("/.dockerenv", "/run/.containerenv")
 
 
 @dataclass(frozen=True)
@@ -46,7 +52,19 @@ class Container:
     @property
     def runs(self) -> bool:
         """Whether it has processes, which may be paused."""
-        return bool(self.described["State"]["Running"]) and not self.described["State"].get("Restarting")
+        state = self.described["State"]
+        return bool(state["Running"] or state.get("Paused")) and not state.get(
+            "Restarting"
+        )  # Podman's pause ends Running
+
+    @property
+    def health(self) -> Mapping[str, Any]:
+        """The `Status` and the `FailingStreak` of its health check, if it has one."""
+        return self.described["State"].get("Health") or {}
+
+    @property
+    def mounts(self) -> list[Mapping[str, Any]]:
+        return list(self.described.get("Mounts") or ())
 
     @property
     def command(self) -> list[str]:
@@ -68,8 +86,7 @@ class Container:
     @property
     def network_owner(self) -> str:
         """The container whose network it uses; "" if it has its own."""
-        kind, _, owner = str(self.host["NetworkMode"]).partition(":")
-        return owner if kind == "container" else ""
+        return self.owner("NetworkMode")
 
     @property
     def addresses(self) -> list[str]:
@@ -88,6 +105,11 @@ class Container:
             for to in (bindings or ())[:1]
         }
 
+    def owner(self, mode: str) -> str:
+        """The container whose namespace it uses, by a setting such as `PidMode`; "" if there is none."""
+        kind, _, owner = str(self.host.get(mode)).partition(":")
+        return owner if kind == "container" else ""
+
     def label(self, name: str) -> str:
         """A label that Compose has given it, such as `service`; "" if there is none."""
         return str((self.config.get("Labels") or {}).get(f"com.docker.compose.{name}", ""))
@@ -99,14 +121,48 @@ class Container:
 
 @dataclass(frozen=True)
 class Engine:
-    """The engine that this command leads to, such as `sudo docker`. Methods raise UsageError if it does not answer."""
+    """The engine that this command leads to, such as `sudo docker`. Methods raise UsageError if it does not answer.
+
+    With `shell_in`, the command is text for a shell in that directory, such as `ssh db1 docker`. A second shell may
+    read the words of a question again, so they have no spaces or quotes.
+    """
 
     command: tuple[str, ...] = ("docker",)
     environment: Mapping[str, str] | None = field(default=None, compare=False, repr=False)
+    shell_in: str = ""
+
+    @property
+    def line(self) -> str:
+        """The command as text for a shell."""
+        return " ".join(self.command) if self.shell_in else shlex.join(self.command)
+
+    @property
+    def is_podman(self) -> bool:
+        return bool(re.search(r"(^|[\s/])podman(\s|$)", self.line))
 
     def ask(self, *words: str, given: bytes = b"", excused: str = "") -> bytes:
         """The output of the command with these further words and this input. It may fail with the `excused` words."""
-        return output_of((*self.command, *words), excused, input=given, env=self.environment)
+        command = (*SHELL, f"{self.line} {shlex.join(words)}") if self.shell_in else (*self.command, *words)
+        return output_of(command, excused, input=given, env=self.environment, cwd=self.shell_in or None)
+
+    def pinned(self) -> "Engine":
+        """The same engine, by a command that `docker context use` does not lead elsewhere."""
+        if self.is_podman or _CHOOSES_ENGINE.search(self.line):
+            return self
+        contexts = json.loads(self.ask("context", "inspect") or "[]")  # Podman under the name docker has none
+        return replace(self, command=(*self.command, "--context", contexts[0]["Name"])) if contexts else self
+
+    def identity(self) -> str:
+        """A text that tells this engine from others, and outlives its restarts."""
+        return self._information("{{.ID}}", "{{.Host.Hostname}}:{{.Store.GraphRoot}}")
+
+    def architecture(self) -> str:
+        """The processor of the engine's machine: Docker says `x86_64`, and Podman `amd64`."""
+        return self._information("{{.Architecture}}", "{{.Host.Arch}}")
+
+    def running(self) -> list[Container]:
+        """All containers of the engine that run."""
+        return self.inspect(self.ask("ps", "--quiet").decode().split())
 
     def labelled(self, label: str) -> list[str]:
         """The ids of the containers with this label of Compose, also of those that have ended."""
@@ -122,7 +178,8 @@ class Engine:
     def processes(self, container: Container) -> list[str]:
         """The command lines of its processes; none if the engine cannot list them."""
         with suppress(UsageError):
-            lines = self.ask("top", container.id, "-o", "pid,args").decode(errors="replace").splitlines()
+            columns = ("pid", "args") if self.is_podman else ("-o", "pid,args")
+            lines = self.ask("top", container.id, *columns).decode(errors="replace").splitlines()
             return [" ".join(line.split()[1:]) for line in lines[1:]]
         return []
 
@@ -145,11 +202,29 @@ class Engine:
         return ""
 
     def is_local(self) -> bool:
-        """Whether the ports that it publishes are on this machine."""
-        if os.path.basename(self.command[-1]) == "podman":
+        """Whether the ports that it publishes are on this machine.
+
+        A socket does not prove that: a container for development mounts the socket of its host, but not the network.
+        """
+        if self.is_podman:
             return True
-        endpoint = self.ask("context", "inspect", "--format", "{{.Endpoints.docker.Host}}")
-        return endpoint.startswith(b"unix:")
+        if not self.ask("context", "inspect", "--format", "{{.Endpoints.docker.Host}}").startswith(b"unix:"):
+            return False
+        if sys.platform != "linux" or "docker0" in (name for _, name in socket.if_nameindex()):
+            return True
+        kind = self.ask("info", "--format", "{{.OperatingSystem}}{{.SecurityOptions}}")
+        forwards_ports = b"Docker Desktop" in kind or b"rootless" in kind
+        return forwards_ports and not any(map(os.path.exists, _SIGNS_OF_CONTAINER))
+
+    def _information(self, of_docker: str, of_podman: str) -> str:
+        """Fields of `info`. Podman may have the name docker, and shows itself by lacking Docker's fields."""
+        answer = b"" if self.is_podman else self.ask("info", "--format", of_docker, excused="can't evaluate field")
+        return (answer.strip() or self.ask("info", "--format", of_podman).strip()).decode()
+
+
+def shown(command: Sequence[str]) -> str:
+    """The command as the user would type it, in backquotes."""
+    return f"`{command[-1] if tuple(command[:-1]) == SHELL else shlex.join(command)}`"
 
 
 def output_of(command: Iterable[str], excused: str = "", **how: Any) -> bytes:
@@ -162,8 +237,8 @@ def output_of(command: Iterable[str], excused: str = "", **how: Any) -> bytes:
     except OSError as error:
         raise UsageError(f"{words[0]} cannot be run: {error.strerror}: install it, or put it on the PATH") from None
     except subprocess.TimeoutExpired:
-        raise UsageError(f"`{shlex.join(words)}` did not end within {PATIENCE} s") from None
+        raise UsageError(f"{shown(words)} did not end within {PATIENCE} s") from None
     message = " ".join(ended.stderr.decode(errors="replace").split())
     if ended.returncode and not (excused and excused in message.lower()):
-        raise UsageError(f"`{shlex.join(words)}` failed: {message[-300:]}")
+        raise UsageError(f"{shown(words)} failed: {message[-300:]}")
     return bytes(ended.stdout)

@@ -19,7 +19,7 @@ NOT_FOR_CLIENTS: Final = (2380, 2888, 3888, 4369, 4444, 4567, 4568, 6222, 8008, 
 def port_of(engine: Engine, server: Occupied, client: str) -> int:
     """The port for clients inside the container."""
     container, known = server.container, client_named(client)
-    values = _values(container)
+    values = values_of(container)
     given = [found[1] for line in server.processes if (found := re.match(r"\S*(?:redis|valkey)-\w+ \S+:(\d+)", line))]
     for name in known.image_ports.split():
         given += re.findall(r"(?:^|[:,])(\d+)/?(?=,|$)", values.get(name, ""))
@@ -35,7 +35,7 @@ def port_of(engine: Engine, server: Occupied, client: str) -> int:
 def login_of(engine: Engine, servers: Sequence[Container], client: str) -> dict[str, str]:
     """The settings for the login. A variable `NAME_FILE` with the path of a file counts as `NAME`."""
     logins = client_named(client).image_logins if client in CLIENTS else {}
-    of_servers = [(each, _values(each)) for each in servers]
+    of_servers = [(each, values_of(each)) for each in servers]
     values = ChainMap(*(its for _, its in of_servers))
 
     def value_of(names: str) -> str:
@@ -54,16 +54,16 @@ def login_of(engine: Engine, servers: Sequence[Container], client: str) -> dict[
     return {"user": "root", **login} if client == "etcd" and login else login
 
 
-def _values(container: Container) -> dict[str, str]:
+def values_of(container: Container) -> dict[str, str]:
     """The container's variables, and the flags of its command."""
     values = container.variables
-    for flag, value in {**_flags(container.command), **_flags(_words(values.get("REDIS_ARGS", "")))}.items():
+    for flag, value in {**flags_of(container.command), **flags_of(_words(values.get("REDIS_ARGS", "")))}.items():
         if not value.startswith("$("):  # only the container's shell knows the output of a command
             values[flag] = values.get(value.strip("${}"), value) if value.startswith("$") else value
     return values
 
 
-def _flags(words: Sequence[str]) -> Mapping[str, str]:
+def flags_of(words: Sequence[str]) -> Mapping[str, str]:
     """The options in a command, also inside `sh -c`. All get two dashes, and PostgreSQL's `-c a=b` is `--a=b`."""
     if len(words) > 2 and words[-3].endswith("sh") and re.fullmatch(r"-\w*c", words[-2]):
         words = _words(words[-1].replace("\\\n", " "))

@@ -44,8 +44,11 @@ RECIPES: Final[Mapping[str, Mapping[str, str]]] = {
 }
 """`{tool}` is the recipe as the user wrote it, such as `docker compose -p shop`. An empty `start` means that the
 server restarts by itself."""
+ENGINES: Final = ("docker", "podman")
 CONTAINER: Final = "container"
 """The placeholder for the container that the engine has named for a node."""
+ENGINE: Final = "engine"
+"""The placeholder for the command that leads to the engine of that container."""
 GRACEFUL: Final = "a graceful stop, not a crash: a deleted pod gets SIGTERM, on which a leader may hand over"
 _TOOL: Final = re.compile(rf"(?<![^\s/])({'|'.join(RECIPES)})(-compose)?(?!\S)")
 _OPTION: Final = re.compile(r"(?<!sudo)\s--?\w[\w-]*\s+\S*$")
@@ -56,35 +59,23 @@ _PLACEHOLDER: Final = re.compile(r"(?<![${%])\{(\w+)\}")
 
 def commands_of(recipe: str, target: str, own: Mapping[str, str]) -> dict[str, str]:
     """The recipe's commands, with the user's own in their place. Raises UsageError for a fault without its undo."""
-    if unknown := sorted(own.keys() - VERBS):
-        raise UsageError(f"there is no command {unknown[0]!r}: there are {', '.join(VERBS)}")
-    commands = {**_recipe(recipe, target), **{verb: text.strip() for verb, text in own.items()}}
-    commands = {verb: text for verb, text in commands.items() if text or verb == "start"}
-    if "start" not in commands and "kill" not in own:
-        commands.pop("kill", None)  # a pid file does not say how its server is started
-    for verb, undo in UNDO.items():
-        if verb in commands and undo not in commands:
-            hint = ', or start = "" if servers restart by themselves' if verb == "kill" else ""
-            raise UsageError(f"the command {verb} has no undo: add {undo} to [commands]{hint}")
-    for verb, text in commands.items():
-        known = (
-            "node",
-            "host",
-            "port",
-            "password",
-            *[CONTAINER] * (target == f"{{{CONTAINER}}}"),
-            *_FURTHER.get(verb, ()),
-        )
-        if wrong := [name for name in _PLACEHOLDER.findall(text) if name not in known]:
-            raise UsageError(f"the command {verb} cannot use {{{wrong[0]}}}: it can use {{{'}, {'.join(known)}}}")
-    if "cut" in commands and names_link(commands["mend"]) and not names_link(commands["cut"]):
-        raise UsageError("the command mend uses {from}, so cut must use it too")
-    return commands
+    return _with_own(_recipe(recipe, target), own, ())
+
+
+def container_commands(own: Mapping[str, str]) -> dict[str, str]:
+    """The commands for nodes whose engines and containers are known, with the user's own in their place."""
+    values = {"tool": f"{{{ENGINE}}}", "target": f"{{{CONTAINER}}}"}
+    return _with_own({verb: _replaced(text, values) for verb, text in _CONTAINERS.items()}, own, (ENGINE, CONTAINER))
 
 
 def remarks_of(recipe: str, own: Mapping[str, str]) -> dict[str, str]:
     """For each verb of the recipe whose fault is not what its name says, what the fault is."""
-    return {"kill": GRACEFUL} if recipe and _tool(recipe)[1] == "kubectl" and "kill" not in own else {}
+    return {"kill": GRACEFUL} if tool_of(recipe) == "kubectl" and "kill" not in own else {}
+
+
+def tool_of(recipe: str) -> str:
+    """The name of the recipe in RECIPES; "" if there is no recipe."""
+    return _tool(recipe)[1] if recipe else ""
 
 
 def engine_of(recipe: str) -> tuple[str, ...]:
@@ -92,15 +83,34 @@ def engine_of(recipe: str) -> tuple[str, ...]:
 
     It is empty for other recipes, and for those that go through another program, such as ssh.
     """
-    if not recipe or _tool(recipe)[1] not in ("docker", "podman"):
+    if tool_of(recipe) not in ENGINES:
         return ()
     is_plain = re.fullmatch(r"(sudo( -\w+)* )?[\w./-]*", recipe[: _tool(recipe).start()])
-    return tuple(_engine(recipe).split()) if is_plain and re.fullmatch(r"[\w\s./:@=-]+", _engine(recipe)) else ()
+    return (
+        tuple(without_compose(recipe).split())
+        if is_plain and re.fullmatch(r"[\w\s./:@=-]+", without_compose(recipe))
+        else ()
+    )
+
+
+def local_engine_of(recipe: str) -> tuple[str, ...]:
+    """As `engine_of`, but also with variables or another user, as in `DOCKER_HOST=… sudo -u ci docker`."""
+    before = re.match(r"(env )?(\w+=[\w./:@-]* )*(sudo( -u [\w-]+| -\w+)* )?", recipe)
+    words = before[0].split() if before else []
+    engine = engine_of(" ".join(recipe.split()[len(words) :]))
+    return (*["env"] * ("=" in "".join(words[:1])), *words, *engine) if engine else ()
+
+
+def without_compose(recipe: str) -> str:
+    """The recipe without Compose and its options."""
+    tool = _tool(recipe)
+    compose = re.compile(r"[\s-]compose(?!\S)").search(recipe, tool.end(1))
+    return recipe[: compose.start()] if compose and tool[1] in ENGINES else recipe
 
 
 def is_compose(recipe: str) -> bool:
     """Whether the recipe's targets are services, and not containers."""
-    return _engine(recipe) != recipe
+    return without_compose(recipe) != recipe
 
 
 def names_link(template: str) -> bool:
@@ -113,6 +123,26 @@ def filled(template: str, values: Mapping[str, object]) -> str:
     return _replaced(template, {name: shlex.quote(str(value)) for name, value in values.items()})
 
 
+def _with_own(of_recipe: Mapping[str, str], own: Mapping[str, str], placeholders: tuple[str, ...]) -> dict[str, str]:
+    if unknown := sorted(own.keys() - VERBS):
+        raise UsageError(f"there is no command {unknown[0]!r}: there are {', '.join(VERBS)}")
+    commands = {**of_recipe, **{verb: text.strip() for verb, text in own.items()}}
+    commands = {verb: text for verb, text in commands.items() if text or verb == "start"}
+    if "start" not in commands and "kill" not in own:
+        commands.pop("kill", None)  # a pid file does not say how its server is started
+    for verb, undo in UNDO.items():
+        if verb in commands and undo not in commands:
+            hint = ', or start = "" if servers restart by themselves' if verb == "kill" else ""
+            raise UsageError(f"the command {verb} has no undo: add {undo} to [commands]{hint}")
+    for verb, text in commands.items():
+        known = ("node", "host", "port", "password", *placeholders, *_FURTHER.get(verb, ()))
+        if wrong := [name for name in _PLACEHOLDER.findall(text) if name not in known]:
+            raise UsageError(f"the command {verb} cannot use {{{wrong[0]}}}: it can use {{{'}, {'.join(known)}}}")
+    if "cut" in commands and names_link(commands["mend"]) and not names_link(commands["cut"]):
+        raise UsageError("the command mend uses {from}, so cut must use it too")
+    return commands
+
+
 def _recipe(recipe: str, target: str) -> dict[str, str]:
     if not recipe:
         return {}
@@ -120,7 +150,7 @@ def _recipe(recipe: str, target: str) -> dict[str, str]:
     over_ssh = re.sub(r"\S*systemctl (?:-H ?|--host[ =])(\S+)", r"ssh \1 systemctl", recipe)  # journalctl has no -H
     values = {
         "tool": recipe,
-        "engine": _engine(recipe),
+        "engine": without_compose(recipe),
         "journal": over_ssh.replace("systemctl", "journalctl"),
         "target": target or ("{node}.pid" if tool == "pid files" else "{node}"),
     }
@@ -132,13 +162,6 @@ def _tool(recipe: str) -> re.Match[str]:
     if not (tools := list(_TOOL.finditer(recipe))):
         raise UsageError(f"there is no recipe {recipe!r}: there are docker compose, {', '.join(RECIPES)}")
     return [tools[0], *(each for each in tools[1:] if not _OPTION.search(recipe[: each.start()]))][-1]
-
-
-def _engine(recipe: str) -> str:
-    """The recipe without Compose and its options."""
-    tool = _tool(recipe)
-    compose = re.compile(r"[\s-]compose(?!\S)").search(recipe, tool.end(1))
-    return recipe[: compose.start()] if compose and tool[1] in ("docker", "podman") else recipe
 
 
 def _replaced(template: str, values: Mapping[str, str]) -> str:

@@ -1,8 +1,12 @@
 """Projects on the Docker engine that `.ci/engine` has started. Their programs are those of this machine."""
 
 import io
+import json
 import os
+import shlex
+import signal
 import subprocess
+import sys
 import tarfile
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
@@ -12,7 +16,9 @@ from pathlib import Path
 import pytest
 from compose_project import until
 
+from splitbrain.bench.directories.directory import read_record
 from splitbrain.bench.worlds.running.containers.locator import Locator
+from splitbrain.reports.record import RunRecord
 from splitbrain.systems.external.cluster_client import Status
 from splitbrain.systems.running.clients import client_of, sites_of
 from splitbrain.systems.running.description import cluster_of
@@ -21,6 +27,11 @@ from splitbrain.systems.running.engine import Container, Engine
 IMAGE = "local/debian"
 PROGRAMS = '["/usr:/usr:ro"]'
 """The volumes that a service of this image needs."""
+LATEST = Path("runs/latest")
+SECOND = 10**9
+DELAY = SECOND // 5
+OTHER_NETWORK = ("unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "-")
+"""Runs a command where the engine's socket is, but none of its networks, as with Docker Desktop."""
 
 
 def docker(*words: str) -> str:
@@ -111,3 +122,55 @@ def running(directory: Path, text: str, name: str = "shop") -> Iterator[Project]
         yield project
     finally:
         project.compose("down", "--volumes", "--timeout", "0")
+
+
+def member(home: Path) -> tuple[str, ...]:
+    """Runs a command as an ordinary user who may use the engine. That user may also read root's Python."""
+    for folder in (home, home / "runs"):
+        folder.mkdir(exist_ok=True)
+        folder.chmod(0o777)
+    group = str(os.stat(os.environ["DOCKER_HOST"].removeprefix("unix://")).st_gid)
+    user = ("--reuid=65534", "--regid=65534", f"--groups={group}")
+    reads = ("--inh-caps=+dac_read_search", "--ambient-caps=+dac_read_search")
+    return ("setpriv", *user, *reads, "env", f"XDG_STATE_HOME={home}/state")
+
+
+def command(line: str, *before: str) -> list[str]:
+    return [*before, sys.executable, "-m", "splitbrain", *shlex.split(line.removeprefix("splitbrain "))]
+
+
+def splitbrain(line: str, *before: str) -> tuple[RunRecord, str]:
+    """The record of a run, and what it has said beside its result."""
+    ended = subprocess.run(command(line, *before), capture_output=True, text=True)
+    assert ended.returncode in (0, 1, 2), ended.stderr
+    record = read_record(LATEST)
+    assert record is not None
+    return record, ended.stderr
+
+
+def plan(family: str, **fields: object) -> str:
+    shape = {"partition": {"shape": "isolate"}, "packets.delay": {"delay": DELAY}}.get(family, {})
+    fault = {"unit": 0, "family": family, "at": SECOND, "lasts": 3600 * SECOND, "on": "primaries", **shape, **fields}
+    Path("plan.json").write_text(json.dumps([fault]))
+    return "--faults plan.json"
+
+
+def helpers() -> list[str]:
+    images = docker("ps", "--all", "--format", "{{.Image}}").split()
+    return [image for image in images if image.startswith("splitbrain-helper")]
+
+
+def bench_during(project: Project, family: str, *before: str, **fields: object) -> subprocess.Popen[bytes]:
+    """A bench whose fault is in force, and would be for an hour."""
+    line = f"run {project.file} {plan(family, **fields)} --time 1h --rate 10"
+    bench = subprocess.Popen(command(line, *before), start_new_session=True)
+    until(lambda: family in project.faults() or bench.poll() is not None, seconds=0.2)
+    assert bench.poll() is None
+    return bench
+
+
+def kill_with_guardian(bench: subprocess.Popen[bytes]) -> None:
+    """Kill both, so that neither restores the cluster."""
+    bench.send_signal(signal.SIGSTOP)
+    os.kill(int(subprocess.check_output(["pgrep", "-P", str(bench.pid), "-f", "guardian"])), signal.SIGKILL)
+    bench.kill()

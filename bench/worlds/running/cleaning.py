@@ -10,36 +10,37 @@ from splitbrain.errors import UsageError
 from splitbrain.systems.cluster import RunningCluster, is_secret
 from splitbrain.systems.running.clients import client_of
 from splitbrain.systems.running.description import cluster_of
-from splitbrain.systems.running.engine import Engine
+from splitbrain.systems.running.engine import Engine, shown
 from splitbrain.systems.running.images import login_of
 from splitbrain.systems.running.settings import settings_of
 
 from .guardian import Guardian
 from .ledger import Ledger
-from .shell import shown
 
 
 def restore(ledger: Ledger, say: Callable[[str], None]) -> bool:
-    """Undo the faults of a run and remove its data, and say what was done. Returns whether nothing is left."""
+    """Undo the faults of a run and remove its data, and say what was done. Returns whether all is as it was."""
     try:
         run = ledger.run()
         if ledger.is_held("guardian"):
             say(f"{run.cluster.source}: waiting for the run's guardian, which is restoring the cluster")
         with ledger.locked("guardian"):
             steps = ledger.steps()
-            problems = Guardian(ledger, _secrets(run.cluster)).restore().problems
+            result = Guardian(ledger, _secrets(run.cluster)).restore()
     except (OSError, UsageError, msgspec.DecodeError) as error:
         left = ledger.directory.exists()
         say(f"{ledger.directory}: {error}" if left else "the guardian has undone the faults and removed the run's data")
         return not left
     done = [f"ran {shown(step.undo)}" for step in steps if step not in ledger.steps()]
-    if not problems:
+    changes = [f"the cluster has changed: {each.text}" for each in result.differences if not each.is_fault]
+    if not result.problems:
+        ledger.remove()
         client = client_of(run.cluster)
         verb = "removed" if client.removes else "the client cannot remove"
         done.append(f"{verb} the run's data ({client.data.format(prefix=run.prefix)})")
-    for line in (*done, *problems):
+    for line in (*done, *result.problems, *changes):
         say(f"{run.cluster.source}: {line}")
-    return not problems
+    return not result.problems and not changes
 
 
 def _secrets(cluster: RunningCluster) -> dict[str, str]:

@@ -14,9 +14,10 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
+from ipaddress import ip_address
 from itertools import cycle
 from math import inf
-from typing import Final, Literal, TypeAlias
+from typing import IO, Final, Literal, TypeAlias
 
 import msgspec
 
@@ -24,11 +25,15 @@ from splitbrain.errors import UsageError
 from splitbrain.systems.cluster import RunningCluster
 from splitbrain.systems.database import Site
 from splitbrain.systems.running.clients import client_of, sites_of
+from splitbrain.systems.running.engine import shown
 
+from .containers.differences import Difference
 from .containers.locator import Locator
+from .containers.snapshot import Inspector
+from .contexts import pinned
 from .ledger import Ledger, Step
 from .observers import reason_of
-from .shell import Result, execute, shown
+from .shell import Result, execute
 
 COMMAND: Final = 120.0
 """Seconds that a command of a cluster file may take."""
@@ -62,7 +67,7 @@ class Guardian:
         variables = {**os.environ, **run.environment}
         self._environment = {name: value for name, value in variables.items() if value is not None}
         self._turns = {node: threading.Lock() for node in ("", *run.cluster.nodes)}
-        self._failed: set[Step] = set()
+        self._inspector = Inspector(self._cluster, self._environment)
         self._undone: set[Step] = set()
         self._ended = inf
 
@@ -76,13 +81,22 @@ class Guardian:
         return self._each(self._begin, steps)
 
     def undo(self, steps: Sequence[Step]) -> Result:
-        """Run the undo of the steps that are in force."""
-        return self._each(self._undo, steps[::-1])
+        """Run the undo of the steps that are in force. A command that failed may have had its effect, so it counts."""
+        if steps and (problem := self._inspector.other_engine()):
+            return Result((self._cluster.masked(problem),))
+        # Docker gives a container that starts the first free address, so two that start at once may swap theirs.
+        in_turn = sorted((step for step in steps if step.silences and self._address(step)), key=self._address)
+        batches = [[step for step in steps[::-1] if step not in in_turn], *([step] for step in in_turn)]
+        return _joined([self._each(self._undo, batch) for batch in batches])
 
     def settle(self, steps: Sequence[Step]) -> Result:
-        """Note that the nodes of these steps answer again."""
+        """Note that the nodes of these steps answer again.
+
+        If an undo has failed, its container must run too: the command may have hit one that clients do not see.
+        """
         for step in steps:
-            self._ledger.settle(step)
+            if step in self._undone or not self._inspector.may_be_stopped(step.node):
+                self._ledger.settle(step)
         return Result()
 
     def fetch(self, steps: Sequence[Step]) -> Result:
@@ -90,7 +104,10 @@ class Guardian:
         return self._each(lambda step: self._execute(step, step.command, lambda seconds: seconds > RETURN), steps)
 
     def restore(self, _: Sequence[Step] = ()) -> Result:
-        """Undo all faults, and remove the run's data. If there is a problem, the ledger stays for another try."""
+        """Undo all faults, remove the run's data, and compare the containers with those at the start.
+
+        After a problem the ledger stays for another try. After a difference it stays until the user has been told.
+        """
         self._ended = time.monotonic()
         disturbed = any(turn.locked() for turn in self._turns.values()) or bool(self._ledger.steps())
         for turn in self._turns.values():
@@ -98,21 +115,45 @@ class Guardian:
                 pass
         if not self._ledger.directory.exists():
             return Result()
+        if self._retried(self._require_no_command):
+            return Result(("a command that begins a fault is still running, and cannot be undone before it ends",))
+        if problem := self._inspector.other_engine():
+            return Result((self._cluster.masked(problem),))
         failures = self.undo(self._ledger.steps()).problems
         if self._missing:
             self.settle(list(self._undone))
             variables = " and ".join(f"SPLITBRAIN_{name.upper()}" for name in self._missing)
             return Result((*failures, f"the run's data cannot be removed without the password: set {variables}"))
+        problems: list[str] = []
+        differences: tuple[Difference, ...] = ()
         try:
             with closing(Locator(self._cluster, self._environment)) as locator:
-                problems = self._remove_data(locator.located(), disturbed)
+                problems += self._remove_data(locator.located(), disturbed)
+            differences = self._inspector.differences(self._run.before, self._patience)
         except UsageError as error:
-            problems = (str(error),)
-        if self._ledger.steps():
-            problems = (*failures, *problems)
-        elif not problems:
+            problems.append(str(error))
+        problems += [each.text for each in differences if each.is_fault]
+        if left := ", ".join(step.name for step in self._ledger.steps()):
+            problems = [f"not undone: {left}", *failures, *problems]
+        elif not problems and not differences:
             self._ledger.remove()
-        return Result(tuple(map(self._cluster.masked, problems)))
+        return Result(tuple(map(self._cluster.masked, problems)), differences=differences)
+
+    @property
+    def _patience(self) -> float:
+        return min(RETURN, self._cluster.recovery_time / 1e9)
+
+    def _require_no_command(self) -> None:
+        """A command of a guardian that was killed goes on, and its fault could begin after the undo."""
+        with self._ledger.locked("commands", wait=False):
+            pass
+
+    def _address(self, step: Step) -> int:
+        """The first address that the container of the step's node had at the start, as a number; 0 if none is known."""
+        state = self._run.before.states.get(step.node)
+        with suppress(ValueError):
+            return int(ip_address(state.addresses[0])) if state and state.addresses else 0
+        return 0
 
     def _each(self, act: Callable[[Step], Result], steps: Sequence[Step]) -> Result:
         def at(node: str) -> list[Result]:
@@ -121,8 +162,7 @@ class Guardian:
 
         with ThreadPoolExecutor(len(self._turns)) as pool:
             results = [each for some in pool.map(at, dict.fromkeys(step.node for step in steps)) for each in some]
-        problems = tuple(problem for result in results for problem in result.problems)
-        return Result(problems, "".join(result.output for result in results))
+        return _joined(results)
 
     def _begin(self, step: Step) -> Result:
         def too_long(seconds: float) -> bool:
@@ -133,10 +173,8 @@ class Guardian:
             return Result()
         if step.undo:
             self._ledger.add(step)
-        result = self._execute(step, step.command, too_long)
-        if result.problems:
-            self._failed.add(step)
-        return result
+        with self._ledger.lock_of_commands() as lock:
+            return self._execute(step, step.command, too_long, lock if step.node else None)
 
     def _undo(self, step: Step) -> Result:
         if (self.ended and step in self._undone) or step not in self._ledger.steps():
@@ -146,13 +184,16 @@ class Guardian:
         result = self._execute(step, step.undo, lambda seconds: seconds > COMMAND)
         if not result.problems:
             self._undone.add(step)
-        if not step.silences and (not result.problems or step in self._failed):
-            self._ledger.settle(step)
+            if not step.silences:
+                self._ledger.settle(step)
         return result
 
-    def _execute(self, step: Step, command: Sequence[str], too_long: Callable[[float], bool]) -> Result:
+    def _execute(
+        self, step: Step, command: Sequence[str], too_long: Callable[[float], bool], lock: IO[str] | None = None
+    ) -> Result:
         words = [self._cluster.unmasked(word) for word in command]
-        failure, output = execute(words, step.directory, self._environment, too_long)
+        environment = pinned(self._environment, self._run.contexts, self._ledger.directory)
+        failure, output = execute(words, step.directory, environment, too_long, lock)
         output = self._cluster.masked(output)
         message = " ".join(output[-400:].split())
         return Result((f"{shown(command)} {failure}{message and f': {message}'}",) if failure else (), output)
@@ -184,7 +225,7 @@ class Guardian:
 
     def _retried(self, act: Callable[[], None]) -> str:
         """Try until it succeeds or the time is up. Returns the last error, or ""."""
-        end = time.monotonic() + min(RETURN, self._cluster.recovery_time / 1e9)
+        end = time.monotonic() + self._patience
         while True:
             try:
                 act()
@@ -193,6 +234,11 @@ class Guardian:
                 if time.monotonic() > end:
                     return reason_of(error)
             time.sleep(0.2)
+
+
+def _joined(results: Sequence[Result]) -> Result:
+    problems = tuple(problem for result in results for problem in result.problems)
+    return Result(problems, "".join(result.output for result in results))
 
 
 def main() -> None:

@@ -18,6 +18,7 @@ from splitbrain.reports.record import Grade
 from splitbrain.support.units import SECOND
 from splitbrain.systems.cluster import RunningCluster
 from splitbrain.systems.random_streams import stream
+from splitbrain.systems.running.engine import shown
 from splitbrain.systems.system import FaultModel
 
 from ...definition.probe import Probe
@@ -27,7 +28,6 @@ from .guardian_connection import GuardianLine
 from .ledger import Step
 from .observers import CALM, SILENT, Observers, Symptom
 from .plan import VERBS
-from .shell import shown
 from .steps import probe_step
 from .strain import Strain, beyond_doubt
 

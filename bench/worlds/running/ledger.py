@@ -1,7 +1,7 @@
 """The record on disk of everything that a run must undo or remove in a cluster. It has no passwords.
 
 $XDG_STATE_HOME/splitbrain/
-    runs/<id>/run.json      the cluster, and the run's prefix
+    runs/<id>/run.json      the cluster as it was found, its engines and contexts, and the run's prefix
     runs/<id>/keys          the run's keys, each written before its first operation
     undo/<id>.json          the faults in force, each written before its command runs
 """
@@ -13,11 +13,14 @@ import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Final
+from typing import IO, Final
 
 import msgspec
 
 from splitbrain.systems.cluster import RunningCluster
+
+from .containers.snapshot import Snapshot
+from .contexts import Contexts, current
 
 TARGETING: Final = (
     *("PATH", "PYTHONPATH", "DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_CONFIG", "DOCKER_CERT_PATH", "DOCKER_TLS_VERIFY"),
@@ -48,6 +51,8 @@ class Run(msgspec.Struct, frozen=True, kw_only=True):
     prefix: str
     secrets: tuple[str, ...]
     environment: dict[str, str | None]
+    contexts: Contexts = Contexts()
+    before: Snapshot = msgspec.field(default_factory=Snapshot)
 
 
 class Ledger:
@@ -60,7 +65,7 @@ class Ledger:
         self._lock = threading.Lock()
 
     @contextmanager
-    def created(self, cluster: RunningCluster, prefix: str) -> Iterator[None]:
+    def created(self, cluster: RunningCluster, prefix: str, before: Snapshot) -> Iterator[None]:
         """Write the record of a new run, and hold the bench's lock during the block."""
         for directory in (_root(), self.directory, self._undo.parent):
             directory.mkdir(0o700, parents=True, exist_ok=True)
@@ -70,6 +75,8 @@ class Ledger:
             prefix=prefix,
             secrets=tuple(cluster.secrets),
             environment={name: os.environ.get(name) for name in TARGETING},
+            contexts=current(os.environ),
+            before=before,
         )
         with self.locked("bench"):
             (self.directory / "keys").touch()
@@ -83,8 +90,15 @@ class Ledger:
             fcntl.flock(file, fcntl.LOCK_EX | (0 if wait else fcntl.LOCK_NB))
             yield
 
+    @contextmanager
+    def lock_of_commands(self) -> Iterator[IO[str]]:
+        """A file that each command which begins a fault keeps open. Until all have closed it, `commands` is held."""
+        with (self.directory / "commands.lock").open("a") as file:
+            fcntl.flock(file, fcntl.LOCK_SH)
+            yield file
+
     def is_held(self, owner: str) -> bool:
-        """Whether the `bench` or the `guardian` of the run is alive."""
+        """Whether the `bench`, the `guardian` or one of the `commands` of the run is alive."""
         try:
             with self.locked(owner, wait=False):
                 return False

@@ -25,6 +25,7 @@ BUILT_IN: Final = ("cut", "delay")
 DELAY: Final = (150 * MILLISECOND, 300 * MILLISECOND)
 AIMS: Final = {"primaries": 5, "one": 3, "minority": 2}
 PARTITIONS: Final = {"isolate": 5, "deaf": 2, "random-halves": 1, "bridge": 1}
+DISPOSABLE: Final = "if this cluster may be lost, give --disposable"
 FIRST: Final = 3 * SECOND
 """The time before the first fault, in which the cluster shows its usual behaviour."""
 
@@ -35,9 +36,10 @@ def families_of(test: Test, cluster: RunningCluster) -> list[Family]:
         return []
     able = [family for family, verb in VERBS.items() if _has(cluster, verb) and verb not in cluster.refusals]
     if is_unchosen(test):
-        able = [family for family in able if family != "packets.delay"]
-        if not able and cluster.refusals:
-            raise UsageError(f"{test.system}: no fault can be injected: {next(iter(cluster.refusals.values()))}")
+        omitted = left_out(test, cluster)
+        able = [family for family in able if family not in ("packets.delay", *omitted)]
+        if not able and omitted:
+            raise UsageError(f"{test.system}: no fault can be injected: {next(iter(omitted.values()))}")
         if not able:
             raise UsageError(
                 f"{test.system} has no commands for faults: use a cluster file with a recipe, `splitbrain probe` "
@@ -56,9 +58,27 @@ def families_of(test: Test, cluster: RunningCluster) -> list[Family]:
             raise UsageError(
                 f"faults: {family} needs the commands {verb} and {UNDO[verb]}: see docs/how-to/your-cluster.md"
             )
+    if "kill" in asked and cluster.kill_risk and cluster.kill_risk.is_certain and not test.disposable:
+        raise kill_refusal(cluster.kill_risk.reason)
     for fault in test.schedule:
         _require_possible(fault, cluster)
     return [family for family in able if family in asked]
+
+
+def left_out(test: Test, cluster: RunningCluster) -> dict[Family, str]:
+    """The families that the default faults lack in this cluster, with the reasons. Kills must be known to be safe."""
+    if not is_unchosen(test):
+        return {}
+    reasons = dict(cluster.refusals)
+    if (risk := cluster.kill_risk) and "kill" in cluster.commands and not test.disposable:
+        advice = DISPOSABLE if risk.is_certain else "to kill anyway, name kill in --faults"
+        reasons.setdefault("kill", f"{risk.reason} ({advice})")
+    return {family: reasons[verb] for family, verb in VERBS.items() if verb in reasons and verb != "delay"}
+
+
+def kill_refusal(reason: str) -> UsageError:
+    """The error for a kill that would destroy data or a server."""
+    return UsageError(f"faults: kill is refused: {reason} ({DISPOSABLE})")
 
 
 def is_unchosen(test: Test) -> bool:

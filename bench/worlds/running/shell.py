@@ -2,40 +2,51 @@
 
 import os
 import re
-import shlex
 import signal
 import subprocess
 import tempfile
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from typing import Final
+from typing import IO, Final
 
 import msgspec
 
-SHELL: Final = ("/bin/sh", "-c")
+from splitbrain.systems.running.engine import SHELL
+
+from .containers.differences import Difference
+
 MOST_OUTPUT: Final = 16 << 20
 """Bytes that are kept of the end of a command's output."""
 
 
 class Result(msgspec.Struct, frozen=True):
-    """The result of commands: a sentence for each problem, and their output."""
+    """The result of commands: a sentence for each problem, and their output. A restore finds `differences`."""
 
     problems: tuple[str, ...] = ()
     output: str = ""
+    differences: tuple[Difference, ...] = ()
 
 
 def execute(
-    command: Sequence[str], directory: str, environment: Mapping[str, str], too_long: Callable[[float], bool]
+    command: Sequence[str],
+    directory: str,
+    environment: Mapping[str, str],
+    too_long: Callable[[float], bool],
+    lock: IO[str] | None = None,
 ) -> tuple[str, str]:
-    """Run a command until it ends, or until `too_long(seconds)`. Returns how it failed ("" if not), and its output."""
+    """Run a command until it ends, or until `too_long(seconds)`. Returns how it failed ("" if not), and its output.
+
+    The file `lock` stays open as long as the command runs, even if this process is killed. A shell around the command
+    holds it, so that the command's own children do not.
+    """
     with tempfile.TemporaryFile() as output:  # not a pipe, which a server that the command starts would keep open
         try:
             process = subprocess.Popen(
-                command,
+                (*SHELL, '"$@" < /dev/null; exit $?', "-", *command) if lock else command,
                 cwd=directory,
                 env=environment,
-                stdin=subprocess.DEVNULL,
+                stdin=lock or subprocess.DEVNULL,
                 stdout=output,
                 stderr=output,
                 start_new_session=True,
@@ -45,11 +56,6 @@ def execute(
         failure = _wait(process, too_long)
         output.seek(max(0, os.fstat(output.fileno()).st_size - MOST_OUTPUT))
         return failure, output.read().decode(errors="replace")
-
-
-def shown(command: Sequence[str]) -> str:
-    """The command as the user would type it, in backquotes."""
-    return f"`{command[-1] if tuple(command[:-1]) == SHELL else shlex.join(command)}`"
 
 
 def missing_program(text: str, directory: str) -> str:

@@ -6,13 +6,14 @@ from datetime import UTC, datetime
 
 from splitbrain.nemesis.fault import Unit
 from splitbrain.systems.cluster import RunningCluster
-from splitbrain.systems.running.recipes import CONTAINER, UNDO, filled, names_link
+from splitbrain.systems.running.engine import SHELL
+from splitbrain.systems.running.recipes import CONTAINER, ENGINE, UNDO, filled, names_link
 
 from ...definition.probe import Probe
 from ...definition.test import Test
 from .ledger import Step
 from .plan import VERBS, families_of, is_built_in
-from .shell import SHELL, missing_program
+from .shell import missing_program
 
 
 def fault_steps(cluster: RunningCluster, unit: Unit) -> list[Step]:
@@ -66,8 +67,10 @@ def missing_programs(cluster: RunningCluster, test: Test) -> Iterator[str]:
 def _command(cluster: RunningCluster, verb: str, node: str, further: Mapping[str, object]) -> tuple[str, ...]:
     address = cluster.nodes[node]
     values = {"node": node, "host": address.host, "port": address.port, **further}
-    if member := cluster.containers and cluster.containers.servers.get(node):
+    template = cluster.commands[verb]
+    if placement := cluster.placements.get(node):
         # A `start` of the user's may make a new container under the same name.
-        values[CONTAINER] = member.id if CONTAINER in cluster.commands.get("start", CONTAINER) else member.name
-    text = filled(cluster.commands[verb], values)
+        values[CONTAINER] = placement.id if CONTAINER in cluster.commands.get("start", CONTAINER) else placement.name
+        template = template.replace(f"{{{ENGINE}}}", placement.engine)
+    text = filled(template, values)
     return (*SHELL, cluster.masked(text)) if text else ()

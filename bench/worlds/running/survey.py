@@ -67,6 +67,17 @@ def survey(cluster: RunningCluster, client: ClusterClient, prefix: str, problems
     return Survey(cluster, statuses, tuple(warnings))
 
 
+def loss_by_kill(cluster: RunningCluster, client: ClusterClient) -> str:
+    """A sentence about the first server that says that it would lose data by a kill; "" if none does."""
+
+    def ask(site: Site) -> str:
+        with suppress(OSError, Refused, Unknown):  # the user may lack the permission to ask
+            return (loss := client.loss_by_kill(site)) and f"{site.name} {loss}"
+        return ""
+
+    return next(filter(None, _at_once(ask, sites_of(cluster, "splitbrain", PATIENCE, {}))), "")
+
+
 def explained(cluster: RunningCluster, error: Exception) -> str:
     """The reason of an error at the start, with a hint at its usual cause."""
     reason = cluster.masked(reason_of(error))

@@ -14,6 +14,7 @@ from ..drivers import DRIVER, is_strict, os_errors
 from . import unwatched
 from .connection import ELEMENTS, PORT, Client, key_of
 from .link import Link, following, link
+from .persistence import loss_by_kill
 
 SENTINEL: Final = "sentinel"
 
@@ -66,6 +67,10 @@ class RedisClient(ClusterClient):
                 return ()
             primary = _watched(site, opened)
             return [f"{each['ip']}:{each['port']}" for each in (primary, *opened.sentinel_slaves(primary["name"]))]
+
+    def loss_by_kill(self, site: Site) -> str:
+        with _opened(site) as (opened, _):
+            return loss_by_kill(opened)
 
     def set_up(self, site: Site) -> None:
         _delete(_primary(site), [ELEMENTS])  # the key is new, so this only checks the permission

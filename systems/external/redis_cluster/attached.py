@@ -10,6 +10,7 @@ from ..cluster_client import ClusterClient, Status, Statuses
 from ..drivers import os_errors
 from ..redis.connection import PORT
 from ..redis.link import link
+from ..redis.persistence import loss_by_kill
 from . import system
 from .connection import Client, login
 
@@ -36,6 +37,10 @@ class RedisClusterClient(ClusterClient):
     def announced(self, site: Site) -> Sequence[str]:
         with closing(link(site, **login(site))) as opened, os_errors(RedisError):
             return [address for address in opened.cluster("nodes") if not address.startswith(":")]
+
+    def loss_by_kill(self, site: Site) -> str:
+        with closing(link(site, **login(site))) as opened, os_errors(RedisError):
+            return loss_by_kill(opened)
 
     def set_up(self, site: Site) -> None:
         self.remove(site)  # the keys are new, so this only checks the permission

@@ -2,75 +2,47 @@
 
 import json
 import os
-import shlex
 import signal
 import subprocess
-import sys
 import time
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from compose_project import example, until
-from docker_engine import IMAGE, PROGRAMS, Project, docker, require_engine, running
+from docker_engine import (
+    DELAY,
+    IMAGE,
+    LATEST,
+    OTHER_NETWORK,
+    PROGRAMS,
+    SECOND,
+    Project,
+    bench_during,
+    command,
+    docker,
+    helpers,
+    kill_with_guardian,
+    member,
+    plan,
+    require_engine,
+    running,
+    splitbrain,
+)
 
 from splitbrain import UsageError
-from splitbrain.bench.cli.main import run
-from splitbrain.bench.directories.directory import read_record
 from splitbrain.bench.worlds.running.ledger import abandoned
-from splitbrain.reports.record import RunRecord
 from splitbrain.systems.running.description import cluster_of
 
 pytestmark = [pytest.mark.containers, pytest.mark.slow]
 FILES = Path(__file__).with_name("compose")
-LATEST = Path("runs/latest")
-SECOND = 10**9
-DELAY = SECOND // 5
 SERVED = ("valid", "vacuous")
 """Clients were served rightly after the fault. How many operations succeed during an outage depends on the machine."""
-OTHER_NETWORK = ("unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "-")
-"""Runs a command where the engine's socket is, but none of its networks, as with Docker Desktop."""
-
-
-def member(home: Path) -> tuple[str, ...]:
-    """Runs a command as an ordinary user who may use the engine. That user may also read root's Python."""
-    for folder in (home, home / "runs"):
-        folder.mkdir(exist_ok=True)
-        folder.chmod(0o777)
-    group = str(os.stat(os.environ["DOCKER_HOST"].removeprefix("unix://")).st_gid)
-    user = ("--reuid=65534", "--regid=65534", f"--groups={group}")
-    reads = ("--inh-caps=+dac_read_search", "--ambient-caps=+dac_read_search")
-    return ("setpriv", *user, *reads, "env", f"XDG_STATE_HOME={home}/state")
-
-
-def command(line: str, *before: str) -> list[str]:
-    return [*before, sys.executable, "-m", "splitbrain", *shlex.split(line.removeprefix("splitbrain "))]
-
-
-def splitbrain(line: str, *before: str) -> tuple[RunRecord, str]:
-    """The record of a run, and what it has said beside its result."""
-    ended = subprocess.run(command(line, *before), capture_output=True, text=True)
-    assert ended.returncode in (0, 1, 2), ended.stderr
-    record = read_record(LATEST)
-    assert record is not None
-    return record, ended.stderr
-
-
-def plan(family: str, **fields: object) -> str:
-    shape = {"partition": {"shape": "isolate"}, "packets.delay": {"delay": DELAY}}.get(family, {})
-    fault = {"unit": 0, "family": family, "at": SECOND, "lasts": 3600 * SECOND, "on": "primaries", **shape, **fields}
-    Path("plan.json").write_text(json.dumps([fault]))
-    return "--faults plan.json"
 
 
 def until_failover(family: str) -> str:
     """The options of a run that waits until the leader is replaced, and ends soon after."""
     return f"{plan(family, lasts=120 * SECOND, outage=True, linger=4 * SECOND)} --operations 400"
-
-
-def helpers() -> list[str]:
-    images = docker("ps", "--all", "--format", "{{.Image}}").split()
-    return [image for image in images if image.startswith("splitbrain-helper")]
 
 
 @pytest.fixture(autouse=True)
@@ -153,9 +125,7 @@ class TestEtcd:
 
     def test_clean_mends_a_partition_whose_helpers_are_gone(self, etcd: Project, tmp_path: Path) -> None:
         with bench_during(etcd, "partition", *member(tmp_path)) as bench:
-            bench.send_signal(signal.SIGSTOP)
-            os.kill(int(subprocess.check_output(["pgrep", "-P", str(bench.pid), "-f", "guardian"])), signal.SIGKILL)
-            bench.kill()
+            kill_with_guardian(bench)
         docker("rm", "--force", *docker("ps", "--quiet", "--filter=name=splitbrain_").split())
         assert etcd.faults() == {"partition"}
         subprocess.run(command("clean", *member(tmp_path)), cwd="/", check=True)
@@ -165,7 +135,7 @@ class TestEtcd:
         lines = [f'{name} = "{address}"' for name, address in nodes.items()]
         Path("c.toml").write_text("\n".join(('recipe = "docker compose -p shop"\nclient = "etcd"\n[nodes]', *lines)))
         cluster = cluster_of("c.toml")
-        assert (cluster.commands["start"], cluster.refusals) == ("docker start {container}", {})
+        assert (cluster.commands["start"], cluster.refusals) == ("{engine} start {container}", {})
         assert cluster.containers is not None
         assert cluster.containers.servers["etcd2"].id == etcd.containers()["etcd2"].id
 
@@ -185,15 +155,6 @@ class TestEtcd:
             record, _ = splitbrain("run c.toml --faults pause --rate 10")
         assert (record.grade, sum(effect.started is not None for effect in record.effects)) == ("inert", 1)
         assert any("the first has hit something that clients do not see" in each for each in record.warnings)
-
-
-def bench_during(project: Project, family: str, *before: str, **fields: object) -> subprocess.Popen[bytes]:
-    """A bench whose fault is in force, and would be for an hour."""
-    line = f"run {project.file} {plan(family, **fields)} --time 1h --rate 10"
-    bench = subprocess.Popen(command(line, *before), start_new_session=True)
-    until(lambda: family in project.faults() or bench.poll() is not None, seconds=0.2)
-    assert bench.poll() is None
-    return bench
 
 
 def test_the_example_of_the_manual(tmp_path: Path) -> None:
@@ -261,31 +222,11 @@ def test_a_server_is_found_again_at_the_port_that_docker_has_chosen_anew(tmp_pat
         assert cluster_of("compose.yaml").fault_time == SECOND
         before = project.containers()["db"].published
         record, _ = splitbrain(f"run compose.yaml {plan('kill', lasts=SECOND)} --time 4s")
-        assert project.containers()["db"].published != before
+        after = project.containers()["db"]
     assert record.grade in SERVED, record.sentence
-
-
-def test_a_kill_that_would_erase_data_is_refused(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    Path("login.txt").touch()
-    server = """
-    command: redis-server --protected-mode no
-    environment: {REDIS_PASSWORD: the server ignores it}
-    tmpfs: /data
-    """
-    with running(tmp_path, REDIS + server):
-        until(lambda: "Ready to accept" in docker("logs", "shop-db-1"), seconds=0.2)
-        assert run(["run", "compose.yaml", "--faults", "kill"]) == 254
-        assert "kill is refused: db has /data on a tmpfs" in capsys.readouterr().err
-        record, said = splitbrain("run compose.yaml --time 3s")
-    assert {effect.family for effect in record.effects} == {"pause"}
-    assert "warning: there is no kill in this run" in said
-
-
-def test_a_container_that_would_be_removed_is_not_killed(capsys: pytest.CaptureFixture[str]) -> None:
-    Path("c.toml").write_text('client = "redis"\nrecipe = "docker"\nnodes = {solo = "127.0.0.1:6379"}')
-    docker("run", "--detach", "--rm", "--name=solo", "--volume=/usr:/usr:ro", IMAGE, "redis-server")
-    try:
-        assert run(["run", "c.toml", "--faults", "kill"]) == 254
-    finally:
-        docker("rm", "--force", "solo")
-    assert "solo was started with --rm" in capsys.readouterr().err
+    assert after.published != before
+    assert "a kill may not be safe: db would come back at another port" in str(record.warnings)
+    changed = (
+        f"db is at {after.addresses[0]} and {after.published[6379]}, and was at {after.addresses[0]} and {before[6379]}"
+    )
+    assert f"the cluster has changed: {changed}" in record.warnings

@@ -8,6 +8,7 @@ import pytest
 from splitbrain import UsageError
 from splitbrain.systems.running.engine import Container, Engine
 from splitbrain.systems.running.images import login_of, port_of
+from splitbrain.systems.running.kill_risks import risks_of, worst
 from splitbrain.systems.running.obstacles import refusals_of
 from splitbrain.systems.running.roles import Occupied, client_for, may_be_proxy, servers_among
 
@@ -97,18 +98,44 @@ def test_ports_and_logins(client: str, line: str, variables: list[str], port: in
     assert login_of(NO_ENGINE, [server], client) == login
 
 
+@pytest.mark.parametrize("mode", ["host", f"container:{'b' * 64}"])
+def test_links_are_not_cut_in_a_network_of_others(mode: str) -> None:
+    servers = {"a": container("etcd", NetworkMode=mode), "b": container("etcd", name="b")}
+    assert list(refusals_of(servers)) == ["cut", "delay"]
+
+
 @pytest.mark.parametrize(
-    ("server", "refused"),
+    ("server", "kill"),
     [
-        (container("etcd", Tmpfs={"/tmp": "", "/run": ""}), ""),
-        (container("etcd --data-dir /tmp/etcd", Tmpfs={"/tmp": ""}), "kill"),
-        (container("postgres", "PGDATA=/run/data", Tmpfs={"/run": ""}), "kill"),
-        (container("postgres", Tmpfs={"/var/lib/postgresql/data": ""}), "kill"),
-        (container("etcd", AutoRemove=True), "kill"),
-        (container("etcd", NetworkMode="host"), "cut delay"),
-        (container("etcd", NetworkMode=f"container:{'b' * 64}"), "kill cut delay"),
+        (container("etcd", Tmpfs={"/tmp": "", "/run": ""}), "safe"),
+        (container("/usr/local/bin/etcd --force-new-cluster=false"), "safe"),
+        (container("docker-entrypoint.sh --appendonly yes", image="redis:7"), "safe"),
+        (container("redis-server '--save \"\"' '--appendonly yes'"), "safe"),
+        (container("docker-entrypoint.sh mongod --replSet r", image="docker.io/library/mongo"), "safe"),
+        (container("""sh -c 'exec redis-server --appendonly yes --requirepass "$(cat $FILE)"'"""), "safe"),
+        (container("docker-entrypoint.sh --appendonly yes", image="shop/redis:7"), "doubtful"),
+        (container("docker-entrypoint.sh redis-server", image="redis"), "doubtful"),
+        (container("sh -c 'rm -rf /data/*; exec etcd'"), "doubtful"),
+        (container("sh -c 'redis-server --appendonly yes && rm -r /data'"), "doubtful"),
+        (container("/start.sh etcd"), "doubtful"),
+        (container("etcd --config-file etcd.yaml"), "doubtful"),
+        (container("nats-server -js -sd /data"), "doubtful"),
+        (container("nats-server -c nats.conf", Tmpfs={"/tmp": ""}), "doubtful"),
+        (container("redis-server unreadable.conf --save ''"), "doubtful"),
+        (container("shop-store"), "doubtful"),
+        (container("etcd", PortBindings={"2379/tcp": [{"HostPort": "7000-7009"}]}), "doubtful"),
+        (container("etcd --data-dir /tmp/etcd", Tmpfs={"/tmp": ""}), "harmful"),
+        (container("etcd", "ETCD_WAL_DIR=/dev/shm/wal"), "harmful"),
+        (container("etcd", "ETCD_FORCE_NEW_CLUSTER=true"), "harmful"),
+        (container("postgres", "PGDATA=/run/data", Tmpfs={"/run": ""}), "harmful"),
+        (container("postgres", Tmpfs={"/var/lib/postgresql/data": ""}), "harmful"),
+        (container("redis-server --save --appendonly no"), "harmful"),
+        (container("/start.sh redis-server --save ''"), "harmful"),
+        (container("docker-entrypoint.sh --wsrep_cluster_address=gcomm://", image="mariadb:11"), "harmful"),
+        (container("/opt/bitnami/run.sh", "MARIADB_GALERA_CLUSTER_BOOTSTRAP=yes"), "harmful"),
+        (container("etcd", AutoRemove=True), "harmful"),
     ],
 )
-def test_faults_that_are_refused(server: Container, refused: str) -> None:
-    servers = {"a": server, "b": container("etcd", name="b")}
-    assert " ".join(refusals_of(NO_ENGINE, servers, list(servers.values()))) == refused
+def test_a_kill_is_safe_only_where_that_is_shown(server: Container, kill: str) -> None:
+    risk = worst(risks_of(NO_ENGINE, server, [server]))
+    assert ("safe" if risk is None else "harmful" if risk.is_certain else "doubtful") == kill, risk

@@ -2,6 +2,7 @@
 
 import os
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -12,6 +13,7 @@ from splitbrain.bench.driving.replay_command import command
 from splitbrain.systems.cluster import RunningCluster
 from splitbrain.systems.running.clients import sites_of
 from splitbrain.systems.running.description import cluster_of, system_of
+from splitbrain.systems.running.recipes import commands_of, local_engine_of
 
 NODES = '[nodes]\na = "127.0.0.1:1"\nb = "127.0.0.1:2"\n'
 
@@ -100,9 +102,14 @@ def test_mistakes_in_a_cluster_file(text: str, message: str) -> None:
         described("c.toml", f'client = "etcd"\n{text}')
 
 
+def families(**options: Any) -> set[str]:
+    return {fault.family for fault in plan_of(Test(system="c.toml", seed=1, **options))}
+
+
 def test_only_faults_with_commands_are_planned() -> None:
     described("c.toml", f'client = "etcd"\nrecipe = "sudo -n systemctl"\n{NODES}')
-    assert [fault.family for fault in plan_of(Test(system="c.toml", seed=1))[:3]] == ["kill", "pause", "kill"]
+    assert families(faults="kill,pause") == families(disposable=True) == {"kill", "pause"}
+    assert families() == {"pause"}, "nothing shows that a kill is safe"
     with pytest.raises(UsageError, match="partition needs the commands cut and mend"):
         plan_of(Test(system="c.toml", seed=1, faults="partition"))
 
@@ -126,7 +133,20 @@ def test_only_faults_with_commands_are_planned() -> None:
     ],
 )
 def test_the_last_tool_of_a_recipe_decides(recipe: str, verb: str, text: str) -> None:
-    assert described("c.toml", f'client = "etcd"\nrecipe = "{recipe}"\n{NODES}').commands[verb].startswith(text)
+    assert commands_of(recipe, "", {})[verb].startswith(text)
+
+
+@pytest.mark.parametrize(
+    ("recipe", "engine"),
+    [
+        ("sudo -n docker compose -p shop", "sudo -n docker"),
+        ("sudo -u ci docker", "sudo -u ci docker"),
+        ("DOCKER_HOST=unix:///run/a.sock docker compose", "env DOCKER_HOST=unix:///run/a.sock docker"),
+        ("ssh box docker", ""),
+    ],
+)
+def test_the_containers_of_a_compose_file_are_found_through_its_recipe(recipe: str, engine: str) -> None:
+    assert local_engine_of(recipe) == tuple(engine.split())
 
 
 def test_without_an_engine_a_cluster_file_has_no_faults_but_can_be_read() -> None:
@@ -134,6 +154,27 @@ def test_without_an_engine_a_cluster_file_has_no_faults_but_can_be_read() -> Non
     assert plan_of(Test(system="c.toml", seed=1, faults="none")) == ()
     with pytest.raises(UsageError, match=r"kill is refused: \./absent/docker cannot be run"):
         plan_of(Test(system="c.toml", seed=1, faults="kill"))
+
+
+def test_a_recipe_that_answers_no_questions_kills_only_when_asked() -> None:
+    cluster = described("c.toml", f'client = "etcd"\nrecipe = "false box docker"\n{NODES}')
+    assert cluster.commands["kill"] == "false box docker kill {node}"
+    assert (families(), families(faults="kill")) == ({"pause"}, {"kill"})
+
+
+def test_a_pod_without_an_owner_is_not_deleted_and_the_context_is_pinned() -> None:
+    Path("kubectl").write_text('#!/bin/sh\ncat "$1.json"')
+    Path("kubectl").chmod(0o755)
+    Path("config.json").write_text('{"contexts": [{"name": "staging", "context": {"namespace": "shop"}}]}')
+    Path("get.json").write_text('{"kind": "Pod", "metadata": {}}')
+    cluster = described("c.toml", f'client = "etcd"\nrecipe = "./kubectl"\n{NODES}')
+    assert cluster.commands["kill"].startswith("./kubectl --context=staging --namespace=shop delete pod")
+    with pytest.raises(UsageError, match=r"kill is refused: the pod of a has no owner.*--disposable"):
+        families(faults="kill")
+    Path("get.json").write_text('{"kind": "Pod", "metadata": {"ownerReferences": [{"kind": "StatefulSet"}]}}')
+    assert families(faults="kill") == {"kill"}
+    with pytest.raises(UsageError, match=r"no fault can be injected: .*name kill in --faults"):
+        families()
 
 
 def test_parameters_of_drivers_are_passed_over() -> None:

@@ -32,8 +32,8 @@ def helper_image(engine: Engine, *, with_nft: bool) -> str:
     if engine.ask("images", "--quiet", f"{NAME}:latest"):
         return NAME
     nft, machine = system_program("nft"), os.uname().machine
-    platform = engine.ask("version", "--format", "{{.Server.Arch}}").decode().strip()
-    if sys.platform != "linux" or platform != _MACHINES.get(machine, machine) or (with_nft and not nft):
+    fits = sys.platform == "linux" and engine.architecture() in (machine, _MACHINES.get(machine))
+    if not fits or (with_nft and not nft):
         either = "install nftables, or " * (sys.platform == "linux" and not nft)
         raise UsageError(f"a helper container is needed: {either}make its image with `{ADVICE}`")
     programs = {"python3": os.path.realpath(sys.executable), **({"nft": nft} if nft else {})}

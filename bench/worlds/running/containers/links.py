@@ -3,7 +3,6 @@
 Root enters a namespace by `nsenter`. Everybody else starts a helper container there, which stays until the run ends.
 """
 
-import os
 import shlex
 import sys
 import threading
@@ -15,16 +14,15 @@ from splitbrain.nemesis.family import Family
 from splitbrain.nemesis.fault import Unit
 from splitbrain.support.units import SECOND
 from splitbrain.systems.cluster import RunningCluster
-from splitbrain.systems.running.engine import Container, Engine
+from splitbrain.systems.running.engine import SHELL, Container, Engine
 
 from ..guardian_connection import GuardianLine
 from ..ledger import Step
-from ..shell import SHELL
 from . import delay_line
 from .helper_image import PYTHON, helper_image, system_program
+from .namespaces import beside, namespace, nsenter
 from .rules import dropping, outnumbered, removal
 
-RIGHTS: Final = ("--user=0", "--cap-drop=ALL", "--cap-add=NET_ADMIN", "--cap-add=NET_RAW")
 IDLE: Final = "import signal; signal.pause()"
 
 
@@ -63,7 +61,7 @@ class Links:
         running, fault = self._running(), unit.fault
         table, is_cut = f"{self._run}_{fault.unit}", fault.family == "partition"
         alone = outnumbered(unit, list(self._containers.servers)) if is_cut else ()
-        beside = [name for name, member in self._containers.others.items() if not member.ports]
+        others = [name for name, member in self._containers.others.items() if not member.ports]
         hit = {node: running[node] for _, node in unit.grudge if node in running}
         self._start_helpers(hit)
 
@@ -71,7 +69,7 @@ class Links:
             return [address for name in names if name in running for address in running[name].addresses]
 
         def of_node(node: str, container: Container) -> Iterator[Step]:
-            lost = addresses(beside) if node in alone else []
+            lost = addresses(others) if node in alone else []
             sources = addresses(source for source, goal in unit.grudge if goal == node) + lost
             if sources and not is_cut:
                 yield self._delay(
@@ -90,22 +88,20 @@ class Links:
         }
 
     def _rules(self, node: str, container: Container, table: str, rules: str) -> Step:
-        if enter := _nsenter(container):
+        if enter := nsenter(container):
             nft = (*enter, system_program("nft"))
-            undo = _unless_gone(container, (*nft, removal(table)))
+            undo = self._unless_gone(container, (*nft, removal(table)))
         else:  # rules outlive a helper that somebody has removed
             nft = self._docker("exec", self._helper(container), "nft")
-            anew = self._docker(
-                "run", "--rm", *self._beside(container), "--entrypoint=nft", self._image, removal(table)
-            )
+            anew = self._docker("run", "--rm", *beside(container), "--entrypoint=nft", self._image, removal(table))
             runs = self._docker("ps", "--quiet", f"--filter=id={container.id}")
             undo = f"{shlex.join((*nft, removal(table)))} || {{ {_if_listed(runs, anew)}; }}"
         return _step(f"rules {table}", node, shlex.join((*nft, rules)), undo)
 
     def _delay(self, node: str, container: Container, table: str, arguments: Sequence[str]) -> Step:
-        if enter := _nsenter(container):
+        if enter := nsenter(container):
             program = (*enter, sys.executable, *PYTHON, delay_line.__file__, table)
-            undo = _unless_gone(container, program)
+            undo = self._unless_gone(container, program)
         else:  # the process ends with its helper at the latest
             program = self._docker("exec", self._helper(container), "python3", *PYTHON, "/delay_line.py", table)
             undo = f"{shlex.join(program)} || true"
@@ -116,7 +112,7 @@ class Links:
             new = {
                 node: each
                 for node, each in servers.items()
-                if not _nsenter(each) and self._helper(each) not in self._helpers
+                if not nsenter(each) and self._helper(each) not in self._helpers
             }
             if new:
                 self._image = self._image or helper_image(self._engine, with_nft=True)
@@ -126,7 +122,7 @@ class Links:
     def _helper_step(self, node: str, container: Container) -> Step:
         name = self._helper(container)
         program = ("--entrypoint=python3", self._image, *PYTHON, "-c", IDLE)
-        start = self._docker("run", "--detach", f"--name={name}", *self._beside(container), *program)
+        start = self._docker("run", "--detach", f"--name={name}", *beside(container), *program)
         copy = self._docker("cp", delay_line.__file__, f"{name}:/")
         listed = self._docker("ps", "--all", "--quiet", f"--filter=name={name}")
         undo = _if_listed(listed, self._docker("rm", "--force", name))
@@ -136,8 +132,16 @@ class Links:
         """The name of its helper. After each start a container has a new namespace, and needs a new helper."""
         return f"{self._run}_{container.id}_{container.described['State']['Pid']}"
 
-    def _beside(self, container: Container) -> tuple[str, ...]:
-        return (f"--network=container:{container.id}", *RIGHTS)
+    def _unless_gone(self, container: Container, command: Sequence[str]) -> str:
+        """Run the command, unless the container's namespace has ended.
+
+        A namespace that cannot be seen may still exist, so the engine must confirm that the process has ended.
+        """
+        runs = shlex.join(self._docker("ps", "--quiet", f"--filter=id={container.id}"))
+        pid = shlex.join(self._docker("inspect", "--format={{.State.Pid}}", container.id))
+        old = container.described["State"]["Pid"]
+        has_ended = f'id=$({runs}) && {{ [ -z "$id" ] || {{ pid=$({pid}) && [ "$pid" != {old} ]; }}; }}'
+        return f"if [ -e {shlex.quote(namespace(container))} ]; then {shlex.join(command)}; else {has_ended}; fi"
 
     def _docker(self, *words: str) -> tuple[str, ...]:
         return (*self._engine.command, *words)
@@ -151,21 +155,6 @@ def _step(name: str, node: str, command: str, undo: str) -> Step:
     return Step(name=f"{name} at {node}", node=node, command=(*SHELL, command), undo=(*SHELL, undo), directory="/")
 
 
-def _namespace(container: Container) -> str:
-    """The file of its network namespace. Unlike the number of its process, this name is never given out again."""
-    return str(container.described["NetworkSettings"].get("SandboxKey", ""))
-
-
-def _nsenter(container: Container) -> tuple[str, ...]:
-    """The words that run a program of this machine in the container's network; none if that is not possible."""
-    is_possible = os.geteuid() == 0 and os.path.exists(_namespace(container)) and system_program("nft")
-    return (program, f"--net={_namespace(container)}") if is_possible and (program := system_program("nsenter")) else ()
-
-
 def _if_listed(listing: Sequence[str], command: Sequence[str]) -> str:
     """Run the command if the listing has a container. It fails if the listing does."""
     return f'id=$({shlex.join(listing)}) && {{ [ -z "$id" ] || {shlex.join(command)}; }}'
-
-
-def _unless_gone(container: Container, command: Sequence[str]) -> str:
-    return f"[ ! -e {shlex.quote(_namespace(container))} ] || {shlex.join(command)}"

@@ -1,8 +1,14 @@
 """The rules of nftables that a fault puts into the network namespace of a container: one table for each fault."""
 
 from collections.abc import Collection, Iterator, Sequence
+from typing import Final
 
 from splitbrain.nemesis.fault import Unit
+
+LISTING: Final = ("--stateless", "list", "ruleset")
+"""The arguments with which nft prints all rules."""
+NAME_SERVER: Final = "127.0.0.11"
+"""Docker has rules for its name server, whose ports change with each start of a container."""
 
 
 def dropping(table: str, sources: Collection[str], goals: Collection[str] = (), *, delayed: bool = False) -> str:
@@ -19,6 +25,20 @@ def dropping(table: str, sources: Collection[str], goals: Collection[str] = (), 
 def removal(table: str) -> str:
     """Remove the table, if there is one."""
     return f"add table inet {table}; delete table inet {table}"
+
+
+def listed(listing: str) -> tuple[str, ...]:
+    """The rules in a listing of nft, each with its table, as in "`ip saddr 10.0.0.2 drop` in the table inet mine"."""
+    rules, table, in_chain = [], "", False
+    for line in listing.splitlines():
+        depth, text = len(line) - len(line.lstrip("\t")), line.strip()
+        if text.startswith("table ") and depth == 0:
+            table = text.removesuffix(" {")
+        elif text and depth == 1:
+            in_chain = text.startswith("chain ")
+        elif in_chain and text and not text.startswith("type ") and NAME_SERVER not in text:
+            rules.append(f"`{text}` in the {table}")
+    return tuple(rules)
 
 
 def outnumbered(unit: Unit, nodes: Sequence[str]) -> list[str]:

@@ -1,0 +1,26 @@
+"""The two ways into the network namespace of a container: `nsenter` for root, and a helper container for all."""
+
+import os
+from typing import Final
+
+from splitbrain.systems.running.engine import Container
+
+from .helper_image import system_program
+
+RIGHTS: Final = ("--user=0", "--cap-drop=ALL", "--cap-add=NET_ADMIN", "--cap-add=NET_RAW")
+
+
+def namespace(container: Container) -> str:
+    """The file of its network namespace. Unlike the number of its process, this name is never given out again."""
+    return str(container.described["NetworkSettings"].get("SandboxKey", ""))
+
+
+def nsenter(container: Container) -> tuple[str, ...]:
+    """The words that run a program of this machine in the container's network; none if that is not possible."""
+    is_possible = os.geteuid() == 0 and os.path.exists(namespace(container)) and system_program("nft")
+    return (program, f"--net={namespace(container)}") if is_possible and (program := system_program("nsenter")) else ()
+
+
+def beside(container: Container) -> tuple[str, ...]:
+    """The options of `docker run` for a helper that may change the rules in the container's network."""
+    return (f"--network=container:{container.id}", *RIGHTS)

@@ -1,0 +1,139 @@
+"""Looks at the containers of a cluster before a run, and again after it. Nothing here changes them."""
+
+import time
+from collections import defaultdict
+from collections.abc import Mapping
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from typing import Final
+
+import msgspec
+
+from splitbrain.errors import UsageError
+from splitbrain.systems.cluster import RunningCluster
+from splitbrain.systems.running.engine import Container, Engine, output_of
+
+from .differences import Difference, State, differences_of, is_less_healthy
+from .helper_image import helper_image, system_program
+from .namespaces import beside, nsenter
+from .rules import LISTING, listed
+
+GONE: Final = State(id="", status="gone")
+
+
+class Snapshot(msgspec.Struct, frozen=True):
+    """The state of each container. `image` is that of the helper that has listed rules, if one was needed."""
+
+    states: dict[str, State] = {}
+    image: str = ""
+
+    def health(self, name: str) -> str:
+        """The container's health; "" if it has no health check."""
+        return self.states.get(name, GONE).health
+
+
+class Inspector:
+    """Asks the engines of a cluster, which need not have any. Methods raise UsageError if an engine is silent."""
+
+    def __init__(self, cluster: RunningCluster, environment: Mapping[str, str] | None = None) -> None:
+        self._cluster = cluster
+        self._engine = Engine(cluster.containers.engine, environment) if cluster.containers else None
+        self._names: dict[Engine, dict[str, str]] = defaultdict(dict)
+        """For each engine, the names of its containers by their names in the cluster."""
+        self._identities: dict[Engine, str] = {}
+        for node, placement in cluster.placements.items():
+            engine = Engine((cluster.unmasked(placement.engine),), environment, shell_in=cluster.directory)
+            if self._engine and self._engine.line == placement.engine:
+                engine = self._engine  # it needs no directory, which may be gone
+            self._names[engine][node] = placement.name
+            self._identities[engine] = placement.identity
+        if cluster.containers and self._engine:
+            self._names[self._engine] |= {name: member.name for name, member in cluster.containers.others.items()}
+
+    def snapshot(self, *, may_use_helpers: bool) -> Snapshot:
+        """The containers as they are now. Only root sees their rules without a helper container."""
+        image, found = "", self._containers()
+        if may_use_helpers and self._engine and not all(nsenter(each) for each in self._servers(found).values()):
+            with suppress(UsageError):  # the first fault that needs the image says what is missing
+                image = helper_image(self._engine, with_nft=True)
+        return Snapshot(self._states(found, image), image)
+
+    def differences(self, before: Snapshot, patience: float) -> tuple[Difference, ...]:
+        """The differences from a snapshot. Health checks have `patience` seconds to pass again."""
+
+        def awaits_check(found: Mapping[str, Container]) -> bool:
+            return any(is_less_healthy(before.states.get(name, GONE), _state(each)) for name, each in found.items())
+
+        end = time.monotonic() + patience
+        while awaits_check(found := self._containers()) and time.monotonic() < end:
+            time.sleep(0.5)
+        after = self._states(found, before.image)
+        return tuple(
+            difference
+            for name, state in before.states.items()
+            for difference in differences_of(name, state, after.get(name, GONE), is_server=name in self._cluster.nodes)
+        )
+
+    def may_be_stopped(self, node: str) -> bool:
+        """Whether the node has a container, and the engine does not confirm that it runs unpaused."""
+        if node not in self._cluster.placements:
+            return False
+        with suppress(UsageError):
+            found = self._containers().get(node)
+            return found is None or _state(found).status != "running"
+        return True
+
+    def other_engine(self) -> str:
+        """A sentence if a command now leads to another engine than at the start, whose answers prove nothing; else "".
+
+        The records of earlier releases have no identities. There an engine must know one of the servers.
+        """
+        advice = "choose the run's engine again (docker context use)"
+        for engine, identity in self._identities.items():
+            with suppress(UsageError):  # a silent engine shows itself by the commands that fail
+                if engine.identity() != identity:
+                    return f"`{engine.line}` leads to another engine than at the start of the run: {advice}"
+        if self._engine and self._cluster.containers and not self._identities:
+            with suppress(UsageError):
+                if not self._engine.inspect(member.name for member in self._cluster.containers.servers.values()):
+                    return f"`{self._engine.line}` knows none of the run's containers: {advice}"
+        return ""
+
+    def _containers(self) -> dict[str, Container]:
+        found: dict[str, Container] = {}
+        for engine, names in self._names.items():
+            by_name = {each.name: each for each in engine.inspect(names.values())}
+            found |= {name: by_name[its] for name, its in names.items() if its in by_name}
+        return found
+
+    def _servers(self, found: Mapping[str, Container]) -> dict[str, Container]:
+        """The servers that have rules of their own."""
+        return {
+            name: each for name, each in found.items() if name in self._cluster.nodes and each.runs and not each.on_host
+        }
+
+    def _states(self, found: Mapping[str, Container], image: str) -> dict[str, State]:
+        servers = self._servers(found)
+        with ThreadPoolExecutor(8) as pool:
+            rules = dict(zip(servers, pool.map(lambda each: self._rules(each, image), servers.values()), strict=True))
+        return {name: _state(each, rules.get(name)) for name, each in found.items()}
+
+    def _rules(self, server: Container, image: str) -> tuple[str, ...] | None:
+        with suppress(UsageError):  # the kernel may lack nftables
+            if enter := nsenter(server):
+                return listed(output_of((*enter, system_program("nft"), *LISTING)).decode())
+            if image and self._engine:
+                helper = ("run", "--rm", *beside(server), "--entrypoint=nft", image)
+                return listed(self._engine.ask(*helper, *LISTING).decode())
+        return None
+
+
+def _state(container: Container, rules: tuple[str, ...] | None = None) -> State:
+    return State(
+        id=container.id,
+        status=container.described["State"].get("Status", ""),
+        addresses=(*container.addresses, *map(str, container.published.values())),
+        health=container.health.get("Status", ""),
+        fails=bool(container.health.get("FailingStreak")),
+        rules=rules,
+    )

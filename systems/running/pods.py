@@ -1,0 +1,33 @@
+"""Asks kubectl for its context, and whether deleted pods would come back. Nothing here changes a pod."""
+
+import json
+import re
+import shlex
+from collections.abc import Mapping
+from pathlib import Path
+
+from ..cluster import Risk
+from .engine import SHELL, output_of
+
+
+def pinning_options(recipe: str, directory: Path) -> str:
+    """The options that hold the recipe to its present context and namespace. Raises UsageError."""
+    printed = output_of((*SHELL, f"{recipe} config view --minify --output=json"), "current-context", cwd=directory)
+    contexts = json.loads(printed or "{}").get("contexts")
+    if not contexts:  # as inside a pod
+        return ""
+    options = []
+    if not re.search(r"\s--context[\s=]", recipe):
+        options.append(f"--context={contexts[0]['name']}")
+    if not re.search(r"\s(-n|--namespace)", recipe.rpartition("kubectl")[2]):
+        options.append(f"--namespace={contexts[0]['context'].get('namespace', 'default')}")
+    return shlex.join(options)
+
+
+def pod_risk(ways: Mapping[str, tuple[str, str]], directory: Path) -> Risk:
+    """The risk of deleting the pods of nodes with these recipes and targets. Raises UsageError."""
+    for node, (recipe, target) in ways.items():
+        pod = json.loads(output_of((*SHELL, f"{recipe} get pod {target} --output=json"), cwd=directory))
+        if pod.get("kind") == "Pod" and not pod["metadata"].get("ownerReferences"):
+            return Risk(f"the pod of {node} has no owner, so a kill would delete it for good", is_certain=True)
+    return Risk("a deleted pod loses all files that are not on a persistent volume")

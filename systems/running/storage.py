@@ -1,0 +1,174 @@
+"""Finds where the server of a container keeps its data, and whether it starts again with it after a crash.
+
+Only a known server that the container starts directly is free of doubt: a script may empty a folder, or create a new
+cluster, each time that it runs.
+"""
+
+import re
+import shlex
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import PurePosixPath
+from typing import Final
+
+from splitbrain.errors import UsageError
+
+from ..cluster import Risk
+from .engine import Container, Engine
+from .images import flags_of, values_of
+
+IN_MEMORY: Final = "keeps its keys only in memory, so a kill would erase them"
+_OFFICIAL: Final = re.compile(
+    r"(docker\.io/)?(library/|valkey/)?(redis|valkey|postgres|mariadb|mongo|nats|rabbitmq|zookeeper)([:@].*)?"
+)
+"""The images whose entry point creates data only where there is none, and then runs its arguments."""
+_NEW_GALERA: Final = re.compile(
+    r"wsrep[-_]new[-_]cluster|wsrep[-_]cluster[-_]address=gcomm://(\s|$)|MARIADB_GALERA_CLUSTER_BOOTSTRAP=yes"
+)
+
+
+@dataclass(frozen=True)
+class Storage:
+    """The folders of a server's data as far as they are known, and the risk of a kill if these are on a disk."""
+
+    folders: Sequence[str] = ()
+    risk: Risk | None = None
+
+
+def storage_of(engine: Engine, server: Container) -> Storage:
+    """The storage of the server that the container runs."""
+    words = _without_entry_point(server)
+    place = next((place for place, word in enumerate(words) if PurePosixPath(word).name in _SERVERS), None)
+    found = Storage() if place is None else _SERVERS[PurePosixPath(words[place]).name](engine, server, words[place:])
+    if _NEW_GALERA.search(" ".join((*server.command, *map("=".join, server.variables.items())))):
+        return Storage(found.folders, _founds_galera())
+    if place == 0 or (found.risk and found.risk.is_certain):
+        return found
+    starter = PurePosixPath(server.command[0]).name
+    return Storage(found.folders, Risk(f"is started by {starter}, which may not keep the data when it runs again"))
+
+
+def _without_entry_point(server: Container) -> list[str]:
+    """The container's command, without an official entry point, and without `sh -c` around a single command."""
+    words = server.command
+    script, official = PurePosixPath(words[0]).name, _OFFICIAL.fullmatch(server.config.get("Image", ""))
+    is_replaced = any(each["Destination"].endswith((script, "/bin")) for each in server.mounts)
+    if official and script == "docker-entrypoint.sh" and not is_replaced:
+        words = words[1:]
+        if not words or words[0].startswith("-") or words[0].endswith(".conf"):  # the script adds the program
+            programs = {"redis": "redis-server", "valkey": "valkey-server", "nats": "nats-server"}
+            programs |= {"mariadb": "mariadbd", "mongo": "mongod"}
+            words = [programs.get(official[3], official[3]), *words]
+    if len(words) == 3 and PurePosixPath(words[0]).name in ("sh", "bash") and re.fullmatch(r"-\w*c", words[1]):
+        text = words[2].replace("\\\n", " ").strip()
+        with suppress(ValueError):
+            inner = shlex.split(text)
+            is_single = not re.search(r"[;&|\n`]|\$\((?!cat )", text)
+            return inner[inner[:1] == ["exec"] :] if is_single else [words[0], *inner]
+    return words
+
+
+def _redis(engine: Engine, server: Container, words: Sequence[str]) -> Storage:
+    if "--sentinel" in words:
+        return Storage()
+    file = words[1] if len(words) > 1 and not words[1].startswith("-") else ""
+    text = engine.text(server, _path(server, file)) if file else ""
+    settings = {}
+    for line in (*text.splitlines(), *" ".join(words).split(" --")[1:]):  # each flag is a further line of the file
+        name, _, value = line.strip().partition(" ")
+        settings[name.lower()] = value.strip("\"' \t")
+    folders = [_path(server, settings.get("dir", ""))]
+    if settings.get("appendonly") == "yes":
+        return Storage(folders)
+    sees_all = "include" not in settings and (text or not file)
+    if sees_all and (settings.get("save"), settings.get("appendonly", "no")) == ("", "no"):
+        return Storage(folders, Risk(IN_MEMORY, is_certain=True))
+    return Storage(folders, Risk("is not started with `appendonly yes`, so a kill may lose its newest keys"))
+
+
+def _etcd(engine: Engine, server: Container, words: Sequence[str]) -> Storage:
+    values = values_of(server)
+
+    def setting(name: str) -> str | None:
+        return values.get(f"--{name}", values.get(f"ETCD_{name.upper().replace('-', '_')}"))
+
+    folders = [_path(server, setting(name) or "") for name in ("data-dir", "wal-dir")]
+    if setting("force-new-cluster") not in (None, "false"):
+        return Storage(folders, Risk("has --force-new-cluster, so it would leave its cluster after a kill", True))
+    if setting("config-file"):
+        return Storage(folders, Risk("has its settings in a file, so the place of its data is not known"))
+    return Storage(folders)
+
+
+def _postgres(engine: Engine, server: Container, words: Sequence[str]) -> Storage:
+    values = values_of(server)
+    folder = _path(server, values.get("--data_directory") or values.get("--D") or values.get("PGDATA", ""))
+    try:  # each unlogged table has such a file, which replaces it after a crash
+        unlogged = engine.ask("exec", server.id, "find", f"{folder}/base", "-name", "*_init")
+    except UsageError:
+        return Storage([folder], Risk("may have unlogged tables, which a kill would empty"))
+    return Storage([folder], Risk("has unlogged tables, which a kill would empty", True) if unlogged else None)
+
+
+def _mariadb(engine: Engine, server: Container, words: Sequence[str]) -> Storage:
+    files = [word for word in words if word.startswith("--defaults-")]
+    try:
+        of_files = engine.ask("exec", server.id, words[0], *files, "--print-defaults").decode(errors="replace").split()
+    except UsageError:
+        return Storage((), Risk("does not show its settings, so it may not start again after a kill"))
+    options = [*of_files, *words]
+    folders = [flags_of(options).get("--datadir", "/var/lib/mysql")]
+    if _NEW_GALERA.search(" ".join(options)):
+        return Storage(folders, _founds_galera())
+    return Storage(folders, Risk("may have tables of the engines MEMORY or MyISAM, which a kill would damage"))
+
+
+def _mongodb(engine: Engine, server: Container, words: Sequence[str]) -> Storage:
+    flags = flags_of(words)
+    folders = [_path(server, flags.get("--dbpath", "/data/db"))]
+    if flags.get("--storageEngine") == "inMemory":
+        return Storage(folders, Risk(IN_MEMORY, is_certain=True))
+    if flags.keys() & {"--config", "--f", "--nojournal"}:
+        return Storage(folders, Risk("is not known to keep a journal on a disk"))
+    return Storage(folders)
+
+
+def _nats(engine: Engine, server: Container, words: Sequence[str]) -> Storage:
+    flags = flags_of(words)
+    folder = flags.get("--sd") or flags.get("--store_dir")
+    if not folder and not any(re.match(r"--?c(onfig)?(=|$)", word) for word in words):
+        folder = server.variables.get("TMPDIR", "/tmp")
+    return Storage([_path(server, folder or "")], Risk("may have streams in memory, which a kill would erase"))
+
+
+def _rabbitmq(engine: Engine, server: Container, words: Sequence[str]) -> Storage:
+    return Storage((), Risk("may have transient queues or messages, which a kill would erase"))
+
+
+def _on_disk(engine: Engine, server: Container, words: Sequence[str]) -> Storage:
+    return Storage()
+
+
+def _founds_galera() -> Risk:
+    return Risk("starts a new Galera cluster, so it would never join the others again after a kill", is_certain=True)
+
+
+def _path(server: Container, name: str) -> str:
+    return str(PurePosixPath(server.config["WorkingDir"] or "/", name))
+
+
+_SERVERS: Final[Mapping[str, Callable[[Engine, Container, Sequence[str]], Storage]]] = {
+    "redis-server": _redis,
+    "valkey-server": _redis,
+    "redis-sentinel": _on_disk,
+    "valkey-sentinel": _on_disk,
+    "etcd": _etcd,
+    "postgres": _postgres,
+    "mariadbd": _mariadb,
+    "mysqld": _mariadb,
+    "mongod": _mongodb,
+    "nats-server": _nats,
+    "rabbitmq-server": _rabbitmq,
+    "zkServer.sh": _on_disk,
+}
