@@ -397,7 +397,7 @@ class _Analysis:
             if prepared.kind.inspect is not None:
                 story, steps = self._inquire(seconds, tried) if self.result.found_by else (None, ())
                 events = () if trace.compressed else trace.events()
-                servers = servers_of(tuple(prepared.deployment.servers), events, steps)
+                servers = servers_of(tuple(prepared.deployment.servers), events, steps, played.world.roles)
             elif self.result.found_by:
                 story = self._story_of_programs()
                 if prepared.kind.repeatable and not trace.forced:

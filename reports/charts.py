@@ -198,7 +198,7 @@ def _rate_plot(operations: Sequence[Operation], intervals: Intervals) -> Plot:
     paths = {"rate ok": _steps(per_second.pop("ok", [0.0]), y)}
     for outcome, values in per_second.items():  # Lines of failures at 0 would hide that nothing succeeds.
         paths[f"rate {outcome}"] = _steps([rate or None for rate in values], y)
-    label = f"{top / 1000:g}k/s" if top >= 1000 else f"{top:g}/s"
+    label = f"{top / 1000:,.0f}k/s" if top >= 1000 else f"{top:g}/s"
     return Plot(RATE_HEIGHT, {0: label, RATE_HEIGHT: "0/s"}, paths)
 
 

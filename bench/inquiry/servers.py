@@ -3,13 +3,18 @@
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from splitbrain.reports.server_record import ServerRecord, role_spans
+from splitbrain.reports.server_record import RoleSpan, ServerRecord, role_spans
 from splitbrain.reports.story.steps import Step
 from splitbrain.reports.story.trace import HANDLED
 
 
-def servers_of(names: Sequence[str], events: Iterable[Mapping[str, Any]], steps: Sequence[Step]) -> ServerRecord:
-    """`events` are the lines of `messages.jsonl`. Roles are known only from `steps`, if the run was observed."""
+def servers_of(
+    names: Sequence[str], events: Iterable[Mapping[str, Any]], steps: Sequence[Step], noticed: Sequence[RoleSpan]
+) -> ServerRecord:
+    """`events` are the lines of `messages.jsonl`.
+
+    The roles are exact if the run was observed and has `steps`. Otherwise they are those that the world `noticed`.
+    """
     senders: dict[str, str] = {}
     asked: dict[int, str] = {}
     for event in events:
@@ -17,6 +22,6 @@ def servers_of(names: Sequence[str], events: Iterable[Mapping[str, Any]], steps:
             senders[event["dst"]] = event["src"]
         elif event["kind"] == "complete" and event["fields"][0] >= 0 and senders.get(event["dst"]) in names:
             asked[event["fields"][0]] = senders[event["dst"]]
-    roles = ((each.time, each.node, each.role) for each in steps if each.kind in (*HANDLED, "kill"))
-    end = steps[-1].time if steps else 0
-    return ServerRecord(names=tuple(names), asked=asked, roles=role_spans(roles, end), logs=())
+    reported = ((each.time, each.node, each.role) for each in steps if each.kind in (*HANDLED, "kill"))
+    roles = role_spans(reported, steps[-1].time) if steps else tuple(noticed)
+    return ServerRecord(names=tuple(names), asked=asked, roles=roles, logs=())

@@ -3,12 +3,14 @@
 import re
 from collections.abc import Sequence
 from math import log10
+from pathlib import Path
 from random import Random
 from typing import Any
 
 import pytest
 from samples.handmade import MS, Step, build, judge, record
 
+from splitbrain import Test, run
 from splitbrain.histories.event import NemesisEvent
 from splitbrain.histories.history import History
 from splitbrain.histories.operation import Outcome
@@ -144,6 +146,12 @@ def test_faults_and_leaders_stand_at_their_times() -> None:
         "s2 leads": [[(450, 900)]],
     }
     assert [(bar.start, bar.stop) for bars in shown.shades for bar in bars] == [(500, 1000), (700, 800), (100, 400)]
+
+
+def test_a_simulated_run_that_passes_shows_its_leader(tmp_path: Path) -> None:
+    run(Test(system="raft", seed=1, faults="none", operations=10), tmp_path / "run")
+    page = (tmp_path / "run" / "report.html").read_text("utf-8")
+    assert len(re.findall(r"<b>s\d leads</b>", page)) == 1
 
 
 def test_a_wrong_answer_is_marked() -> None:
