@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from .assertions import Share, shares_sentence
 from .branches import Branches
 from .picture import Picture
 from .story.story import Story
@@ -90,6 +91,11 @@ class SystemResults:
     variants: Sequence[Variant]
     tested: str = ""
     coverage: Branches | None = None
+    shares: Sequence[Share] = ()
+
+    @property
+    def shares_sentence(self) -> str:
+        return shares_sentence(self.shares)
 
     @property
     def failed(self) -> str:

@@ -137,4 +137,5 @@ def _row(job: Job, result: RunResult) -> Row:
         directory="" if result.directory is None else str(result.directory),
         warnings=result.unwritten,
         tested=record.tested,
+        assertions=record.assertions,
     )

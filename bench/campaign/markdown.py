@@ -4,6 +4,7 @@ import re
 from collections.abc import Sequence
 from typing import Final
 
+from splitbrain.reports.assertions import shares_sentence
 from splitbrain.reports.words import plain, printable
 
 from .triage import Triage
@@ -23,6 +24,9 @@ def markdown(name: str, triage: Triage) -> str:
     lines += [_row(row) for row in rows]
     for system, tested in sorted(tally.by_system.items()):
         lines += ["", _cell(system) + ": " + _escaped(printable(tested_sentence(tested)))]
+    for system, shares in tally.assertions.items():
+        lines += ["", f"Assertions of {_cell(system)}: {shares_sentence(shares)}", ""]
+        lines += [f"- {share.words}: {share.kind} {_cell(share.message)}" for share in shares]
     for system, branches in tally.coverage.items():
         lines += ["", f"Coverage of {_cell(system)}: {branches.sentence}"]
     for cause in triage.causes:

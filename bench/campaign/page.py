@@ -39,7 +39,8 @@ def overview(directory: Path, plan: Plan, triage: Triage, spent: str, origin: st
         own = [(cause, card) for cause, card in cards if cause.system == system]
         variants = [_variant(plan, options, grades, own) for options, grades in tally.variants(system).items()]
         tested = tested_sentence(tally.by_system[system]) if system in tally.by_system else ""
-        systems.append(view.SystemResults(system, variants, tested, tally.coverage.get(system)))
+        shares = tally.assertions.get(system, ())
+        systems.append(view.SystemResults(system, variants, tested, tally.coverage.get(system), shares))
     planned = "" if plan.size in (None, tally.count) else f" of {plan.size:,}"
     return view.Overview(
         name=directory.name,

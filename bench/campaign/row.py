@@ -4,6 +4,7 @@ from typing import Final, TypeAlias
 
 import msgspec
 
+from splitbrain.reports.assertions import Assertion
 from splitbrain.reports.record import Grade
 from splitbrain.reports.tested import Tested
 
@@ -63,6 +64,7 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
     warnings: tuple[str, ...] = ()
     tested: Tested | None = None
     arcs: Arcs | None = None
+    assertions: tuple[Assertion, ...] = ()
 
     @property
     def exit_code(self) -> int:

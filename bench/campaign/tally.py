@@ -8,6 +8,7 @@ from fnmatch import fnmatchcase
 from functools import cached_property
 from typing import Final, NamedTuple
 
+from splitbrain.reports.assertions import Share, Shares
 from splitbrain.reports.branches import Branches
 from splitbrain.reports.cause import name_of, title
 from splitbrain.reports.tested import Tested
@@ -119,6 +120,7 @@ class Tally:
         self.by_system: dict[str, Tested] = {}
         """The sum of what the runs of each system have tested."""
         self._arcs: dict[str, dict[str, set[tuple[int, int]]]] = {}
+        self._shares: dict[str, Shares] = {}
         self._keep = max(1, keep)
         self._before = before
         self._known = tuple(known)
@@ -135,6 +137,7 @@ class Tally:
         self.kinds.setdefault(kind, Counter())[row.grade] += 1
         if row.tested is not None:
             self.by_system[row.system] = self.by_system.get(row.system, Tested()) + row.tested
+            self._shares.setdefault(row.system, Shares()).add(row.assertions)
         if row.arcs is not None:
             files = self._arcs.setdefault(row.system, {})
             for file, arcs in row.arcs.items():
@@ -171,6 +174,11 @@ class Tally:
         from .unreached import branches  # coverage.py is slow to load
 
         return {system: branches(arcs) for system, arcs in sorted(self._arcs.items())}
+
+    @property
+    def assertions(self) -> dict[str, tuple[Share, ...]]:
+        """For each system with assertions that runs should meet, how many runs met each."""
+        return {system: listed for system, shares in sorted(self._shares.items()) if (listed := shares.listed())}
 
     @property
     def failures(self) -> int:

@@ -4,6 +4,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from splitbrain.reports.assertions import Share, shares_sentence
 from splitbrain.reports.summary import TONES, Line, Tone
 from splitbrain.reports.tested import Tested
 from splitbrain.reports.words import counted as number_of
@@ -98,7 +99,8 @@ def digest(triage: Triage) -> Iterator[Line]:
         if len(variants := tally.variants(system)) > 1:
             for options, grades in variants.items():
                 yield Line(f"{plain(system)} with {plain(options) or 'no options'}: {_counted(grades)}")
-    yield from (line for line in totals(tally) if few or tally.coverage or line.tone == "unsure")
+    is_wanted = few or tally.coverage or tally.assertions
+    yield from (line for line in totals(tally) if is_wanted or line.tone == "unsure")
     yield from _causes(triage)
     yield from (Line(""),) if triage.causes or triage.absent else ()
 
@@ -140,14 +142,26 @@ def tested_sentence(tested: Tested) -> str:
 
 
 def totals(tally: Tally) -> Iterator[Line]:
-    """For each system, what its runs have tested, and which of its branches they have not reached."""
+    """For each system, what its runs have tested, and which of its assertions and branches they have not reached."""
     for system, tested in sorted(tally.by_system.items()):
         yield Line(f"{plain(system)}: {tested_sentence(tested)}", "unsure" if tested.failover_missed else "plain")
+    for system, shares in tally.assertions.items():
+        yield from _share_lines(system, shares)
     for system, branches in tally.coverage.items():
         yield Line("")
         yield Line(f"Coverage of {plain(system)}: {branches.sentence}", "strong")
         for each in branches.unreached:
             yield Line(f"  {plain(each.file, 1_000)}:{each.line}  {plain(each.sentence)}")
+
+
+def _share_lines(system: str, shares: Sequence[Share]) -> Iterator[Line]:
+    yield Line("")
+    yield Line(f"Assertions of {plain(system)}: {shares_sentence(shares)}", "strong")
+    width = max(len(share.words) for share in shares)
+    for share in shares:
+        where = f" ({share.location})" if share.location else ""
+        text = f"  {share.words:{width}}  {share.kind:9}  {share.message}{where}"
+        yield Line(plain(text, 1_000), "plain" if share.met else "unsure")
 
 
 def options_of(cause: Cause) -> str:

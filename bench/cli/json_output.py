@@ -74,6 +74,7 @@ def run_document(test: Test, directory: Path | None, results: Results, smallest:
         "violation": results.violation,
         "warnings": record.warnings,
         "tested": record.tested,
+        "assertions": record.assertions,
         "explanation": results.violation and _explanation(explained, smallest or results, smallest is not None),
     }
 
@@ -91,6 +92,7 @@ def tally_document(tally: Tally, place_of: Callable[[Row], Path | None]) -> Docu
 
     causes = [_cause_document(cause, place_of) for cause in causes_of(tally, place_of)]
     tested = {"tested": tally.tested, "tested_by_system": tally.by_system, "coverage": tally.coverage}
+    tested["assertions"] = tally.assertions
     grades = dict(tally.grades)
     return {"tests": tally.count, "grades": grades, "verdicts": grades, "causes": causes, **tested}
 

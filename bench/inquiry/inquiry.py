@@ -276,7 +276,7 @@ class Inquiry:
             return told
         step = narrator.trace.before(first.node, narrator.trace.at(first.time))
         done = "" if step is None else f"{narrator.brief(step)}. "
-        text = f"{done}The invariant {first.monitor} breaks: {plain(first.sentence)}"
+        text = f"{done}The invariant {first.name} breaks: {plain(first.sentence)}"
         broken = Sentence(time=first.time, node=first.node, text=text, position=None if step is None else step.position)
         return (*shortened([*told[:-1], broken], 1), told[-1])
 

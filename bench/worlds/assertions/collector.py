@@ -18,6 +18,7 @@ from splitbrain.reports.words import clipped
 from ..world import WorldRecord
 from .files import Chunk, Deliver
 from .lines import Evaluation, Event, entries_in, shown
+from .python_catalogue import declared_in
 
 MOST_FINDINGS: Final = 20
 MOST_ASSERTIONS: Final = 5000
@@ -46,6 +47,8 @@ class Collector:
         self._lock = threading.Lock()
         self._streams: dict[tuple[str, str], _Stream] = {}
         self._assertions: dict[tuple[Kind, str], Assertion] = {}
+        self._sources: set[str] = set()
+        """The files that have the listed assertions."""
         self._findings: dict[str, Finding] = {}
         self._events: dict[str, list[LogLine]] = {}
         self._dropped = Counter[str]()
@@ -69,6 +72,9 @@ class Collector:
         def within_run(time: int) -> int:
             return min(max(0, time - origin), end)
 
+        for source in sorted(self._sources):
+            for entry in declared_in(source):
+                self._list(entry)
         assertions = tuple(self._assertions[key] for key in sorted(self._assertions))
         findings = sorted(self._findings.values(), key=lambda each: each.time)
         events = sorted((each for own in self._events.values() for each in own), key=lambda each: each.time)
@@ -125,7 +131,9 @@ class Collector:
                 if isinstance(entry, Event):
                     self._note_event(server, entry, time)
                 else:
-                    self._note_evaluation(server, entry, time)
+                    self._list(entry)
+                    if entry.is_broken:
+                        self._note_broken(server, entry, time)
         except ValueError as error:
             return clipped(str(error), 200)
         return ""
@@ -140,7 +148,7 @@ class Collector:
             del events[MOST_EVENTS // 2]
             self._dropped[server] += 1
 
-    def _note_evaluation(self, server: str, evaluation: Evaluation, time: int) -> None:
+    def _list(self, evaluation: Evaluation) -> None:
         kind, name = evaluation.kind, evaluation.name
         known = self._assertions.get((kind, name))
         if known is None and len(self._assertions) >= MOST_ASSERTIONS:
@@ -152,8 +160,8 @@ class Collector:
         elif known is None or (evaluation.is_met and not known.met):
             location = self._location(evaluation)
             self._assertions[kind, name] = Assertion(kind=kind, message=name, location=location, met=evaluation.is_met)
-        if evaluation.is_broken:
-            self._note_broken(server, evaluation, time)
+            if evaluation.location is not None and evaluation.location.file:
+                self._sources.add(evaluation.location.file)
 
     def _note_broken(self, server: str, evaluation: Evaluation, time: int) -> None:
         """Keep the earliest finding of each assertion. The files of different servers are not read in order."""

@@ -22,7 +22,7 @@ from .machine import hashes
 from .machine.interpreter import bench
 from .machine.machine import Machine, here, outside
 from .machine.memory import data_of
-from .machine.native_code import unseeded
+from .machine.native_code import unseeded, with_assertions
 from .machine.write_lines import WriteLines
 from .network.network import Network
 from .nodes import ServerNode, Service
@@ -151,7 +151,11 @@ class ServicePlatform:
             f"a task of {name} ended with {error}, and the program went on; see the traceback in nodes/{name}.log"
             for error, name in unhandled.items()
         )
-        return Remarks((*stuck, *raised, *filter(None, [self._cluster.loopback_advice])), unseeded(imports))
+        unread = (
+            f"the assertions in {package} are not checked, because all servers share it: add it to `packages`"
+            for package in with_assertions(imports)
+        )
+        return Remarks((*stuck, *raised, *unread, *filter(None, [self._cluster.loopback_advice])), unseeded(imports))
 
 
 def _collect(nodes: list[Service]) -> None:

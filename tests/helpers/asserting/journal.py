@@ -9,7 +9,7 @@ import os
 from contextlib import closing, suppress
 from pathlib import Path
 
-from antithesis.assertions import always, always_greater_than, always_or_unreachable, sometimes, unreachable
+from antithesis.assertions import always, always_greater_than, always_or_unreachable, reachable, sometimes, unreachable
 from antithesis.lifecycle import send_event, setup_complete
 
 
@@ -31,6 +31,8 @@ class Journal:
         return next((value for _, found, value in reversed(self.entries) if found == key), None)
 
     def write(self, key, value):
+        if value is None:
+            reachable("a register is emptied")
         self.number += 1
         if self.entries:
             always_greater_than(self.number, self.entries[-1][0], "numbers rise", {"key": key})

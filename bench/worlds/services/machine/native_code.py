@@ -1,14 +1,14 @@
-"""Finds the libraries of a service whose native code can draw random numbers, which no seed controls."""
+"""Finds the libraries of a service that escape the simulation: by random numbers in native code, or by assertions."""
 
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from functools import cache
 from importlib.machinery import EXTENSION_SUFFIXES
 from pathlib import Path
 from types import BuiltinFunctionType, FunctionType, ModuleType
 from typing import Final
 
-from .modules import OURS, is_shared
+from .modules import OURS, SDK, is_shared
 
 SOURCES: Final = (b"getrandom", b"getentropy", b"/dev/urandom", b"arc4random", b"RAND_bytes", b"random_device")
 """The names under which native code finds the machine's randomness."""
@@ -18,17 +18,27 @@ FOREIGN_CALLS: Final = {"ctypes", "cffi"}
 
 def unseeded(imports: Iterable[str]) -> tuple[str, ...]:
     """The packages with such code among these modules and the packages that they use."""
-    waiting = {name.partition(".")[0] for name in imports}
-    found, seen = waiting & FOREIGN_CALLS, {OURS, "uvloop", *sys.stdlib_module_names}  # uvloop never runs in a node
+    packages = {name.partition(".")[0] for name in imports}
+    drawing = {package for package, draws, _ in _libraries(packages) if draws}
+    return tuple(sorted(drawing | (packages & FOREIGN_CALLS)))
+
+
+def with_assertions(imports: Iterable[str]) -> list[str]:
+    """The packages that use the SDK for assertions, although all nodes share them."""
+    packages = {name.partition(".")[0] for name in imports}
+    return sorted(package for package, _, used in _libraries(packages) if SDK in used)
+
+
+def _libraries(packages: set[str]) -> Iterator[tuple[str, bool, set[str]]]:
+    """Each shared package among these and those that they use, with the result of `_inspect`."""
+    waiting, seen = packages, {OURS, "uvloop", *sys.stdlib_module_names}  # uvloop never runs in a node
     while waiting := waiting - seen:
         package = waiting.pop()
         seen.add(package)
         if package in sys.modules and is_shared(sys.modules[package]):
             draws, used = _inspect(package, len(sys.modules))
             waiting |= used
-            if draws:
-                found.add(package)
-    return tuple(sorted(found))
+            yield package, draws, used
 
 
 @cache

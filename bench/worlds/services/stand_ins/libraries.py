@@ -9,7 +9,8 @@ from types import ModuleType
 from typing import Any, Final
 
 from ..machine.hashes import OF_PROGRAM, number_library, number_objects
-from ..machine.machine import Machine
+from ..machine.interpreter import bench
+from ..machine.machine import Machine, outside
 from ..machine.modules import SDK, code_of, is_shared
 from ..machine.refusal import refused
 from .sqlite import SQLITE
@@ -37,15 +38,31 @@ def _import(
 ) -> Any:
     if not level:
         machine.imports.add(name)
+    if machine.loading and _is_of_sdk(name) and not _is_of_sdk((globals or {}).get("__name__", "")):
+        return _import_as_bench(machine, name, fromlist)
     module = IMPORT(name, globals, locals, fromlist, level)
     if not level and not machine.loading:
         number_library(name)
     return module
 
 
+def _is_of_sdk(module: str) -> bool:
+    return module.partition(".")[0] == SDK
+
+
+def _import_as_bench(machine: Machine, name: str, fromlist: Any) -> Any:
+    """A library outlives the node that loads it, so it must not keep that node's copy of a module."""
+    with outside():
+        bench.activate()
+        try:
+            return IMPORT(name, fromlist=fromlist)
+        finally:
+            machine.interpreter.activate()
+
+
 def execute(machine: Machine, loader: Any, module: ModuleType) -> None:
     """Run the code of a module that a node imports."""
-    is_sdk = module.__name__.partition(".")[0] == SDK
+    is_sdk = _is_of_sdk(module.__name__)
     if not is_shared(module) and not is_sdk:
         vars(module)[OF_PROGRAM] = True
         EXECUTE(loader, module)

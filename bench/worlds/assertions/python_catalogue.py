@@ -1,0 +1,38 @@
+"""Finds the assertions in a Python file, with the scanner of the Python SDK.
+
+That SDK writes no catalogue by itself. Without one, nobody would learn of a `reachable` that no run has reached.
+"""
+
+import os
+import tokenize
+from functools import lru_cache
+
+from .lines import Evaluation, Location
+
+
+def declared_in(file: str) -> tuple[Evaluation, ...]:
+    """The file's entries of the catalogue. There are none if the file or the SDK is not on this machine."""
+    if not (file.endswith(".py") and os.path.isabs(file) and os.path.isfile(file)):
+        return ()
+    return _scan(file, os.stat(file).st_mtime_ns)
+
+
+@lru_cache(maxsize=1024)
+def _scan(file: str, modified: int) -> tuple[Evaluation, ...]:
+    try:
+        from antithesis.catalog import scan_source
+
+        with tokenize.open(file) as source:
+            found = scan_source(source.read(), file)
+    except (ImportError, OSError, SyntaxError, ValueError):
+        return ()
+    return tuple(
+        Evaluation(
+            assert_type=each.kind.assert_type.value,
+            message=each.message,
+            hit=False,
+            must_hit=each.kind.must_hit,
+            location=Location(file, each.location.function, each.location.begin_line),
+        )
+        for each in found
+    )

@@ -1,0 +1,240 @@
+"""Assertions inside servers, from end to end: with the real Python SDK, and with a program in Go that has none.
+
+Each server has a variant `forgetful` with a bug that needs a restart, and that clients never see.
+"""
+
+import json
+import os
+import runpy
+import shlex
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+from traced import needs_tracer, require
+
+import splitbrain
+from splitbrain import Fault, RunResult, run
+from splitbrain.bench.cli.main import run as command
+from splitbrain.bench.directories.directory import read_record, read_servers
+from splitbrain.bench.worlds.assertions.files import VARIABLE
+from splitbrain.checkers.verdict import Validity
+from splitbrain.support.units import MILLISECOND
+
+SERVERS = Path(__file__).resolve().parents[2] / "helpers" / "asserting"
+KILLED, DOWN = 300 * MILLISECOND, 100 * MILLISECOND
+WITH_LIBRARY = """
+import os, journal, journals, splitbrain
+async def main(name, port, peers, directory):
+    import picky
+    picky.check(len(os.listdir(directory)))
+    await journal.correct(name, port, peers, directory)
+system = splitbrain.service("with_library", main, journals.Session, **journals.ONE)
+"""
+WORLDS = ["local", pytest.param("simulated", marks=needs_tracer)]
+
+
+@pytest.fixture(autouse=True)
+def _in_own_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.syspath_prepend(SERVERS)
+    monkeypatch.chdir(tmp_path)
+
+
+@pytest.fixture
+def in_go(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    if "servers" not in request.config.option.markexpr:
+        pytest.skip("`pytest -m servers` builds programs in other languages")
+    require("go")
+    subprocess.run(["go", "build", "-o", tmp_path / "journal", SERVERS / "journal.go"], check=True)
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
+
+
+def restarted(system: str, directory: str | None = None, family: Any = "kill", **options: Any) -> RunResult:
+    """A short run in which the first server is killed once."""
+    server = "n1" if system.endswith("_go") else "s1"
+    kill = Fault(unit=0, family=family, at=KILLED, lasts=DOWN, on=server)
+    options = {"seed": 1, "time": "1s", "rate": 50, "clients": 2, "keys": 1, "schedule": (kill,), **options}
+    return run(f"journals:{system}", directory, trials=False, **options)
+
+
+def met(result: RunResult) -> dict[str, bool]:
+    return {each.message: each.met for each in result.record.assertions}
+
+
+def assert_only_the_assertion_shows_it(result: RunResult, message: str, source: str) -> None:
+    assert (result.grade, result.exit_code, result.found_by) == ("invalid", 1, (message,))
+    assert all(verdict.validity is Validity.VALID for verdict in result.verdicts)
+    (finding,) = result.record.findings
+    file, _, number = finding.location.rpartition(":")
+    assert file == str(SERVERS / source)
+    assert message in Path(file).read_text().splitlines()[int(number) - 1]
+
+
+def assert_shrinks_and_replays(capsys: pytest.CaptureFixture[str], variant: str) -> None:
+    """The run in `recorded` shrinks to a test that fails, and that passes with the correct server."""
+    assert command(["replay", "recorded"]) == 1
+    assert command(["check", "recorded"]) == 1
+    assert capsys.readouterr().out.count("“numbers rise”") >= 2
+    assert command(["shrink", "recorded", "--emit-test", "test_it.py", "--json"]) == 1
+    explanation = json.loads(capsys.readouterr().out)["explanation"]
+    assert explanation["violation"]["found_by"] == "numbers rise"
+    assert [each["fault"] for each in explanation["needs_faults"]] == ["kill"]
+    assert explanation["operations"] <= 4
+    with pytest.raises(AssertionError, match="numbers rise"):
+        runpy.run_path("test_it.py")["test_numbers_rise"]()
+    mended = (
+        Path("test_it.py").read_text().replace(f"import {variant}", f"import {variant.replace('forgetful', 'correct')}")
+    )
+    Path("test_it.py").write_text(mended)
+    runpy.run_path("test_it.py")["test_numbers_rise"]()
+
+
+def test_a_correct_service_passes_and_says_what_it_has_met() -> None:
+    result = restarted("correct", operations=500)
+    assert (result.grade, result.record.warnings) == ("valid", ()), result
+    assert met(result) == {
+        "numbers rise": True,
+        "numbers are positive": True,
+        "requests have keys": True,
+        "a journal is recovered": True,
+        "a journal is huge": False,
+        "a register is emptied": False,  # The SDK has not written these two. They are found in the source.
+        "an unknown request": False,
+    }
+    assert result.record.again == "replays it exactly"
+
+
+def test_a_run_does_not_depend_on_the_runs_before_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The SDK writes each result only once in a process, and all simulated servers are in this one."""
+    monkeypatch.setenv(VARIABLE, str(tmp_path / "of the user"))
+    first, second = restarted("forgetful"), restarted("forgetful")
+    assert_only_the_assertion_shows_it(first, "numbers rise", "journal.py")
+    assert first.record == second.record
+    assert first.record.findings[0].time > KILLED + DOWN
+    assert not met(restarted("correct", schedule=(), faults="none"))["a journal is recovered"]
+
+
+@pytest.mark.slow
+def test_a_replay_in_a_new_process_reports_the_same() -> None:
+    restarted("forgetful", seed=2)
+    recorded = restarted("forgetful", "recorded").record
+    again = [sys.executable, "-m", "splitbrain", "replay", "recorded", "--json"]
+    done = subprocess.run(again, env={**os.environ, "PYTHONPATH": str(SERVERS)}, capture_output=True, check=False)
+    document = json.loads(done.stdout)
+    assert (done.returncode, document["reason"]) == (1, recorded.sentence)
+    assert document["assertions"] == json.loads(Path("recorded/results.json").read_text())["record"]["assertions"]
+
+
+def test_each_life_has_its_events_at_their_virtual_times_and_they_stay_text() -> None:
+    restarted("correct", "recorded")
+    servers = read_servers(Path("recorded"))
+    assert servers is not None
+    events = [(each.time, each.text.split()[0]) for each in servers.events]
+    assert [name for _, name in events] == ["recovered", "setup"] * 2
+    assert 0 <= events[2][0] - read_record(Path("recorded")).effects[0].stopped < 10 * MILLISECOND
+    page = Path("recorded/report.html").read_text()
+    assert "&lt;b&gt;replay" in page
+    assert "<b>replay" not in page
+
+
+def test_the_loss_of_a_disk_does_not_take_the_assertions() -> None:
+    result = restarted("correct", family="disk.loss", beyond_tolerance=True, time="300ms", rate=100)
+    assert met(result)["numbers rise"]
+
+
+def test_a_run_can_stop_at_the_assertion() -> None:
+    record = restarted("forgetful", stop_on_violation=True).record
+    assert record.grade == "invalid"
+    assert record.findings[0].time <= record.ended_at < record.findings[0].time + 50 * MILLISECOND
+
+
+@pytest.mark.slow
+def test_a_series_and_a_campaign_list_the_shares_and_the_cause(capsys: pytest.CaptureFixture[str]) -> None:
+    options = ["--faults=kill", "--time=2s", "--clients=1", "--rate=20"]
+    command(["run", "journals:correct", "--seed=1", "--seeds=2", *options])
+    listed = capsys.readouterr().out.partition("Assertions of journals:correct: no run met 2 of these 3")[2]
+    assert [" ".join(line.split()).partition(" (/")[0] for line in listed.splitlines()[1:4]] == [
+        "never met sometimes a journal is huge",
+        "never met reachable a register is emptied",
+        "2 of 2 runs (100%) sometimes a journal is recovered",
+    ]
+    assert command(["campaign", "journals:forgetful", "--seeds=2", "--json", "--junit=junit.xml", *options]) == 1
+    document = json.loads(capsys.readouterr().out)
+    assert [(each["cause"], each["count"]) for each in document["causes"]] == [("numbers rise", 2)]
+    assert [each["met"] for each in document["assertions"]["journals:forgetful"]] == [0, 0, 2]
+    assert "journal.py:" in Path("junit.xml").read_text()
+    (page,) = Path("runs").glob("*/index.html")
+    assert "a register is emptied" in page.read_text()
+
+
+def test_an_installed_library_with_assertions_must_be_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """It outlives the server that imports it first, and must not write to that server's file."""
+    (installed := tmp_path / "site-packages").mkdir()
+    (installed / "picky.py").write_text("from antithesis.assertions import always\ndef check(n): always(n < 1, f'{n}')")
+    (tmp_path / "with_library.py").write_text(WITH_LIBRARY)
+    monkeypatch.syspath_prepend(installed)
+    monkeypatch.syspath_prepend(tmp_path)
+    kill = Fault(unit=0, family="kill", at=KILLED, lasts=DOWN, on="s1")
+    record = run("with_library:system", seed=1, time="1s", clients=1, rate=20, schedule=(kill,)).record
+    assert (record.crashes, record.findings) == ((), ())
+    assert "the assertions in picky are not checked" in " ".join(record.warnings)
+
+
+@pytest.mark.slow
+def test_the_bug_of_a_service_shrinks_and_replays(capsys: pytest.CaptureFixture[str]) -> None:
+    restarted("forgetful", "recorded")
+    assert_shrinks_and_replays(capsys, "forgetful")
+
+
+@pytest.mark.servers
+@pytest.mark.usefixtures("in_go")
+@needs_tracer
+def test_the_bug_of_a_server_in_go_is_found_shrunk_and_replayed(capsys: pytest.CaptureFixture[str]) -> None:
+    result = restarted("forgetful_go", "recorded", world="simulated", rate=20)
+    assert_only_the_assertion_shows_it(result, "numbers rise", "journal.go")
+    assert result.record.again == "replays it exactly"
+    assert result.record.story is not None
+    assert "n1 is killed" in " ".join(result.record.story.lines())
+    assert_shrinks_and_replays(capsys, "forgetful_go")
+
+
+def writes_around_a_restart(server: str) -> dict[str, Any]:
+    """Options for real time, in which the order of the steps does not depend on the speed of the machine."""
+    kill = Fault(unit=0, family="kill", at=splitbrain.Trigger(moment="complete", type="write"), lasts=DOWN, on=server)
+    return {"world": "local", "network": "loopback", "schedule": (kill,), "timeout": "20s"}
+
+
+@pytest.mark.slow
+def test_a_service_in_real_time() -> None:
+    assert_only_the_assertion_shows_it(
+        restarted("forgetful", **writes_around_a_restart("s1")), "numbers rise", "journal.py"
+    )
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("world", WORLDS)
+@pytest.mark.parametrize("variant", ["correct", "forgetful"])
+def test_a_program_of_maelstrom_with_the_sdk(world: str, variant: str) -> None:
+    """The SDK prints a line on standard output, where the messages are."""
+    node = shlex.join([sys.executable, str(SERVERS / "echo.py"), variant])
+    kill = Fault(unit=0, family="kill", at=splitbrain.Trigger(moment="complete"), lasts=DOWN, on="n0")
+    options = {"seed": 1, "servers": 1, "clients": 1, "time": "500ms", "rate": 20, "timeout": "20s", "world": world}
+    result = run(
+        "maelstrom",
+        "recorded",
+        binaries={"node": node},
+        workload="echo",
+        schedule=(kill,),
+        beyond_tolerance=True,
+        **options,
+    )
+    assert met(result) == {"an echo is asked for": True, "the count is that of the file": True}
+    servers = read_servers(Path("recorded"))
+    assert servers is not None
+    assert [each.text for each in servers.events] == ["started", "started"]
+    if variant == "correct":
+        assert not result.record.findings
+    else:
+        assert_only_the_assertion_shows_it(result, "the count is that of the file", "echo.py")
