@@ -33,6 +33,7 @@ nav:
       - how-to/maelstrom.md
       - how-to/any-language.md
       - how-to/own-nodes.md
+      - how-to/assertions.md
       - how-to/workloads.md
       - how-to/databases.md
       - how-to/simulate-servers.md

@@ -25,6 +25,11 @@ class Assertion(msgspec.Struct, frozen=True, kw_only=True):
     location: str = ""
     met: bool = False
 
+    @property
+    def is_wanted(self) -> bool:
+        """Whether a run tests less if it does not meet it."""
+        return self.kind in (*GOALS, "always")
+
 
 class Share(msgspec.Struct, frozen=True, kw_only=True):
     """An assertion that was `met` in so many of the `runs` of its system."""

@@ -87,6 +87,7 @@ def render(
     axis = Axis(record.started_at, end, clock.origin, clock.labels)
     faults, more_faults = _fault_rows(record, history)
     leaders = (span for span in (servers.roles if servers else ()) if span.role in PRIMARY_ROLES)
+    failed_at = _end(evidence[0]) if evidence else min((each.time for each in record.findings), default=None)
     return render_template(
         "report.html",
         served=False,
@@ -99,7 +100,10 @@ def render(
         operations=len(history),
         whole=_stretch(run, axis, history.operations, next(iter(evidence), None)),
         leaders=sorted(leaders, key=lambda span: span.start),
-        logs=_logs(servers.logs if servers else (), evidence),
+        logs=_logs(servers.logs if servers else (), failed_at),
+        events=_logs(servers.events if servers else (), failed_at),
+        all_events=len(servers.events) if servers else 0,
+        assertions=sorted(record.assertions, key=lambda each: (each.met or not each.is_wanted, each.message)),
         counts=counts(history.operations),
         charts=charts(run, axis) if has_durations(history) else None,
         faults=faults,
@@ -211,9 +215,9 @@ def _stretch(
     return Stretch(drawn, listed, len(operations) - len(listed), proof, names, servers, axis.clock)
 
 
-def _logs(lines: Sequence[LogLine], evidence: Sequence[Evidence]) -> Sequence[LogLine]:
-    """The lines around the end of the first evidence, or else the first lines."""
-    middle = bisect_left(lines, _end(evidence[0]), key=lambda line: line.time) if evidence else 0
+def _logs(lines: Sequence[LogLine], failed_at: int | None) -> Sequence[LogLine]:
+    """The lines around the time of the violation, or else the first lines."""
+    middle = 0 if failed_at is None else bisect_left(lines, failed_at, key=lambda line: line.time)
     first = max(0, middle - MOST_LOG_LINES * 3 // 4)
     return lines[first : first + MOST_LOG_LINES]
 

@@ -31,6 +31,10 @@ MOST_LABELLED: Final = 2000
 """In a timeline of more operations than this, no bar has room for a label."""
 NARROWER: Final = {"info": 11, "fail": 6}
 """Pixels: in such a timeline failures lie on the bars of successes, and are narrower so that all can be seen."""
+MARK: Final = 4
+"""Pixels: events that are this close share a mark."""
+MOST_TITLED: Final = 3
+"""The title of a mark has so many of its events."""
 LETTER: Final = 6.7
 """Pixels: the width of a letter in a label, as in page.css."""
 
@@ -96,8 +100,10 @@ def timeline(
         if title not in titles:
             titles.append(title)
         bars[titles.index(title), css_class].add((axis.x(start), axis.x(stop)))
+    events = _events(axis, servers, titles)
     parts = [f'<text y="{row * ROW + 16}">{escape(clipped(title, 20))}</text>' for row, title in enumerate(titles)]
     parts += _bars(bars, NARROWER if len(operations) > MOST_LABELLED else {})
+    parts += events
     if evidence is not None:
         indexes = {evidence.culprit, *(each.index for each in evidence.operations[-100:])}
         proof = [(each, rows[names[each.process]]) for each in operations if each.index in indexes]
@@ -108,6 +114,23 @@ def timeline(
         for row in range(min(len(clients), MOST_ROWS)):
             parts += _labels(axis, [each for each in operations if rows[names[each.process]] == row], row, keyed)
     return axis.svg(parts, len(titles) * ROW, "Timeline of operations, leaders and faults")
+
+
+def _events(axis: Axis, servers: ServerRecord | None, titles: list[str]) -> list[str]:
+    """A mark for each place at which a server has events, with their text as its title. Adds their rows to `titles`."""
+    places: defaultdict[tuple[str, int], list[str]] = defaultdict(list)
+    for event in servers.events if servers else ():
+        if axis.first <= event.time <= axis.last:
+            x = axis.x(event.time)
+            places[f"{event.server} events", x - x % MARK].append(f"{axis.clock.at(event.time)} {event.text}")
+    titles += sorted({title for title, _ in places})
+    marks = []
+    for (title, x), texts in places.items():
+        shown = [clipped(text, 120) for text in texts[:MOST_TITLED]]
+        shown += [f"and {len(texts) - len(shown):,} more"] if len(texts) > len(shown) else []
+        hint = escape("\n".join(shown))
+        marks.append(f'<path class="event" d="{_path(titles.index(title), [(x, x)])}"><title>{hint}</title></path>')
+    return marks
 
 
 def _backdrop(

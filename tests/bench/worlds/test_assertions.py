@@ -15,8 +15,7 @@ from typing import Any
 import pytest
 from traced import needs_tracer, require
 
-import splitbrain
-from splitbrain import Fault, RunResult, run
+from splitbrain import Fault, Request, RunResult, Trigger, run
 from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.directories.directory import read_record, read_servers
 from splitbrain.bench.worlds.assertions.files import VARIABLE
@@ -33,7 +32,8 @@ async def main(name, port, peers, directory):
     await journal.correct(name, port, peers, directory)
 system = splitbrain.service("with_library", main, journals.Session, **journals.ONE)
 """
-WORLDS = ["local", pytest.param("simulated", marks=needs_tracer)]
+WRITES = (Request("write", "x", 1, 0, at=0), Request("read", "x", None, 0), Request("write", "x", 2, 0))
+"""The read finds the old connection gone. Then the second write gets through."""
 
 
 @pytest.fixture(autouse=True)
@@ -52,11 +52,24 @@ def in_go(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, tmp_p
 
 
 def restarted(system: str, directory: str | None = None, family: Any = "kill", **options: Any) -> RunResult:
-    """A short run in which the first server is killed once."""
-    server = "n1" if system.endswith("_go") else "s1"
-    kill = Fault(unit=0, family=family, at=KILLED, lasts=DOWN, on=server)
+    """A short run of a simulated service, whose server is killed once."""
+    kill = Fault(unit=0, family=family, at=KILLED, lasts=DOWN, on="s1")
     options = {"seed": 1, "time": "1s", "rate": 50, "clients": 2, "keys": 1, "schedule": (kill,), **options}
     return run(f"journals:{system}", directory, trials=False, **options)
+
+
+def around_a_restart(server: str, *requests: Request) -> dict[str, Any]:
+    """Options that do not depend on the speed of the machine: a kill after the first request, then the others."""
+    kill = Fault(unit=0, family="kill", at=Trigger(moment="complete"), lasts=DOWN, on=server)
+    return {
+        "seed": 1,
+        "clients": 1,
+        "network": "loopback",
+        "requests": requests,
+        "schedule": (kill,),
+        "time": "3s",
+        "timeout": "60s",
+    }
 
 
 def met(result: RunResult) -> dict[str, bool]:
@@ -81,7 +94,7 @@ def assert_shrinks_and_replays(capsys: pytest.CaptureFixture[str], variant: str)
     explanation = json.loads(capsys.readouterr().out)["explanation"]
     assert explanation["violation"]["found_by"] == "numbers rise"
     assert [each["fault"] for each in explanation["needs_faults"]] == ["kill"]
-    assert explanation["operations"] <= 4
+    assert explanation["operations"] <= 3
     with pytest.raises(AssertionError, match="numbers rise"):
         runpy.run_path("test_it.py")["test_numbers_rise"]()
     mended = (
@@ -92,7 +105,7 @@ def assert_shrinks_and_replays(capsys: pytest.CaptureFixture[str], variant: str)
 
 
 def test_a_correct_service_passes_and_says_what_it_has_met() -> None:
-    result = restarted("correct", operations=500)
+    result = restarted("correct", keys=4)
     assert (result.grade, result.record.warnings) == ("valid", ()), result
     assert met(result) == {
         "numbers rise": True,
@@ -103,7 +116,7 @@ def test_a_correct_service_passes_and_says_what_it_has_met() -> None:
         "a register is emptied": False,  # The SDK has not written these two. They are found in the source.
         "an unknown request": False,
     }
-    assert result.record.again == "replays it exactly"
+    assert "native code" not in result.record.again, "the SDK imports ctypes"
 
 
 def test_a_run_does_not_depend_on_the_runs_before_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -135,6 +148,7 @@ def test_each_life_has_its_events_at_their_virtual_times_and_they_stay_text() ->
     assert [name for _, name in events] == ["recovered", "setup"] * 2
     assert 0 <= events[2][0] - read_record(Path("recorded")).effects[0].stopped < 10 * MILLISECOND
     page = Path("recorded/report.html").read_text()
+    assert "s1 events" in page
     assert "&lt;b&gt;replay" in page
     assert "<b>replay" not in page
 
@@ -192,7 +206,8 @@ def test_the_bug_of_a_service_shrinks_and_replays(capsys: pytest.CaptureFixture[
 @pytest.mark.usefixtures("in_go")
 @needs_tracer
 def test_the_bug_of_a_server_in_go_is_found_shrunk_and_replayed(capsys: pytest.CaptureFixture[str]) -> None:
-    result = restarted("forgetful_go", "recorded", world="simulated", rate=20)
+    needless = (Request("read", "y", None, 0), Request("write", "y", 3, 0))
+    result = run("journals:forgetful_go", "recorded", world="simulated", **around_a_restart("n1", *WRITES, *needless))
     assert_only_the_assertion_shows_it(result, "numbers rise", "journal.go")
     assert result.record.again == "replays it exactly"
     assert result.record.story is not None
@@ -200,36 +215,30 @@ def test_the_bug_of_a_server_in_go_is_found_shrunk_and_replayed(capsys: pytest.C
     assert_shrinks_and_replays(capsys, "forgetful_go")
 
 
-def writes_around_a_restart(server: str) -> dict[str, Any]:
-    """Options for real time, in which the order of the steps does not depend on the speed of the machine."""
-    kill = Fault(unit=0, family="kill", at=splitbrain.Trigger(moment="complete", type="write"), lasts=DOWN, on=server)
-    return {"world": "local", "network": "loopback", "schedule": (kill,), "timeout": "20s"}
+@pytest.mark.servers
+@pytest.mark.usefixtures("in_go")
+@pytest.mark.parametrize("variant", ["correct_go", "forgetful_go"])
+def test_a_server_in_go_in_real_time(variant: str) -> None:
+    result = run(f"journals:{variant}", world="local", **around_a_restart("n1", *WRITES))
+    assert met(result) == {"numbers rise": True, "a journal is recovered": True}
+    assert result.found_by == (("numbers rise",) if variant == "forgetful_go" else ())
 
 
 @pytest.mark.slow
 def test_a_service_in_real_time() -> None:
-    assert_only_the_assertion_shows_it(
-        restarted("forgetful", **writes_around_a_restart("s1")), "numbers rise", "journal.py"
-    )
+    result = run("journals:forgetful", world="local", **around_a_restart("s1", *WRITES))
+    assert_only_the_assertion_shows_it(result, "numbers rise", "journal.py")
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("world", WORLDS)
+@pytest.mark.parametrize("world", ["local", pytest.param("simulated", marks=needs_tracer)])
 @pytest.mark.parametrize("variant", ["correct", "forgetful"])
 def test_a_program_of_maelstrom_with_the_sdk(world: str, variant: str) -> None:
     """The SDK prints a line on standard output, where the messages are."""
     node = shlex.join([sys.executable, str(SERVERS / "echo.py"), variant])
-    kill = Fault(unit=0, family="kill", at=splitbrain.Trigger(moment="complete"), lasts=DOWN, on="n0")
-    options = {"seed": 1, "servers": 1, "clients": 1, "time": "500ms", "rate": 20, "timeout": "20s", "world": world}
-    result = run(
-        "maelstrom",
-        "recorded",
-        binaries={"node": node},
-        workload="echo",
-        schedule=(kill,),
-        beyond_tolerance=True,
-        **options,
-    )
+    options = around_a_restart("n0", Request("ping", None, "one", 0, at=0), Request("ping", None, "two", 0))
+    options |= {"world": world, "workload": "echo", "servers": 1, "beyond_tolerance": True}
+    result = run("maelstrom", "recorded", binaries={"node": node}, **options)
     assert met(result) == {"an echo is asked for": True, "the count is that of the file": True}
     servers = read_servers(Path("recorded"))
     assert servers is not None

@@ -4,6 +4,7 @@ With the argument `forgetful`, it does not read the file after a restart. Client
 """
 
 import json
+import os
 import sys
 from pathlib import Path
 
@@ -12,6 +13,7 @@ from antithesis.lifecycle import send_event
 
 marks = Path("marks")
 marks.touch()
+os.fsync(os.open(".", os.O_RDONLY))
 count = 0 if "forgetful" in sys.argv else marks.stat().st_size
 send_event("started")
 
@@ -23,6 +25,8 @@ for line in sys.stdin:
         always(count == marks.stat().st_size, "the count is that of the file", {"count": count})
         with marks.open("a") as file:
             count += file.write(".")
+            file.flush()
+            os.fsync(file)
     reply = {**body, "type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
     sys.stdout.write(json.dumps({"src": message["dest"], "dest": message["src"], "body": reply}) + "\n")
     sys.stdout.flush()
