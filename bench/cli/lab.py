@@ -22,7 +22,7 @@ from ..exits import INVALID, VALID
 from ..labs import catalogue, grade_files, grading, handouts, submissions
 from ..labs.exam import Exam, read_secret
 from ..labs.grading import Grade, Mark
-from ..labs.lab import LABS
+from ..labs.lab import LABS, Case
 from ..labs.solutions import system_name
 from ..labs.sources import read_sources
 from ..labs.workers import Workers
@@ -181,7 +181,8 @@ def _marks(pool: Workers, exam: Exam, numbers: Sequence[int], folder: Path) -> I
         return
     announce(f"running {len(numbers)} cases, first with seed {exam.seeds[0]}")
     failed: dict[int, Mark] = {}
-    for mark in _case_by_case(pool, replace(exam, seeds=exam.seeds[:1]), numbers, folder):
+    small_first = sorted(numbers, key=lambda number: _size(exam.cases[number - 1]))
+    for mark in _case_by_case(pool, replace(exam, seeds=exam.seeds[:1]), small_first, folder):
         if mark.reason:
             if not failed:
                 _announce_first(mark)
@@ -197,6 +198,11 @@ def _case_by_case(pool: Workers, exam: Exam, numbers: Sequence[int], folder: Pat
     shares = [replace(exam, seeds=exam.seeds[first : first + size]) for first in range(0, len(exam.seeds), size)]
     for *earlier, last in [pool.begin([partial(grading.mark, each, n, folder) for each in shares]) for n in numbers]:
         yield next((mark for wait in earlier if (mark := wait()).reason), None) or last()
+
+
+def _size(case: Case) -> int:
+    """A guess at how long a case takes: the servers exchange messages for each request of a client."""
+    return case.servers * case.clients
 
 
 def _announce_first(failed: Mark) -> None:

@@ -296,7 +296,7 @@ def test_a_failure_with_the_first_seed_is_shown_before_other_seeds_run(
     monkeypatch.setattr(grading, "with_page", lambda _, mark, *__: mark)
     assert main.run(["lab", "check", "mine", "--case", "1", "--case", "2", "--case", "3", "-j", "1"]) == 1
     out, err = capsys.readouterr()
-    assert re.findall(r"tried (.*)", err.partition("FAIL")[0]) == ["1 1", "2 1"]
+    assert re.findall(r"tried (.*)", err.partition("FAIL")[0]) == ["1 1", "3 1", "2 1"]  # 2 has more clients
     assert re.findall(r"^(PASS|FAIL).*?(?:seed (\d))?$", out, re.MULTILINE) == [
         ("FAIL", "3"),
         ("FAIL", "1"),
