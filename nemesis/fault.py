@@ -26,32 +26,21 @@ TRIGGER_TIMES: Final = ("after", "wait")
 
 
 class Trigger(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_fields=True):
-    """Fire at the n-th time that something happens, instead of at a time.
+    """An event that begins or ends a fault: `Trigger(moment="role", type="leader", n=2)` is the second election.
 
-    `moment` says what: an operation is invoked or completed (`type` is its f), a node takes the role `type`, or, where
-    nodes are ours, a message of class `type` is about to be sent, was sent, or is delivered, or a sync starts or has
-    finished (`type` is the class whose handler asked for it). An empty `type` matches all. `after` is the earliest
-    time that counts, in nanoseconds.
+    The manual's page on faults lists the moments, and what `type` selects for each of them.
 
-    `node` restricts this to a moment at certain nodes: node names joined by commas, `primaries` (a node that leads at
-    that moment), `followers` (any other server), `unit:3` (those that unit 3 hit) or `others:3` (all but those); empty
-    means any.
-
-    Steps follow each other by `follows`: only what happens after that unit of the plan has begun counts. The moments
-    `start` and `stop` are when the unit `follows` begins and ends. `wait` is how long after the moment the fault
-    begins, in nanoseconds.
-
-    The moment `writes` is in a simulated handler that writes more than once; a kill then falls between two of the
-    writes. `type` names the sequence of writes, as `Effect.writes` does. Without a `type`, the trigger fires at the
-    first sequence that came at most `n` times so far. For other programs in the simulator, `writes` is just before a
-    change of a file: of the `type` `after_send` if the program has just sent something, and `other` before some others.
-
-    The moments `outage`, `failover` and `return` are when the outage `follows` begins, when another server takes over,
-    and when the outage ends. Of the other fields only `wait` counts. An outage may begin at the `return` of another.
-
-    The moment `served` is after the heal, when clients were served again. After a kill or pause at this moment they
-    ask once more. If its `until` is `served` too, a client asks while it is in force. It then takes away only as many
-    of the servers `on` as the system promises to serve without, leaders first.
+    Args:
+        moment: The kind of event, such as `invoke`, `role`, `after_send` or `sync_done`.
+        type: Counts only events of this operation, role or message class. Empty counts all.
+        n: The trigger fires at the n-th matching event.
+        after: Events before this time do not count.
+        node: Counts only events at these nodes: names joined by commas, `primaries` (a server that leads at that
+            moment), `followers`, `unit:3` (the servers that fault 3 hit) or `others:3`. Empty counts all.
+        follows: The number of another fault. Only events after its start count. The moments `start` and `stop` are the
+            start and the end of that fault.
+        wait: The time between the event and the start of the fault. The moments `outage`, `failover` and `return` use
+            only this field and `follows`.
     """
 
     moment: Moment
@@ -75,36 +64,37 @@ class Trigger(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknow
 
 
 class Fault(msgspec.Struct, frozen=True, kw_only=True, gc=False, forbid_unknown_fields=True):
-    """One fault and its undo, before it is known whom it hits.
+    """One fault of a plan: `Fault(family="kill", on="leader", at="1s", lasts="2s")`.
 
-    Give times as `"3s"` or as a timedelta; the fields hold nanoseconds. Without `unit`, a fault is numbered by its
-    position in the schedule.
+    A fault's targets are chosen only when it begins. Give times as `"3s"` or as a timedelta; the fields then hold
+    nanoseconds. The manual's page on faults lists the families, the targets and the shapes.
 
-    `unit` numbers the faults of a run from 0. `on` is a selector: `one`, `minority`, `majority`, `primaries`, `all`,
-    `trigger` (the node at which the trigger fired), `role:NAME` (those in that role), `group` (all of one group),
-    `unit:3` (those that unit 3 hit), `others:3` (the servers that it did not hit) or node names joined by commas.
-    `leader` is the latest server to lead, `ex-leader` the one before it, `followers` are the others, and `follower` is
-    one of these. `rest:3` are those that unit 3 hit, without one that does not lead. `A > B` aims at the links from the
-    nodes A to the nodes B only.
-
-    `shape` is the name of a partition shape or, for faults of messages and packets, which of them: `requests` of
-    clients, `replies` to them, those between `servers`, all if empty; `type` limits messages to a class. `at` is a time
-    in nanoseconds or a trigger, `lasts` how long until it is undone, in nanoseconds, unless the trigger `until` comes
-    first. At the time `by` it is over in any case, and its trigger no longer counts; 0: when all is healed.
-
-    `rate` is the probability per message or packet, how much faster or slower clocks run at most (0.01: one percent),
-    or for which share of the time slow servers stand still. `delay` is the largest extra delay per message or of its
-    duplicate, how long packets are delayed, or how far clocks step at most, in nanoseconds. `jitter` is how much more
-    or less packets may be delayed, in nanoseconds, `bandwidth` how many bytes pass in a second.
-    For administrative operations `type` is the name of the operation; empty: one of them.
-
-    For `links.hold`, `rate` is the share of connections (0: all) and `bandwidth` the pace of the release (0: a burst).
-    For `clients.timeout`, `delay` is the timeout. For `power`, it is how long before the server its disk stops.
-
-    The run waits for an `outage`: it begins once clients are served, and other faults come that much later. It ends
-    after a failover, no sooner than `linger` after it, and `lasts` is its bound. With `linger` 0 it lasts in full.
-    Operations that are invoked during a fault have the time `timeout`, if this is longer than the test's. For
-    `patient-clients`, a `timeout` is how long every second client waits, and no answer is demanded.
+    Args:
+        unit: The number of the fault, from 0. By default it is the fault's position in the plan.
+        family: The kind of fault, such as `partition` or `kill`.
+        at: When the fault begins: a time since the start, or a trigger.
+        lasts: How long the fault lasts, unless `until` ends it earlier.
+        on: The servers that it hits, such as `one`, `leader` or `s1,s2`. `A > B` selects the links from A to B.
+        shape: For a partition, which links are cut. For faults of messages and packets, `requests`, `replies` or
+            `servers`; empty means all traffic.
+        rate: The probability for each message or packet. For `clock.drift`, the largest error (0.01 is one percent).
+            For `cpu.slow`, the share of time in which a server is stopped. For `links.hold`, the share of connections
+            (0 means all).
+        delay: The largest extra delay of a message or its duplicate, or the delay of packets. For `clock.jump`, the
+            largest jump. For `clients.timeout`, the timeout. For `power`, how long the disk stalls before the server
+            stops.
+        jitter: How much the delay of packets varies, in both directions.
+        bandwidth: Bytes per second. For `links.hold`, the speed at which held data is released (0 means at once).
+        type: Limits a fault of messages to one message class. For `admin`, the name of the operation; empty chooses
+            one.
+        until: A trigger that ends the fault.
+        by: The time at which the fault ends at the latest, and after which its trigger no longer fires. 0 means the
+            heal.
+        outage: Whether the fault is an outage. An outage begins once clients are served, postpones the other faults,
+            and ends after a failover, or after `lasts` at the latest.
+        linger: The least time that an outage continues after the failover. With 0, it continues for all of `lasts`.
+        timeout: A longer timeout for the operations that are invoked during the fault. For `patient-clients`, every
+            second client waits this long, and no answer is required.
     """
 
     unit: int = UNNUMBERED

@@ -140,23 +140,35 @@ def deaf_clients(nodes: Nodes, random: Random) -> Grudge:
 
 
 SHAPES: Mapping[str, Shape] = {
-    "halves": Shape("two halves of the servers, by name", halves, 2, clients=False, aimed=False),
-    "random-halves": Shape("two random halves of the servers", random_halves, 2, clients=False, aimed=False),
+    "halves": Shape("between the first and the second half of the servers", halves, 2, clients=False, aimed=False),
+    "random-halves": Shape("between two random halves of the servers", random_halves, 2, clients=False, aimed=False),
     "majorities-ring": Shape(
-        "every server sees a majority, no two the same", majorities_ring, 3, clients=False, aimed=False
+        "each server still reaches a majority, but a different one", majorities_ring, 3, clients=False, aimed=False
     ),
-    "bridge": Shape("two halves that share one server", bridge, 3, clients=False, aimed=False),
-    "isolate": Shape("targets cut from the other servers, clients reach all", isolate, 2, clients=False, aimed=True),
-    "isolate-fully": Shape("targets cut from everyone, clients too", isolate_fully, 1, clients=True, aimed=True),
-    "sides": Shape("targets and some clients | everyone else", sides, 1, clients=True, aimed=True),
-    "link": Shape("targets cut from one other server", link, 2, clients=False, aimed=True),
-    "deaf": Shape("targets receive nothing from other servers", deaf, 2, clients=False, aimed=True),
-    "mute": Shape("nobody hears the targets", mute, 1, clients=True, aimed=True),
-    "clients": Shape("some clients cut from the targets", clients, 1, clients=True, aimed=True),
-    "deaf-clients": Shape("some clients receive nothing from the targets", deaf_clients, 1, clients=True, aimed=True),
-    "thirds": Shape("three random parts of the servers", thirds, 2, clients=False, aimed=False),
-    "with-one": Shape("targets and one other server | the other servers", with_one, 3, clients=False, aimed=True),
-    "deaf-fully": Shape("targets hear nobody", deaf_fully, 1, clients=True, aimed=True),
+    "bridge": Shape(
+        "between two halves, except for one server that reaches both", bridge, 3, clients=False, aimed=False
+    ),
+    "isolate": Shape(
+        "between the targets and the other servers; clients still reach all", isolate, 2, clients=False, aimed=True
+    ),
+    "isolate-fully": Shape(
+        "between the targets and everyone else, including clients", isolate_fully, 1, clients=True, aimed=True
+    ),
+    "sides": Shape("between the targets with some clients, and everyone else", sides, 1, clients=True, aimed=True),
+    "link": Shape("between the targets and one other server", link, 2, clients=False, aimed=True),
+    "deaf": Shape("from the other servers to the targets, in this direction only", deaf, 2, clients=False, aimed=True),
+    "mute": Shape("from the targets to everyone else, in this direction only", mute, 1, clients=True, aimed=True),
+    "clients": Shape("between the targets and some clients", clients, 1, clients=True, aimed=True),
+    "deaf-clients": Shape(
+        "from the targets to some clients, in this direction only", deaf_clients, 1, clients=True, aimed=True
+    ),
+    "thirds": Shape("between three random parts of the servers", thirds, 2, clients=False, aimed=False),
+    "with-one": Shape(
+        "between the targets with one more server, and the remaining servers", with_one, 3, clients=False, aimed=True
+    ),
+    "deaf-fully": Shape(
+        "from everyone else to the targets, in this direction only", deaf_fully, 1, clients=True, aimed=True
+    ),
 }
 
 

@@ -8,14 +8,14 @@ from splitbrain.systems.system import FaultModel, Share, Tolerance
 from .family import BY_NAME, DISKS, FAMILIES, LOSSY, STOPS, Family
 
 PATTERNS: Mapping[str, str] = {
-    "moving": "partitions in two or three parts, one after the other without a pause; or one server changes sides",
-    "leaders": "each new leader is hit soon after its election, and may be back when the next leader is hit",
-    "replies": "answers to clients are lost after execution, or come late and overtaken",
-    "late": "messages are kept back until a server was away and is back, past a restart or a change of leader",
-    "kinds": "messages of a few classes are kept back, late, doubled or lost, however rare they are",
+    "moving": "one partition follows another without a pause, or one server changes sides",
+    "leaders": "each new leader is killed, paused or cut off soon after its election",
+    "replies": "operations are executed, but their answers are lost, late or reordered",
+    "late": "messages are held back until after a restart or a change of leader",
+    "kinds": "messages of a few classes, even rare ones, are held back, delayed, duplicated or lost",
     "late-answers": "a leader is paused until another one leads, and then receives the answers that were on their way",
     "between-writes": "servers are killed between two writes of a handler, rare handlers first (simulated only)",
-    "away": "after the heal the leaders go away, then other servers, and clients must still be served",
+    "away": "after the heal, leaders and then other servers are stopped, and clients must still be served",
 }
 """Faults of several families put together."""
 

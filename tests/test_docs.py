@@ -1,5 +1,6 @@
 """What the documents say of the code is true."""
 
+import inspect
 import re
 import runpy
 import subprocess
@@ -150,6 +151,18 @@ def test_the_index_names_every_page_of_the_manual() -> None:
 
 def test_the_readme_is_short() -> None:
     assert len((ROOT / "README.md").read_text().split()) <= 800
+
+
+def test_each_argument_in_the_api_has_a_type_a_default_and_a_meaning() -> None:
+    sections = dict(re.findall(r"### (\w+)\n(.*?)(?=\n#)", (ROOT / "docs/reference/api.md").read_text(), re.DOTALL))
+    assert '| `liveness` (keyword) | `Duration` or `None` | `"30s"` |' in sections["external"]
+    for name in sections.keys() - {"Monitor"}:
+        rows = {row[0]: row[1:] for row in re.findall(r"\| `([\w*]+)`.*? \| (.*?) \| (.*?) \| (.*) \|", sections[name])}
+        parameters = inspect.signature(getattr(splitbrain, name)).parameters
+        assert [argument.lstrip("*") for argument in rows] == list(parameters), name
+        for argument, (kind, default, meaning) in rows.items():
+            assert meaning, f"describe {argument} below Args: in the docstring of {name}"
+            assert (kind and default) or argument.startswith("**"), (name, argument)
 
 
 def test_the_generated_parts_are_current() -> None:
