@@ -3,6 +3,8 @@
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+from msgspec.structs import replace
+
 from splitbrain.reports.server_record import RoleSpan, ServerRecord, role_spans
 from splitbrain.reports.story.steps import Step
 from splitbrain.reports.story.trace import HANDLED
@@ -17,11 +19,20 @@ def servers_of(
     """
     senders: dict[str, str] = {}
     asked: dict[int, str] = {}
+    kills: list[tuple[str, int]] = []
     for event in events:
         if event["kind"] in HANDLED:
             senders[event["dst"]] = event["src"]
+        elif event["kind"] == "kill":
+            kills.append((event["dst"], event["time"]))
         elif event["kind"] == "complete" and event["fields"][0] >= 0 and senders.get(event["dst"]) in names:
             asked[event["fields"][0]] = senders[event["dst"]]
     reported = ((each.time, each.node, each.role) for each in steps if each.kind in (*HANDLED, "kill"))
-    roles = role_spans(reported, steps[-1].time) if steps else tuple(noticed)
+    roles = role_spans(reported, steps[-1].time) if steps else tuple(_until_killed(span, kills) for span in noticed)
     return ServerRecord(names=tuple(names), asked=asked, roles=roles, logs=())
+
+
+def _until_killed(span: RoleSpan, kills: Iterable[tuple[str, int]]) -> RoleSpan:
+    """The world may notice late that a killed server has lost its role."""
+    during = (time for server, time in kills if server == span.server and span.start <= time < span.end)
+    return replace(span, end=min(during, default=span.end))
