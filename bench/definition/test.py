@@ -285,10 +285,7 @@ class Test(_OfSystem, frozen=True, kw_only=True):
 
     def __repr__(self) -> str:
         """What makes this test again, without what is usual."""
-        usual = Test(system=self.system, workload=self.workload, seed=self.seed)
-        said = {name: getattr(self, name) for name in self.__struct_fields__ if name != "open_ended"}
-        needed = ("system", "workload", "seed", *(() if self.open_ended else ("time",)))
-        chosen = {name: value for name, value in said.items() if name in needed or value != getattr(usual, name)}
+        chosen = {"system": self.system, "workload": self.workload, "seed": self.seed, **unusual(self)}
         return f"Test({', '.join(f'{name}={value!r}' for name, value in chosen.items())})"
 
     def _ask_system(self) -> None:
@@ -314,6 +311,21 @@ OPTIONS: Final[Mapping[str, Option]] = {
 
 _OPTIONAL: Final = tuple(field.name for field in msgspec.structs.fields(Test) if field.default is None)
 """The fields that may be None. For all other fields, None is a mistake."""
+
+
+def unusual(test: Test) -> dict[str, Any]:
+    """The fields that make the test again, besides its system, workload and seed.
+
+    Some defaults depend on the world. A field is left out only if its value is the default in the test's world too.
+    """
+    usual = [Test(test.system, workload=test.workload, seed=test.seed, world=world) for world in (None, test.world)]
+    values = {name: getattr(test, name) for name in test.__struct_fields__ if name != "open_ended"}
+    needed = () if test.open_ended or test.requests else ("time",)  # Without a time, the run could get longer.
+    return {
+        name: value
+        for name, value in values.items()
+        if name in needed or any(value != getattr(each, name) for each in usual)
+    }
 
 
 def as_data(test: Test) -> dict[str, Any]:

@@ -82,7 +82,8 @@ def objection_to(
     """
     if inert(plan, effects):
         planned = "1 fault was planned, and it" if len(plan) == 1 else f"{len(plan)} faults were planned, and not one"
-        return "inert", f"{planned} had {'no' if len(plan) == 1 else 'an'} effect"
+        reason = next((f": {effect.downgraded}" for effect in effects if effect.downgraded), "")
+        return "inert", f"{planned} had {'no' if len(plan) == 1 else 'an'} effect{reason}"
     under_faults = served(history, effects, healed_at)
     if under_faults is None or not under_faults.hardly:
         return None

@@ -119,7 +119,16 @@ def test_a_failure_in_real_time_suggests_the_simulator_if_that_has_its_faults(fa
     [("etcd", {}, 50), ("etcd", {"world": "local"}, 300), ("etcd", {"rate": 300}, 300), ("s3", {}, 30)],
 )
 def test_a_simulated_database_has_a_lower_default_rate(system: str, given: dict[str, Any], rate: int) -> None:
-    assert Test(system, **{"world": "simulated", "network": "loopback", **given}).rate == rate
+    test = Test(system, **{"world": "simulated", "network": "loopback", **given})
+    assert test.rate == rate
+    assert eval(repr(test)) == test
+
+
+@pytest.mark.slow
+def test_a_plan_with_a_fault_that_the_system_does_not_tolerate_says_what_to_change() -> None:
+    result = simulated("plain", schedule=[Fault(family="power", on="n1", at="100ms", delay="10ms", lasts="100ms")])
+    assert result.grade == "inert"
+    assert result.record.sentence.endswith("`Tolerance` has power=0: raise that, or use --beyond-tolerance")
 
 
 @pytest.mark.parametrize(
