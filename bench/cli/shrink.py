@@ -19,7 +19,6 @@ from ..definition.test import Test
 from ..directories.directory import HISTORY, find_run, link_latest, place, read_plan
 from ..driving.driver import Progress
 from ..driving.preparation import plan_of, resolve
-from ..driving.replay_command import command as command_of
 from ..driving.replay_command import replay_command
 from ..exits import INVALID
 from ..judging.stages import judging
@@ -98,7 +97,7 @@ def command(recorded: str, emit_test: Path | None, runs_dir: Path, budget: Budge
     link_latest(runs_dir, result.directory)
     show([Line(""), Line(_compared(before, result, shrunk.runs), "strong")])
     if emit_test is not None:
-        _write(emit_test, emitted(result, emit_test.parent, command_of(before.test)))
+        _write(emit_test, emitted(result, emit_test.parent, before.test))
         show([Line(f"Test: {shown_path(emit_test)}", "dim")])
     more = {"recorded": shown_path(path), "attempts": shrunk.runs, "emitted": path_of(emit_test)}
     return result.exit_code, lambda: {**result_document(result), **more}

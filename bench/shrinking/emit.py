@@ -2,7 +2,7 @@
 
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from decimal import Decimal
 from pathlib import Path
 from textwrap import wrap
@@ -16,54 +16,41 @@ from splitbrain.support.units import SHORTEST, UNITS
 from ..definition.catalogue import canonical, is_solution, system_names
 from ..definition.generators import Request
 from ..definition.own_files import named_paths
-from ..definition.test import Test
+from ..definition.test import Test, unusual
+from ..driving.replay_command import command
 from ..run import RunResult
 from ..worlds.choice import kind_of_test
 from .layout import Bracketed, Code, folded, joined
 
-LEFT_OUT: Final = ("system", "workload", "seed", "schedule", "requests", "open_ended")
+LEFT_OUT: Final = ("system", "workload", "seed", "schedule", "requests")
 """Fields of a test that are written in their own way."""
 TIMES: Final = ("time", "timeout", "at", "lasts", "delay", "jitter", "after", "wait", "linger", "by")
 LINE: Final = 88
 """So many characters stand in a line, as formatters have it."""
-EXACT: Final = (
-    "This repeats one run exactly. Another version of the server or of Splitbrain has another timing, and may pass "
-    "although the bug is still there. To check a fix, also run this command with more seeds (--seeds 20):"
+WHY_ORIGINAL: Final = (
+    "The shrunk test fails only with its exact timing. Another version of the server has another timing, so it may "
+    "pass that test and still have the bug. The original run has many more chances to show the bug. To be surer of a "
+    "fix, also try more seeds (--seeds 20):"
 )
 
 
-def emitted(result: RunResult, folder: Path = Path(), found_by: str = "") -> str:
-    """The text of a file with one test. It imports the system, fails as the run did, and passes once that is mended.
+def emitted(result: RunResult, folder: Path = Path(), original: Test | None = None) -> str:
+    """The text of a file with a test. It imports the system, fails as the run did, and passes once that is mended.
 
     The file is meant for `folder`. Paths in the test lead from the present working directory, wherever pytest starts.
-    `found_by` is the command of the run that was shrunk.
+    `original` is the test that was shrunk. For real servers it becomes a second test of the file.
     """
-    test = result.test
-    module, _, attribute = system_names().get(canonical(test.system), test.system).partition(":")
-    renamed = "" if attribute == "system" else " as system"
-    used = {type(each).__name__ for each in _parts(test)}
-    names = ", ".join([*sorted({*used, "Test"}), "verify"])
-    system = [] if _by_name(test) else [f"from {module} import {attribute}{renamed}"]
-    imports = sorted([f"from splitbrain import {names}", *system])
-    body = "verify(TEST)"
-    if (test.binaries or ".py:" in test.system + test.workload) and named_paths(test):
-        imports = ["from contextlib import chdir", "from pathlib import Path", "", *imports]
-        body = f"with chdir({_way_back(folder)}):\n        {body}"
-    if found_by and kind_of_test(test).costly:
-        comment = (*wrap(EXACT, LINE - 6), f"  {found_by}")
-        body = "".join(f"# {printable(line)}\n    " for line in comment) + body
-    # The test stands outside of the function, whose code pytest prints when it fails.
-    made = "\n".join(folded(Bracketed("TEST = Test(", tuple(_arguments(test)), ")"), LINE))
-    return f'''"""{_docstring(result)}"""
-
-{chr(10).join(imports)}
-
-{made.removesuffix(",")}
-
-
-def test_{subject(result)}() -> None:
-    {body}
-'''
+    test, name = result.test, f"test_{subject(result)}"
+    tests = {"TEST": test}
+    functions = [_function(name, "TEST", test, folder)]
+    if original is not None and not original.requests and original != test and kind_of_test(test).costly:
+        tests["ORIGINAL"] = original
+        comment = (*wrap(WHY_ORIGINAL, LINE - 6), f"  {command(original)}")
+        functions.append(_function(f"{name}_in_the_original_run", "ORIGINAL", original, folder, comment))
+    # The tests stand outside of the functions, whose code pytest prints when they fail.
+    constants = [_constant(constant, each) for constant, each in tests.items()]
+    head = "\n\n".join((f'"""{_docstring(result)}"""', "\n".join(_imports([*tests.values()])), *constants))
+    return "\n\n\n".join((head, *functions)) + "\n"
 
 
 def subject(result: RunResult) -> str:
@@ -73,6 +60,32 @@ def subject(result: RunResult) -> str:
     anomalies = [evidence.anomaly for verdict in result.verdicts for evidence in verdict.evidence]
     found = ["crash"] if record.grade == "crashed" else [*monitors, *anomalies, *result.found_by]
     return re.sub(r"\W+", "_", found[0]).strip("_").lower()
+
+
+def _imports(tests: Sequence[Test]) -> list[str]:
+    """The lines that import what these tests of one system use."""
+    test = tests[0]
+    module, _, attribute = system_names().get(canonical(test.system), test.system).partition(":")
+    renamed = "" if attribute == "system" else " as system"
+    used = {type(part).__name__ for each in tests for part in _parts(each)}
+    names = ", ".join([*sorted({*used, "Test"}), "verify"])
+    system = [] if _by_name(test) else [f"from {module} import {attribute}{renamed}"]
+    standard = ["from contextlib import chdir", "from pathlib import Path", ""] if _has_paths(test) else []
+    return [*standard, *sorted([f"from splitbrain import {names}", *system])]
+
+
+def _constant(name: str, test: Test) -> str:
+    return "\n".join(folded(Bracketed(f"{name} = Test(", tuple(_arguments(test)), ")"), LINE)).removesuffix(",")
+
+
+def _function(name: str, constant: str, test: Test, folder: Path, comment: Sequence[str] = ()) -> str:
+    call = f"verify({constant})"
+    body = [f"with chdir({_way_back(folder)}):", f"    {call}"] if _has_paths(test) else [call]
+    return "\n    ".join((f"def {name}() -> None:", *(f"# {printable(line)}" for line in comment), *body))
+
+
+def _has_paths(test: Test) -> bool:
+    return bool((test.binaries or ".py:" in test.system + test.workload) and named_paths(test))
 
 
 def _way_back(folder: Path) -> str:
@@ -126,11 +139,12 @@ def _arguments(test: Test) -> Iterator[Code]:
     yield _named("system", test.system) if _by_name(test) else "system=system"
     yield _named("workload", test.workload)
     yield _named("seed", test.seed)
-    usual = Test(system=test.system, workload=test.workload, seed=test.seed)
-    for name in test.__struct_fields__:
-        value = getattr(test, name)
+    given = unusual(test)
+    if not test.requests and not test.schedule:
+        given["planner"] = test.planner  # so that the seed draws the same faults in later releases
+    for name, value in given.items():
         follows = (name == "faults" and test.schedule) or (name == "operations" and test.requests)
-        if name not in LEFT_OUT and value != getattr(usual, name) and not follows:
+        if name not in LEFT_OUT and not follows:
             yield _named(name, value)
     is_numbered = all(each.unit == place and _is_long(each) for place, each in enumerate(test.schedule))
     for name, parts in (("schedule", test.schedule), ("requests", test.requests)):

@@ -42,18 +42,23 @@ def test_the_first_trial_repeats_the_run_although_it_has_no_warm_up() -> None:
 
 
 def test_a_failure_shrinks_to_a_test_that_passes_with_the_correct_server(capsys: pytest.CaptureFixture[str]) -> None:
-    assert simulated("forgetful", "recorded").grade == "invalid"
+    recorded = simulated("forgetful", "recorded")
+    assert recorded.grade == "invalid"
     assert command(["shrink", "recorded", "--emit-test", "test_it.py", "--json"]) == 1
     printed = capsys.readouterr()
     explanation = json.loads(printed.out)["explanation"]
     assert [each["fault"] for each in explanation["needs_faults"]] == ["kill"]
     emitted = runpy.run_path("test_it.py")
     assert len(emitted["TEST"].requests) <= 10
-    (test,) = (function for name, function in emitted.items() if name.startswith("test_"))
-    with pytest.raises(AssertionError, match="See it again"):
-        test()
+    assert emitted["ORIGINAL"] == recorded.test
+    tests = [name for name in emitted if name.startswith("test_")]
+    assert len(tests) == 2
+    for name in tests:
+        with pytest.raises(AssertionError, match="See it again"):
+            emitted[name]()
     Path("test_it.py").write_text(Path("test_it.py").read_text().replace("import forgetful", "import plain"))
-    runpy.run_path("test_it.py")[test.__name__]()
+    for name in tests:
+        runpy.run_path("test_it.py")[name]()
 
 
 @pytest.mark.parametrize(("variant", "found_by"), [("stalling", "liveness"), ("brittle", "crash")])
