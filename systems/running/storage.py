@@ -41,9 +41,11 @@ def storage_of(engine: Engine, server: Container) -> Storage:
     words = _without_entry_point(server)
     place = next((place for place, word in enumerate(words) if PurePosixPath(word).name in _SERVERS), None)
     found = Storage() if place is None else _SERVERS[PurePosixPath(words[place]).name](engine, server, words[place:])
-    if _NEW_GALERA.search(" ".join((*server.command, *map("=".join, server.variables.items())))):
+    settings = " ".join((*server.command, *map("=".join, server.variables.items())))
+    has_choice = re.search(r"\b(if|case) |\|\|", " ".join(server.command))  # a script may found it only once
+    if _NEW_GALERA.search(settings) and not has_choice:
         return Storage(found.folders, _founds_galera())
-    if place == 0 or (found.risk and found.risk.is_certain):
+    if place == 0 or (found.risk and found.risk.is_certain and not has_choice):
         return found
     starter = PurePosixPath(server.command[0]).name
     return Storage(found.folders, Risk(f"is started by {starter}, which may not keep the data when it runs again"))

@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
+from typing import Final
 
 import msgspec
 
@@ -15,7 +16,9 @@ from splitbrain.systems.running.images import login_of
 from splitbrain.systems.running.settings import settings_of
 
 from .guardian import Guardian
-from .ledger import Ledger
+from .ledger import Ledger, Step
+
+LONG: Final = 120
 
 
 def restore(ledger: Ledger, say: Callable[[str], None]) -> bool:
@@ -31,7 +34,7 @@ def restore(ledger: Ledger, say: Callable[[str], None]) -> bool:
         left = ledger.directory.exists()
         say(f"{ledger.directory}: {error}" if left else "the guardian has undone the faults and removed the run's data")
         return not left
-    done = [f"ran {shown(step.undo)}" for step in steps if step not in ledger.steps()]
+    done = [_undone(step) for step in steps if step not in ledger.steps()]
     changes = [f"the cluster has changed: {each.text}" for each in result.differences if not each.is_fault]
     if not result.problems:
         ledger.remove()
@@ -41,6 +44,12 @@ def restore(ledger: Ledger, say: Callable[[str], None]) -> bool:
     for line in (*done, *result.problems, *changes):
         say(f"{run.cluster.source}: {line}")
     return not result.problems and not changes
+
+
+def _undone(step: Step) -> str:
+    """The undo itself, unless it is a long script, as those of partitions between containers are."""
+    command = shown(step.undo)
+    return f"ran {command}" if len(command) < LONG else f"undid {step.name}"
 
 
 def _secrets(cluster: RunningCluster) -> dict[str, str]:

@@ -122,6 +122,7 @@ def test_links_are_not_cut_in_a_network_of_others(mode: str) -> None:
         (container("nats-server -js -sd /data"), "doubtful"),
         (container("nats-server -c nats.conf", Tmpfs={"/tmp": ""}), "doubtful"),
         (container("redis-server unreadable.conf --save ''"), "doubtful"),
+        (container("sh -c 'if [ -e seen ]; then mariadbd; else mariadbd --wsrep-new-cluster; fi'"), "doubtful"),
         (container("shop-store"), "doubtful"),
         (container("etcd", PortBindings={"2379/tcp": [{"HostPort": "7000-7009"}]}), "doubtful"),
         (container("etcd --data-dir /tmp/etcd", Tmpfs={"/tmp": ""}), "harmful"),

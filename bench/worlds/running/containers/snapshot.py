@@ -19,6 +19,7 @@ from .namespaces import beside, nsenter
 from .rules import LISTING, listed
 
 GONE: Final = State(id="", status="gone")
+GO_BACK: Final = "let it lead to the run's engine again (see `docker context ls`)"
 
 
 class Snapshot(msgspec.Struct, frozen=True):
@@ -48,7 +49,8 @@ class Inspector:
             self._names[engine][node] = placement.name
             self._identities[engine] = placement.identity
         if cluster.containers and self._engine:
-            self._names[self._engine] |= {name: member.name for name, member in cluster.containers.others.items()}
+            members = cluster.containers.others | ({} if cluster.placements else cluster.containers.servers)
+            self._names[self._engine] |= {name: member.name for name, member in members.items()}
 
     def snapshot(self, *, may_use_helpers: bool) -> Snapshot:
         """The containers as they are now. Only root sees their rules without a helper container."""
@@ -86,17 +88,17 @@ class Inspector:
     def other_engine(self) -> str:
         """A sentence if a command now leads to another engine than at the start, whose answers prove nothing; else "".
 
-        The records of earlier releases have no identities. There an engine must know one of the servers.
+        An engine without an identity, as in the records of earlier releases, must know one of the containers.
         """
-        advice = "choose the run's engine again (docker context use)"
-        for engine, identity in self._identities.items():
-            with suppress(UsageError):  # a silent engine shows itself by the commands that fail
-                if engine.identity() != identity:
-                    return f"`{engine.line}` leads to another engine than at the start of the run: {advice}"
-        if self._engine and self._cluster.containers and not self._identities:
+        for engine, names in self._names.items():
+            identity = ""
             with suppress(UsageError):
-                if not self._engine.inspect(member.name for member in self._cluster.containers.servers.values()):
-                    return f"`{self._engine.line}` knows none of the run's containers: {advice}"
+                identity = self._identities.get(engine, "") and engine.identity()
+            if identity and identity != self._identities[engine]:
+                return f"`{engine.line}` leads to another engine than at the start of the run: {GO_BACK}"
+            with suppress(UsageError):  # a silent engine shows itself by the commands that fail
+                if names and not identity and not engine.inspect(names.values()):
+                    return f"`{engine.line}` knows none of the run's containers: {GO_BACK}"
         return ""
 
     def _containers(self) -> dict[str, Container]:
