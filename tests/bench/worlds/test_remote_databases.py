@@ -106,3 +106,27 @@ def test_a_key_that_only_ssh_agent_has(made: sshd.Hosts, tmp_path: Path, monkeyp
                 assert client.exec_command("id -un")[1].read() == b"root\n"
         finally:
             agent.kill()
+
+
+ASSERTING = """
+import splitbrain
+from splitbrain.systems.external.etcd.server import Etcd
+
+WRITE = '''
+line() { echo '{"antithesis_assert": {"assert_type": "always", "message": "it holds", "condition": '$1'}}'; }
+{ yes "$(line true)" | head -n 20000; line false; } > "$ANTITHESIS_SDK_LOCAL_OUTPUT"; exec "$@"
+'''
+
+class Asserting(Etcd):
+    def commands(self, site):
+        return [["sh", "-c", WRITE, "sh", *command] for command in super().commands(site)]
+
+system = splitbrain.external("asserting", "etcd", Asserting(), note="", workloads=("register",), servers=1)
+"""
+
+
+def test_assertions_come_from_a_host_also_if_no_answer_has_room_for_them(made: sshd.Hosts, tmp_path: Path) -> None:
+    (tmp_path / "asserting_etcd.py").write_text(ASSERTING)
+    remote = Remote(hosts=("db1",), python=sys.executable)
+    result = run(f"{tmp_path}/asserting_etcd.py:system", seed=1, remote=remote, faults="none", operations=5, clients=1)
+    assert (result.found_by, result.record.objection) == (("it holds",), None)
