@@ -3,7 +3,7 @@
 import os
 import threading
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Final
@@ -27,6 +27,7 @@ MOST_EVENTS: Final = 2000
 """Of each server, the record has so many events: the first half, and the last."""
 BUFFER: Final = 4096
 """The C library writes the buffer of a file in multiples of so many bytes."""
+FLUSH: Final = "flush after each line (with the SDK for C++, call fflush(NULL))"
 
 
 @dataclass
@@ -52,6 +53,8 @@ class Collector:
         self._findings: dict[str, Finding] = {}
         self._events: dict[str, list[LogLine]] = {}
         self._dropped = Counter[str]()
+        self._has_written: dict[str, bool] = {}
+        """For each server that has opened a file."""
         self._problem = ""
         """The first reason why a broken assertion may have been missed."""
         self._warnings: dict[str, str] = {}
@@ -78,25 +81,29 @@ class Collector:
         assertions = tuple(self._assertions[key] for key in sorted(self._assertions))
         findings = sorted(self._findings.values(), key=lambda each: each.time)
         events = sorted((each for own in self._events.values() for each in own), key=lambda each: each.time)
-        dropped = (
-            f"{server} wrote too many events, so {count:,} from the middle of the run are not shown"
-            for server, count in self._dropped.items()
-        )
         return replace(
             record,
             assertions=assertions,
             findings=tuple(replace(each, time=within_run(each.time)) for each in findings),
             events=tuple(replace(each, time=within_run(each.time)) for each in events),
             facts=(*record.facts, ("assertions", run_sentence(assertions))) if assertions else record.facts,
-            warnings=(*record.warnings, *self._warnings.values(), *dropped),
+            warnings=(*record.warnings, *self._all_warnings()),
             objection=("unknown", self._problem) if self._problem else record.objection,
         )
+
+    def _all_warnings(self) -> Iterator[str]:
+        yield from self._warnings.values()
+        for server, count in self._dropped.items():
+            yield f"{server} wrote too many events, so {count:,} from the middle of the run are not shown"
+        if self._has_written and not any(self._has_written.values()) and not self._problem:
+            yield f"the servers opened their files of assertions, but left them empty; if assertions ran, {FLUSH}"
 
     def _take(self, server: str, chunk: Chunk) -> None:
         with self._lock:
             time = self._now() + chunk.offset
             stream = self._streams.setdefault((server, chunk.file), _Stream())
             stream.size += len(chunk.data)
+            self._has_written[server] = self._has_written.get(server, False) or bool(chunk.data)
             # A writer that goes on at its old position in a truncated file leaves zeros before it.
             whole, newline, rest = chunk.data.replace(b"\0", b"").rpartition(b"\n")
             if newline:
@@ -120,8 +127,7 @@ class Collector:
         if is_cut and stream.size % BUFFER == 0 and not self._problem:
             self._warnings.setdefault(
                 "buffer",
-                f"{server} seems to buffer its file of assertions, so its last lines were lost when it was killed: "
-                "flush after each line (with the SDK for C++, call fflush(NULL))",
+                f"{server} seems to buffer its file of assertions, so a kill lost its last lines: {FLUSH}",
             )
 
     def _read(self, server: str, line: bytes, time: int) -> str:

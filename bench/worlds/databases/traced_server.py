@@ -10,13 +10,13 @@ from typing import Final, TypeVar
 from splitbrain.errors import ContractError
 from splitbrain.systems.database import Database, Site
 
-from ..assertions.files import AssertionFiles, Deliver
+from ..assertions.files import AssertionFiles
 from ..processes.clients.launcher import Caller
 from ..tracer.disk import TracedDisk
 from ..tracer.log_times import LogTimes
 from ..tracer.machine import Machine
 from ..tracer.relay import Relay
-from ..tracer.simulation import WORKSPACE, Simulation
+from ..tracer.simulation import Simulation
 from ..tracer.tracer import Slice
 from . import adapter_calls
 from .programs import misplaced
@@ -46,7 +46,7 @@ class TracedServer(Server):
         simulation: Simulation,
         relay: Relay,
         caller: Callable[[], Caller],
-        deliver: Deliver,
+        assertions: AssertionFiles,
     ) -> None:
         super().__init__(database, site, log)
         self.machine = Machine(simulation, site.name, self._ran, site.address)
@@ -57,7 +57,7 @@ class TracedServer(Server):
         self._simulation = simulation
         self._relay = relay
         self._caller = caller
-        self._assertions = AssertionFiles(site.name, simulation.workspace, deliver, WORKSPACE)
+        self._assertions = assertions
 
     def prepare(self) -> None:
         self._call(adapter_calls.prepare)

@@ -21,6 +21,7 @@ from ..processes.clients.launcher import Launcher, Processes
 from ..processes.clients.worker import Adapter, Place
 from ..processes.recorder import LONGEST_LINE, MOST_LINES
 from ..processes.workspace import Workspace
+from ..tracer.assertion_files import traced_files
 from ..tracer.log_times import LogTimes
 from ..tracer.machine import Machine
 from ..tracer.relay import Relay
@@ -64,7 +65,8 @@ class VirtualTime(Backend):
     def server(self, site: Site, log: Path, deliver: Deliver) -> Server:
         directory, caller = self.workspace.path / site.name, partial(self.caller, site.name)
         directory.mkdir()
-        server = TracedServer(self.database, site, log, directory, self._simulation, self.network, caller, deliver)
+        assertions = traced_files(site.name, self._simulation, self.setting.test.planner, deliver)
+        server = TracedServer(self.database, site, log, directory, self._simulation, self.network, caller, assertions)
         self._machines[site.name] = server.machine
         if self._keeps_logs:
             server.log_times = self._log_times[site.name] = LogTimes(log)

@@ -7,11 +7,10 @@ from pathlib import Path
 
 from splitbrain.nemesis.family import Family
 
-from ..assertions.collector import Collector
-from ..assertions.files import AssertionFiles, Deliver
+from ..assertions.files import AssertionFiles
 from ..tracer.disk import TracedDisk
 from ..tracer.machine import Machine
-from ..tracer.simulation import WORKSPACE, Simulation
+from ..tracer.simulation import Simulation
 from ..tracer.tracer import Slice
 from .node import Node
 from .router import Router
@@ -26,12 +25,12 @@ class TracedNode(Node):
         log: Path,
         simulation: Simulation,
         hear: Callable[["TracedNode", Slice], None],
-        deliver: Deliver,
+        assertions: AssertionFiles,
     ) -> None:
         super().__init__(name, log)
         self.machine = Machine(simulation, name, self._ran)
         self.disk = TracedDisk(simulation, self.machine.number, name, has_journal=False)
-        self.assertions = AssertionFiles(name, simulation.workspace, deliver, WORKSPACE)
+        self.assertions = assertions
         self._timers = simulation.timers
         self._hear = hear
         self._unheard: deque[Slice] = deque()
@@ -63,12 +62,13 @@ class TracedNodes:
     router: Router
 
     def __init__(
-        self, command: Sequence[str], logs: Mapping[str, Path], simulation: Simulation, assertions: Collector
+        self,
+        command: Sequence[str],
+        logs: Mapping[str, Path],
+        simulation: Simulation,
+        files: Mapping[str, AssertionFiles],
     ) -> None:
-        self.seen = {
-            name: TracedNode(name, log, simulation, self._hear, assertions.deliver_from(name))
-            for name, log in logs.items()
-        }
+        self.seen = {name: TracedNode(name, log, simulation, self._hear, files[name]) for name, log in logs.items()}
         self.digest = hashlib.blake2b(digest_size=16)
         """The hash of all output, with its node and time."""
         self._command = command

@@ -11,6 +11,7 @@ from splitbrain.support.units import SECOND
 
 from ..assertions.collector import Collector
 from ..kind import Setting
+from ..tracer.assertion_files import traced_files
 from ..tracer.simulation import Simulation, require_tracer
 from ..world import WorldRecord
 from .command import advice_to_build
@@ -28,7 +29,9 @@ class VirtualTimeWorld(MaelstromWorld):
         self._simulation = simulation = Simulation(self._workspace.path, setting.test.seed)
         logs = {name: self._log(name) for name in setting.deployment.servers}
         self._assertions = Collector(lambda: simulation.now)
-        self._traced = traced = TracedNodes(self._command, logs, simulation, self._assertions)
+        planner = setting.test.planner
+        files = {name: traced_files(name, simulation, planner, self._assertions.deliver_from(name)) for name in logs}
+        self._traced = traced = TracedNodes(self._command, logs, simulation, files)
         self._connect(traced.seen, simulation.timers)
         self._offer(Levers(simulation.timers, traced, self._router.links, clocks=traced, disks=traced))
         traced.router, simulation.fire = self._router, self._injector.fire

@@ -125,8 +125,9 @@ def test_a_line_that_a_kill_has_cut_is_no_error_and_does_not_reach_the_next_life
     assert (len(record.findings), record.objection) == (1, None)
 
 
-def test_a_file_that_ends_where_a_buffer_does_gets_a_warning(server: Server) -> None:
-    server.write((line(condition=True) * 100)[:4096])
+@pytest.mark.parametrize("size", [0, 4096])
+def test_a_file_that_ends_where_a_buffer_does_gets_a_warning(server: Server, size: int) -> None:
+    server.write((line(condition=True) * 100)[:size])
     (warning,) = server.end().warnings
     assert "flush after each line" in warning
 

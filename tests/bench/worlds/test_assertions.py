@@ -20,6 +20,7 @@ from splitbrain.bench.cli.main import run as command
 from splitbrain.bench.directories.directory import read_record, read_servers
 from splitbrain.bench.worlds.assertions.files import VARIABLE
 from splitbrain.checkers.verdict import Validity
+from splitbrain.errors import ContractError
 from splitbrain.support.units import MILLISECOND
 
 SERVERS = Path(__file__).resolve().parents[2] / "helpers" / "asserting"
@@ -247,3 +248,12 @@ def test_a_program_of_maelstrom_with_the_sdk(world: str, variant: str) -> None:
         assert not result.record.findings
     else:
         assert_only_the_assertion_shows_it(result, "the count is that of the file", "echo.py")
+
+
+@needs_tracer
+@pytest.mark.parametrize("planner", [2, 3])
+def test_the_runs_of_earlier_releases_keep_their_environment(planner: int) -> None:
+    """Otherwise stored runs of real servers would not replay."""
+    node = shlex.join(["sh", "-c", f"echo given: ${VARIABLE}. >&2; exit 1"])
+    with pytest.raises(ContractError, match=r"given: \.$" if planner == 2 else r"given: /sys/nodes/\S+jsonl"):
+        run("maelstrom", binaries={"node": node}, workload="echo", world="simulated", planner=planner, seed=1)
