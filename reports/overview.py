@@ -41,6 +41,7 @@ class Cause:
     system: str
     options: str
     grade: str
+    failed: bool
     count: int
     marks: Sequence[str]
     needs: str

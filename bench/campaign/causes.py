@@ -1,7 +1,7 @@
 """Puts symptoms together that seem to have one cause. In doubt they stay apart, so that no bug hides behind another."""
 
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -13,7 +13,7 @@ from .explanation import Explanation, explanation_of
 from .row import Row
 from .tally import Group, Kind, Tally
 
-NETWORK: Final = ("partition", "pause", "messages", "old-messages", "packets", "links", "cpu", "clients")
+NETWORK: Final = {"partition", "pause", "messages", "old-messages", "packets", "links", "cpu", "clients"}
 """Faults that only lose, delay or repeat messages, by the first word of their family."""
 
 PlaceOf = Callable[[Row], Path | None]
@@ -26,16 +26,6 @@ class Part:
 
     group: Group
     explanation: Explanation
-
-    @property
-    def finder(self) -> str:
-        """The checker or invariant that has found it."""
-        return finder_of(self.group.symptom.cause, self.explanation.row.found_by)
-
-    @property
-    def is_invariant(self) -> bool:
-        """Whether its name says only which check has failed. Each sentence of a check is a finding of its own."""
-        return self.group.name == self.finder != "liveness"
 
 
 @dataclass(frozen=True)
@@ -104,12 +94,11 @@ class Cause:
 
 
 def causes_of(tally: Tally, place_of: PlaceOf) -> list[Cause]:
-    """The causes, in the order in which people want to see them. Each two symptoms of a cause are alike."""
-    groups = sorted(tally.sorted(), key=lambda group: -group.count)
-    parts = [Part(group, explanation_of(group.examples[0], place_of(group.examples[0]))) for group in groups]
+    """The causes, in the order in which people want to see them."""
+    parts = [Part(group, explanation_of(group.examples[0], place_of(group.examples[0]))) for group in tally.sorted()]
     found: list[list[Part]] = []
-    for part in sorted(parts, key=lambda each: not each.explanation.is_shrunk):
-        fitting = next((others for others in found if all(are_alike(part, other) for other in others)), None)
+    for part in sorted(parts, key=lambda each: (each.explanation.needs is None, -each.group.count)):
+        fitting = next((others for others in found if belongs_to(part, others)), None)
         if fitting is None:
             found.append([part])
         else:
@@ -117,36 +106,58 @@ def causes_of(tally: Tally, place_of: PlaceOf) -> list[Cause]:
     return sorted((Cause(tuple(each)) for each in found), key=_rank)
 
 
-def are_alike(one: Part, other: Part) -> bool:
-    """Whether two symptoms seem to have one cause.
+def belongs_to(part: Part, others: Sequence[Part]) -> bool:
+    """Whether a symptom seems to have the cause of the others.
 
-    They do if their shrunk runs need the same kinds of faults and end in the same code. Where that is not known, only
-    the same anomaly does, such as a stale read that a read shows in one run and a compare-and-set in another.
+    The first of them has the best explanation. A symptom that was not shrunk must not link two that end differently.
     """
-    if _must_agree(one) != _must_agree(other):
+    if _must_agree(part.group) != _must_agree(others[0].group):
         return False
-    first, second = one.explanation, other.explanation
-    has_same_anomaly = one.group.name == other.group.name and not one.is_invariant
-    if first.needs is None or second.needs is None:
-        return has_same_anomaly
-    if set(map(_kind_of, first.needs)) != set(map(_kind_of, second.needs)):
-        return False
-    if has_same_anomaly:
-        return first.function == second.function
-    return bool(first.calls) and first.calls == second.calls and one.finder == other.finder != "crash"
+    if part.explanation.needs is None:
+        return any(_show_same_anomaly(part, other) for other in others)
+    return _end_alike(part, others[0])
 
 
-def _must_agree(part: Part) -> tuple[object, ...]:
-    group = part.group
+def anomaly_of(group: Group) -> str | None:
+    """The name of the group, unless that is only the name of a check: each of its sentences may mean another bug."""
+    return None if group.name == _finder(group) != "liveness" else group.name
+
+
+def _finder(group: Group) -> str:
+    return finder_of(group.symptom.cause, group.examples[0].found_by)
+
+
+def _must_agree(group: Group) -> tuple[object, ...]:
     return group.symptom.system, group.symptom.bug, group.known, group.failed
 
 
-def _kind_of(family: Family) -> str:
-    """Faults of one kind can stand in for each other: a pause makes a message late, and so does a partition."""
-    if FAMILIES[family].kills:
-        return "kill"
-    area = family.partition(".")[0]
-    return "network" if area in NETWORK else area
+def _end_alike(one: Part, other: Part) -> bool:
+    """Whether the shrunk runs need the same kinds of faults, and the same functions run in their last steps.
+
+    Where no code is seen, they must show the same anomaly. Else both must break invariants, or fail one checker.
+    Crashes with different exceptions are different bugs.
+    """
+    first, second = one.explanation, other.explanation
+    if first.needs is None or second.needs is None:
+        return False
+    if _kinds(first.needs) != _kinds(second.needs) or first.calls != second.calls:
+        return False
+    finders = {_finder(one.group), _finder(other.group)}
+    if not first.calls or "crash" in finders:
+        return _show_same_anomaly(one, other)
+    return len(finders) == 1 or (first.finding is not None and second.finding is not None)
+
+
+def _show_same_anomaly(one: Part, other: Part) -> bool:
+    """Whether they differ only in the operation that shows the anomaly, such as a read or a compare-and-set."""
+    anomaly = anomaly_of(one.group)
+    return anomaly is not None and anomaly == anomaly_of(other.group)
+
+
+def _kinds(families: Iterable[Family]) -> set[str]:
+    """The kinds of these faults. Those of the network do not count, since messages are late without any fault too."""
+    kinds = {"kill" if FAMILIES[family].kills else family.partition(".")[0] for family in families}
+    return kinds - NETWORK
 
 
 def _rank(cause: Cause) -> tuple[bool, bool, bool, int, str]:

@@ -1,7 +1,7 @@
 """Keeps the simplest runs of each symptom, and shrinks one. A simulated run is repeated to write its directory."""
 
 import shutil
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from math import ceil
 from pathlib import Path
@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from ..directories.directory import place
 from ..directories.names import REPORT, SMALLEST, TEST
+from .causes import anomaly_of
 from .job import Job
 from .plan import Plan
 from .row import Row
@@ -47,18 +48,19 @@ class Keeping:
         return min(in_parallel, MOST_RESERVED * (self.plan.seconds or 0))
 
     def missing(self) -> tuple[list[Job], list[Job]]:
-        """The runs that are still to be kept or shrunk: the first example of each symptom, and the further ones."""
-        first, further = list[Job](), list[Job]()
+        """The runs that are still to be kept or shrunk: one for each name of a cause, and further ones.
+
+        Of the further runs, those come first that show an anomaly by another operation. They are shrunk too.
+        """
+        first, repeated, others = list[Job](), list[Job](), list[Job]()
+        anomalies = set()
         for group in self.tally.sorted():
-            for row in group.examples:
-                where, job = place_of(self.directory, self.plan, row), self.plan.job(row.number)
-                is_first = row is group.examples[0]
-                shrinks = is_first and group.failed and not (where / SMALLEST / REPORT).exists()
-                seconds = self.shrink_seconds if shrinks else 0.0
-                if not job.alone and (seconds or not (where / REPORT).exists()):
-                    again = replace(job, directory=str(where), coverage=False, shrink_seconds=seconds)
-                    (first if is_first else further).append(again)
-        return first, further
+            anomaly = (group.symptom.system, group.symptom.bug, anomaly_of(group) or group.symptom.cause)
+            simplest, *rest = group.examples
+            (repeated if anomaly in anomalies else first).extend(self._job(simplest, shrink=group.failed))
+            anomalies.add(anomaly)
+            others += [job for row in rest for job in self._job(row, shrink=False)]
+        return first, repeated + others
 
     def with_share(self, job: Job, jobs: Sequence[Job], left: float | None) -> Job:
         """The job with its share of the seconds that are `left` for it and the later ones of the `jobs`.
@@ -69,6 +71,13 @@ class Keeping:
             return job
         waiting = sum(each.shrink_seconds > 0 for each in jobs[jobs.index(job) :])
         return replace(job, wall_seconds=left / ceil(waiting / max(1, self.at_once)))
+
+    def _job(self, row: Row, *, shrink: bool) -> Iterator[Job]:
+        """The job that keeps a run, unless that is done. A run in real time was kept while it ran."""
+        where, job = place_of(self.directory, self.plan, row), self.plan.job(row.number)
+        seconds = self.shrink_seconds if shrink and not (where / SMALLEST / REPORT).exists() else 0.0
+        if not job.alone and (seconds or not (where / REPORT).exists()):
+            yield replace(job, directory=str(where), coverage=False, shrink_seconds=seconds)
 
 
 def place_of(directory: Path, plan: Plan, row: Row) -> Path:

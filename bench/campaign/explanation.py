@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from splitbrain.nemesis.family import Family
-from splitbrain.reports.record import Size
+from splitbrain.reports.record import Finding, Size
 from splitbrain.reports.story.story import NO_FAULT, Event, Story
 
 from ..directories.directory import Results, read_results
@@ -40,14 +40,19 @@ class Explanation:
         return replay_command(self.report.parent / SMALLEST) if self.report and self.is_shrunk else self.row.command
 
     @property
+    def finding(self) -> Finding | None:
+        """The invariant that broke first, if any did."""
+        findings = () if self.results is None else self.results.record.findings
+        return min(findings, key=lambda finding: finding.time, default=None)
+
+    @property
     def sentence(self) -> str:
         """What went wrong first. The violation that clients saw may be only a later effect of that."""
         if self.results is None or self.results.violation is None:
             return self.row.sentence
-        record = self.results.record
-        roots = [each.sentence for each in record.crashes if not each.excuse]
-        roots += [each.sentence for each in sorted(record.findings, key=lambda finding: finding.time)]
-        return roots[0] if roots else self.results.violation.title
+        crash = next((each for each in self.results.record.crashes if not each.excuse), None)
+        root = crash or self.finding
+        return self.results.violation.title if root is None else root.sentence
 
     @property
     def needs(self) -> tuple[Family, ...] | None:
@@ -63,7 +68,13 @@ class Explanation:
 
     @property
     def function(self) -> str:
-        """The handler in which the story ends, such as `on_Vote (raft/election.py:64)`; "" if no code was traced."""
+        """The handler in which the story ends, such as `on_Vote (raft/election.py:64)`; "" if that is not known.
+
+        For an assertion inside a server, it is the function and the place of the assertion.
+        """
+        finding = self.finding
+        if finding is not None and finding.location:
+            return f"{finding.function} ({finding.location})" if finding.function else finding.location
         last = self._last_event()
         place, _, name = last.handler.rpartition(" ") if last else ("", "", "")
         return f"{name} ({place})" if name else ""

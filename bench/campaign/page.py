@@ -74,7 +74,7 @@ def _variant(plan: Plan, options: str, grades: Counter[str], cards: Sequence[tup
 
 def _card(directory: Path, plan: Plan, triage: Triage, cause: Cause, number: int) -> view.Cause:
     shown = cause.explanation
-    violation = shown.results and shown.results.violation
+    violation = None if shown.results is None else shown.results.violation
     can_shrink = cause.failed and not shown.is_shrunk and not plan.job(shown.row.number).alone
 
     def example(row: Row) -> view.Example:
@@ -90,6 +90,7 @@ def _card(directory: Path, plan: Plan, triage: Triage, cause: Cause, number: int
         system=cause.system,
         options=options_of(cause) if any(kind.options for kind in cause.kinds) else "",
         grade=shown.row.grade,
+        failed=cause.failed,
         count=cause.count,
         marks=marks(cause, compared=triage.comparison is not None),
         needs=needs(cause).partition(";")[0] if cause.failed else "",

@@ -302,15 +302,19 @@ class _Campaign:
             show(words.cause_lines(first))
 
     def _keep_examples(self, executor: Executor) -> None:
-        """Keep one run of each symptom in any case. Shrink it, and keep further runs, as far as the time allows."""
+        """Keep one run of each cause in any case. Shrink it, and keep further runs, as far as the time allows."""
         directory, keeping = self._store.directory, self._keeping
         first, further = keeping.missing()
+        had_results = {row.number for group in self._tally.groups.values() for row in group.examples if row.tested}
         done = 0
 
         def tell(row: Row) -> None:
             nonlocal done
             put_in_place(directory, self._plan, row)
             done += 1
+            if row.tested is None and row.number in had_results:
+                self._status.clear()
+                show([Line(printable(f"note: seed {row.seed} of {row.system}, repeated: {row.sentence}"), "unsure")])
 
         def progress() -> str:
             return words.keeping_progress(done, len(first) + len(further), self._left())
@@ -324,11 +328,11 @@ class _Campaign:
             left = self._left()
             return go_on() and (left is None or left > 0)
 
-        if any(job.shrink_seconds for job in first):
+        if any(job.shrink_seconds for job in (*first, *further)):
             self._tests_ended = self.seconds
             self._status.say(progress())
         work_off(first, executor, tell, go_on, lambda job: keeping.with_share(job, first, self._left()))
-        work_off(further, executor, tell, has_time)
+        work_off(further, executor, tell, has_time, lambda job: keeping.with_share(job, further, self._left()))
         remove_others(directory, self._plan, self._tally)
 
     def _more(self) -> bool:

@@ -77,7 +77,9 @@ def keep_smallest(
     if shrunk.result is None or (not finished and _size(shrunk.result) == _size(result)):
         return None, finished
     test, where = shrunk.result.test, directory / SMALLEST
-    small = run(test, where, recording=Recording(test.schedule, replay_command(where), shrunk.minimal), trials=finished)
+    recording = Recording(test.schedule, replay_command(where), shrunk.minimal)
+    has_time_for_trials = finished and monotonic() - wall_start < wall_seconds / 2
+    small = run(test, where, recording=recording, trials=has_time_for_trials)
     assert small.directory is not None
     if not small.found_by or small.unwritten:
         shutil.rmtree(small.directory, ignore_errors=True)

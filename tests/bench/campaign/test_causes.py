@@ -9,7 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from splitbrain import Test
-from splitbrain.bench.campaign.causes import Part, are_alike, causes_of
+from splitbrain.bench.campaign.causes import Part, belongs_to, causes_of
 from splitbrain.bench.campaign.examples import Keeping
 from splitbrain.bench.campaign.explanation import Explanation
 from splitbrain.bench.campaign.job import Job, without_result
@@ -22,7 +22,7 @@ from splitbrain.bench.campaign.triage import triage_of
 from splitbrain.bench.cli import main
 from splitbrain.bench.directories.directory import Results
 from splitbrain.nemesis.fault import Effect
-from splitbrain.reports.record import Liveness, RunRecord, Size
+from splitbrain.reports.record import Finding, Liveness, RunRecord, Size
 from splitbrain.reports.story.story import Event, Story
 from splitbrain.reports.tested import Tested
 from splitbrain.reports.violation import Violation
@@ -47,6 +47,8 @@ def part(cause: str, faults: str | None = None, code: str = READ, bug: str | Non
     effects = tuple(Effect(unit=unit, family=family, started=1) for unit, family in enumerate(faults.split()))
     handler = code and f"a.py:2 {code.split()[1]}"
     event = Event(time=2, node="s1", kind="deliver", text="", position=0, handler=handler, code=code)
+    is_invariant = not cause.startswith(("linearizable", "crash"))
+    findings = (Finding(monitor=row.found_by[0], sentence="", node="s1", time=2),) if is_invariant else ()
     record = RunRecord(
         **dict.fromkeys(("sentence", "command", "again", "event_log"), ""),
         grade="invalid",
@@ -54,7 +56,7 @@ def part(cause: str, faults: str | None = None, code: str = READ, bug: str | Non
         healed_at=None,
         ended_at=3,
         effects=effects,
-        findings=(),
+        findings=findings,
         liveness=Liveness(promised=False, met=True, sentence=""),
         story=Story(sentences=(), events=(event,), look_at=(0,), needs=tuple(range(len(effects)))),
     )
@@ -67,12 +69,14 @@ def part(cause: str, faults: str | None = None, code: str = READ, bug: str | Non
     [
         (part(STALE, "partition"), part(LOST, "pause messages.loss", "a.py: on_Request 3-4, read 10")),
         (part(VOTED, "kill"), part(FORGOT, "kill disk.loss")),
+        (part(VOTED, "kill"), part("one-leader: … and … lead", "kill partition")),
+        (part(STALE, "partition", ""), part(STALE_CAS, "", "")),
         (part(STALE), part(STALE_CAS)),
+        (part(STALE, "kill"), part(STALE_CAS)),
     ],
 )
 def test_alike(one: Part, other: Part) -> None:
-    assert are_alike(one, other)
-    assert are_alike(other, one)
+    assert belongs_to(other, [one])
 
 
 @pytest.mark.parametrize(
@@ -81,6 +85,7 @@ def test_alike(one: Part, other: Part) -> None:
         (part(STALE, "partition"), part(LOST, "kill")),
         (part(STALE, "partition"), part(STALE_CAS, "clock.drift")),
         (part(STALE, "partition"), part(LOST, "partition", FORWARD)),
+        (part(STALE, "partition"), part(STALE_CAS, "partition", FORWARD)),
         (part(STALE, "partition", ""), part(LOST, "partition", "")),
         (part(STALE, "partition"), part(LOST)),
         (part(STALE, ""), part(VOTED, "")),
@@ -92,8 +97,13 @@ def test_alike(one: Part, other: Part) -> None:
     ],
 )
 def test_not_alike(one: Part, other: Part) -> None:
-    assert not are_alike(one, other)
-    assert not are_alike(other, one)
+    assert not belongs_to(one, [other])
+    assert not belongs_to(other, [one])
+
+
+def test_no_chain_of_symptoms_joins_two_causes() -> None:
+    cause = [part(STALE, "partition"), part(STALE_CAS)]
+    assert not belongs_to(part("linearizable: stale read, of append", "kill", FORWARD), cause)
 
 
 def test_known_takes_the_new_name_and_the_old() -> None:
