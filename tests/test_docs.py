@@ -95,17 +95,16 @@ def test_the_model_in_the_docs_finds_the_history_beside_it_wrong(
     assert capsys.readouterr().out.startswith("invalid ")
 
 
-def test_the_demo_prints_what_the_readme_and_the_tutorial_show(
+def test_the_demo_prints_what_the_tutorial_shows(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], brief: None
 ) -> None:
     monkeypatch.chdir(tmp_path)
     assert run(["demo"]) == 0
     printed = capsys.readouterr().out.splitlines()
-    for page in ("README.md", "docs/tutorial/split-brain.md"):
-        blocks = re.findall(r"```(\w*)\n(.*?)```", (ROOT / page).read_text(), re.DOTALL)
-        shown = "".join(text for language, text in blocks if not language and "pip install" not in text).splitlines()
-        assert len(shown) > 5
-        assert {*shown} - {*printed, "…"} == set(), page
+    blocks = re.findall(r"```(\w*)\n(.*?)```", (ROOT / "docs/tutorial/split-brain.md").read_text(), re.DOTALL)
+    shown = "".join(text for language, text in blocks if not language).splitlines()
+    assert len(shown) > 5
+    assert {*shown} - {*printed} == set()
 
 
 def test_the_model_that_looks_at_the_answer() -> None:

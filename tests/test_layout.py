@@ -171,9 +171,9 @@ def test_links_resolve() -> None:
 
 def test_readme_gives_the_command_that_ci_runs() -> None:
     readme, ci = (ROOT / "README.md").read_text(), (ROOT / ".ci" / "run").read_text()
-    assert "pip install -e '.[test,databases]' && splitbrain demo" in readme
-    assert readme.count("pip install") == 1  # each one compiles the native code
-    assert "\npytest " in readme
+    assert "pip install -e . && splitbrain demo" in readme
+    assert "pip install -e '.[test,databases]' && pytest" in readme
+    assert readme.count("pip install") == 2
     assert "-e '.[test,databases]'" in ci
     assert "\n  pytest\n" in ci
 
