@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from .assertions import Share, shares_sentence
 from .branches import Branches
 from .picture import Picture
-from .story.story import Story
+from .story.story import Event, Story
 from .templating import render_template
 from .times import TimeFormat
 
@@ -49,6 +49,7 @@ class Cause:
     sentence: str
     facts: Sequence[tuple[str, str]]
     story: Story | None
+    suspects: Sequence[Event]
     clock: TimeFormat
     evidence: Sequence[str]
     picture: Picture | None

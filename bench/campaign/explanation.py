@@ -85,6 +85,15 @@ class Explanation:
         last = self._last_event()
         return re.sub(r" \d+(?:-\d+)?", "", last.code) if last else ""
 
+    @property
+    def suspects(self) -> list[Event]:
+        """The events whose code is to be read first: those that the story marks, and a request carried out again."""
+        story = self.story
+        if story is None:
+            return []
+        positions = {*story.look_at, *(each.position for each in story.sentences if each.repeats is not None)}
+        return [event for event in story.events if event.position in positions and event.code]
+
     def _last_event(self) -> Event | None:
         story = self.story
         if story is None or not story.look_at:

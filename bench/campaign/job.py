@@ -91,10 +91,10 @@ def _timed(job: Job, progress: Callable[[Progress], None] | None, tell: Callable
 
 
 def _shrink(job: Job, result: RunResult, seconds_to_keep: float) -> None:
-    """Shrink a run that has failed. To explain and keep the smallest run takes about as long as it did for this one."""
+    """Shrink a run that has failed. The smallest run must be explained and kept too, which takes less time."""
     from ..shrinking.smallest import keep_smallest  # Most jobs do without it.
 
-    left = inf if job.wall_seconds is None else job.wall_seconds - 2 * seconds_to_keep
+    left = inf if job.wall_seconds is None else job.wall_seconds - 1.5 * seconds_to_keep
     if result.found_by and result.directory is not None and not result.unwritten and left > 0:
         keep_smallest(result, result.directory, job.shrink_seconds, lambda _: None, wall_seconds=left)
 

@@ -75,7 +75,8 @@ def _variant(plan: Plan, options: str, grades: Counter[str], cards: Sequence[tup
 def _card(directory: Path, plan: Plan, triage: Triage, cause: Cause, number: int) -> view.Cause:
     shown = cause.explanation
     violation = None if shown.results is None else shown.results.violation
-    can_shrink = cause.failed and not shown.is_shrunk and not plan.job(shown.row.number).alone
+    is_done = shown.is_shrunk and shown.needs is not None
+    can_shrink = cause.failed and not is_done and not plan.job(shown.row.number).alone
 
     def example(row: Row) -> view.Example:
         report = place_of(directory, plan, row) / REPORT
@@ -98,6 +99,7 @@ def _card(directory: Path, plan: Plan, triage: Triage, cause: Cause, number: int
         sentence=shown.sentence,
         facts=list(_facts(plan, triage, cause)),
         story=shown.story,
+        suspects=shown.suspects,
         clock=TimeFormat(shown.results.record.started_at if shown.results else 0, 4),
         evidence=violation.evidence if violation else (),
         picture=picture_of(shown.story, violation),
@@ -126,12 +128,15 @@ def _size(plan: Plan, cause: Cause) -> str:
     shown = cause.explanation
     if shown.results is not None and shown.recorded_size is not None:
         is_smaller = shown.results.size != shown.recorded_size
-        return shrinkage(shown.results.size, shown.recorded_size) if is_smaller else "It could not be made smaller"
+        size = shrinkage(shown.results.size, shown.recorded_size) if is_smaller else "It could not be made smaller"
+        return size if shown.needs is not None else f"{size}; then shrinking stopped early"
     if plan.job(shown.row.number).alone:
         return "Not shrunk, because a run in real time cannot be repeated exactly"
     if shown.report is None:
         return "Not shrunk, because no run was kept"
-    return "Not shrunk" if shown.results is not None else "Not shrunk, because a repeat did not fail in the same way"
+    if shown.results is None:
+        return "Not shrunk, because a repeat did not fail in the same way"
+    return "Not shrunk: shrinking was turned off, or found no smaller run in its time"
 
 
 def _absence(absent: Absent) -> view.Absence:

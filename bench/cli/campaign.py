@@ -306,18 +306,17 @@ class _Campaign:
         directory, keeping = self._store.directory, self._keeping
         first, further = keeping.missing()
         had_results = {row.number for group in self._tally.groups.values() for row in group.examples if row.tested}
-        done = 0
+        durations: list[float] = []
 
         def tell(row: Row) -> None:
-            nonlocal done
             put_in_place(directory, self._plan, row)
-            done += 1
+            durations.append(row.seconds)
             if row.tested is None and row.number in had_results:
                 self._status.clear()
                 show([Line(printable(f"note: seed {row.seed} of {row.system}, repeated: {row.sentence}"), "unsure")])
 
         def progress() -> str:
-            return words.keeping_progress(done, len(first) + len(further), self._left())
+            return words.keeping_progress(len(durations), len(first) + len(further), self._left())
 
         def go_on() -> bool:
             PRESSES.hear()
@@ -326,7 +325,7 @@ class _Campaign:
 
         def has_time() -> bool:
             left = self._left()
-            return go_on() and (left is None or left > 0)
+            return go_on() and (left is None or left > min(durations, default=0))
 
         if any(job.shrink_seconds for job in (*first, *further)):
             self._tests_ended = self.seconds
