@@ -33,6 +33,16 @@ async def main(name, port, peers, directory):
     await journal.correct(name, port, peers, directory)
 system = splitbrain.service("with_library", main, journals.Session, **journals.ONE)
 """
+BY_HAND = """
+import os, pathlib, journal, journals, splitbrain
+async def main(name, port, peers, directory):
+    path = os.environ["ANTITHESIS_SDK_LOCAL_OUTPUT"]
+    os.write(os.open(path, os.O_WRONLY | os.O_APPEND), b'{"opened": {}}\\n')
+    with pathlib.Path(path).open("a") as file:
+        print("the journal has a gap", file=file)
+    await journal.correct(name, port, peers, directory)
+system = splitbrain.service("by_hand", main, journals.Session, **journals.ONE)
+"""
 WRITES = (Request("write", "x", 1, 0, at=0), Request("read", "x", None, 0), Request("write", "x", 2, 0))
 """The read finds the old connection gone. Then the second write gets through."""
 
@@ -182,6 +192,14 @@ def test_a_series_and_a_campaign_list_the_shares_and_the_cause(capsys: pytest.Ca
     assert "journal.py:" in Path("junit.xml").read_text()
     (page,) = Path("runs").glob("*/index.html")
     assert "a register is emptied" in page.read_text()
+
+
+def test_a_run_that_may_have_lost_an_assertion_does_not_pass(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "by_hand.py").write_text(BY_HAND)
+    monkeypatch.syspath_prepend(tmp_path)
+    result = run("by_hand:system", "recorded", seed=1, faults="none", clients=1, operations=5)
+    assert (result.grade, result.exit_code, command(["check", "recorded"])) == ("unknown", 2, 2)
+    assert result.record.sentence.endswith("(it is not JSON): the journal has a gap")
 
 
 def test_an_installed_library_with_assertions_must_be_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
