@@ -76,6 +76,9 @@ class Row(msgspec.Struct, frozen=True, kw_only=True):
         return self.grade == "valid"
 
     @property
-    def cost(self) -> tuple[int, int, int]:
-        """Of several runs that fail alike, the one with the least is the easiest to understand."""
-        return self.operations, self.faults_hit, self.seed
+    def cost(self) -> tuple[bool, int, int, int]:
+        """Of several runs that fail alike, the one with the least is the easiest to understand.
+
+        In a campaign, only a run in real time has a directory. It comes last, because it cannot be shrunk.
+        """
+        return bool(self.directory), self.operations, self.faults_hit, self.seed

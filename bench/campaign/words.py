@@ -45,9 +45,9 @@ def keeping_progress(done: int, size: int, left: float | None) -> str:
 
 
 def time_spent(seconds: float, shrinking: float) -> str:
-    """The length of a campaign, such as `2 min, of which 40 s for shrinking`."""
+    """The length of a campaign, such as `2 min, of which 40 s to keep and shrink examples`."""
     whole = f"{seconds:.1f} s" if seconds < 10 else length(seconds)
-    return f"{whole}, of which {length(shrinking)} for shrinking" if shrinking >= 1 else whole
+    return f"{whole}, of which {length(shrinking)} to keep and shrink examples" if shrinking >= 1 else whole
 
 
 def length(seconds: float) -> str:

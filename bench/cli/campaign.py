@@ -327,8 +327,8 @@ class _Campaign:
             left = self._left()
             return go_on() and (left is None or left > min(durations, default=0))
 
+        self._tests_ended = self.seconds
         if any(job.shrink_seconds for job in (*first, *further)):
-            self._tests_ended = self.seconds
             self._status.say(progress())
         work_off(first, executor, tell, go_on, lambda job: keeping.with_share(job, first, self._left()))
         work_off(further, executor, tell, has_time, lambda job: keeping.with_share(job, further, self._left()))

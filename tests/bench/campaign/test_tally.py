@@ -3,6 +3,8 @@
 import json
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from splitbrain.bench.campaign.row import Row
 from splitbrain.bench.campaign.tally import Symptom, Tally
 
@@ -26,6 +28,13 @@ def test_the_easiest_examples_are_kept() -> None:
     (group,) = tally.sorted()
     assert firsts == [True, False, False, False]
     assert (group.count, [each.seed for each in group.examples]) == (4, [2, 4])
+
+
+def test_a_run_that_can_be_shrunk_is_a_better_example_than_one_in_real_time() -> None:
+    tally = Tally()
+    tally.add(replace(row(0, operations=5), world="local", directory="38da9ea0bfd1"))
+    tally.add(row(1, operations=500))
+    assert [group.examples[0].seed for group in tally.sorted()] == [1]
 
 
 def test_what_is_new_comes_first_and_what_is_known_last() -> None:
