@@ -26,12 +26,13 @@ MAY_DIFFER: Final = ("seed", "bug", "binaries", "remote", "planner", "open_ended
 class Absent:
     """A cause of the last campaign that this one did not have.
 
-    Its tests had `runs_before` runs then, and now `looked` runs of them have passed. `chance` is the probability of
-    that if the cause is as frequent as it was.
+    Its tests had `runs_before` runs then, and `runs_now` now. Only those that passed have `looked` for it. `chance` is
+    the probability of that outcome if the cause is as frequent as it was.
     """
 
     cause: Cause
     runs_before: int
+    runs_now: int
     looked: int
     chance: float
 
@@ -101,14 +102,15 @@ class Comparison:
             test = self.before.test(place)
             failures[_setting(test)] += count
             tests[_setting(test)] = test
-        runs_before, looked, chance = 0, 0, 1.0
+        runs_before, runs_now, looked, chance = 0, 0, 0, 1.0
         for setting, test in tests.items():
             before, now = self.before.runs_like([test], cause.bug), self.now.runs_like([test], bug)
             runs = sum(each.count for each in before)
             runs_before += runs
+            runs_now += sum(each.count for each in now)
             looked += sum(each.passed for each in now)
             chance *= chance_of_none(failures[setting], runs, _weighed_passes(before, now))
-        return Absent(cause, runs_before, looked, chance)
+        return Absent(cause, runs_before, runs_now, looked, chance)
 
 
 def read_campaign(directory: Path) -> Counted:

@@ -190,9 +190,9 @@ def needs(cause: Cause) -> str:
 def absence(absent: Absent) -> str:
     """The evidence that a cause of the last campaign is gone, or why there is too little."""
     before = f"The last campaign had it in {absent.cause.count:,} of {number_of(absent.runs_before, 'run')}"
-    if not absent.looked:
-        return f"{before}. No run of these tests has passed now."
-    passed = f"Now {number_of(absent.looked, 'run')} of these tests passed"
+    if not absent.runs_now:
+        return f"{before}. This campaign did not run the same tests."
+    passed = f"Now {absent.looked:,} of {number_of(absent.runs_now, 'run')} of the same tests passed"
     return f"{before}. {passed}." if absent.is_gone else f"{before}. {passed}: too little to call it gone."
 
 

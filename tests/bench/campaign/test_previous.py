@@ -39,7 +39,7 @@ def test_the_three_states() -> None:
     lines = [line.text for line in digest(triage_of(counted("y?" + "." * 20, before=before), before))]
     assert "1 × raft: lost write, new" in lines
     assert any(line.startswith("1 × raft: inert") and line.endswith(", still there") for line in lines)
-    evidence = "The last campaign had it in 4 of 8 runs. Now 20 runs of these tests passed."
+    evidence = "The last campaign had it in 4 of 8 runs. Now 20 of 22 runs of the same tests passed."
     assert f"gone: raft: stale read. {evidence}" in lines
 
 
