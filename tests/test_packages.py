@@ -3,7 +3,10 @@
 import subprocess
 import sys
 import tarfile
+import tomllib
 from pathlib import Path
+
+import splitbrain
 
 ROOT = Path(__file__).resolve().parents[1]
 CODE = ("splitbrain", "histories", "checkers", "systems", "nemesis", "reports", "bench")
@@ -24,3 +27,9 @@ def test_an_archive_of_sources_has_every_file_of_the_code(tmp_path: Path) -> Non
     assert len(wanted) > 600
     assert wanted - packed == set()
     assert not any(path.startswith(("src/", "tests/")) for path in packed)
+
+
+def test_the_version_is_the_same_everywhere() -> None:
+    declared = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
+    assert splitbrain.__version__ == declared
+    assert f"\n## {declared}\n" in (ROOT / "CHANGELOG.md").read_text()
