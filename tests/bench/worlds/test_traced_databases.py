@@ -143,3 +143,9 @@ def test_a_plan_with_a_fault_that_the_system_does_not_tolerate_says_what_to_chan
 def test_what_is_not_simulated_is_refused(variant: str, options: dict[str, Any], error: str) -> None:
     with pytest.raises(UsageError, match=error):
         simulated(variant, **options)
+
+
+def test_a_cluster_that_would_never_start_is_refused_with_the_reason() -> None:
+    pytest.importorskip("pymysql")
+    with pytest.raises(UsageError, match="galera cannot be simulated, because a joining server waits until `ss`"):
+        run("galera", world="simulated")
