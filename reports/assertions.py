@@ -12,6 +12,8 @@ Kind = Literal["always", "always_or_unreachable", "sometimes", "reachable", "unr
 
 GOALS: Final = ("sometimes", "reachable")
 """These kinds name a state that runs should reach. The other kinds are invariants."""
+MAY_BE_LOST: Final = "assertions may have been lost"
+"""The reason of an `unknown` run begins so. What differs from run to run follows after a semicolon."""
 
 
 class Assertion(msgspec.Struct, frozen=True, kw_only=True):
@@ -45,7 +47,7 @@ class Share(msgspec.Struct, frozen=True, kw_only=True):
         """The share, such as `3 of 12 runs (25%)`."""
         if not self.met:
             return "never met" if self.kind in GOALS else "never reached"
-        percent = max(1, 100 * self.met // self.runs)
+        percent = 100 if self.met == self.runs else min(99, max(1, round(100 * self.met / self.runs)))
         return f"{self.met:,} of {counted(self.runs, 'run')} ({percent}%)"
 
 
@@ -60,18 +62,21 @@ class Shares:
     def add(self, assertions: Iterable[Assertion]) -> None:
         """Count a run that has seen these assertions."""
         self._runs += 1
-        for each in assertions:
+        for each in filter(lambda each: each.is_wanted, assertions):
             self._met[each.kind, each.message] += each.met
             self._locations.setdefault((each.kind, each.message), each.location)
 
     def listed(self) -> tuple[Share, ...]:
-        """The goals, and each `always` that no run reached. The rarest come first."""
+        """Those that no run met come first. Then goals come before `always`, and rare ones before frequent ones."""
         shares = (
             Share(kind=kind, message=message, location=self._locations[kind, message], met=met, runs=self._runs)
             for (kind, message), met in self._met.items()
-            if kind in GOALS or (kind == "always" and not met)
         )
-        return tuple(sorted(shares, key=lambda share: (share.met, share.message, share.kind)))
+        return tuple(
+            sorted(
+                shares, key=lambda share: (share.met > 0, share.kind not in GOALS, share.met, share.message, share.kind)
+            )
+        )
 
 
 def shares_sentence(shares: Sequence[Share]) -> str:

@@ -7,6 +7,7 @@ from typing import Final, Protocol
 from splitbrain.checkers.stats import ERRORS
 from splitbrain.checkers.verdict import Evidence, Validity, Verdict
 
+from .assertions import MAY_BE_LOST
 from .record import Finding, RunRecord
 
 LOOKED_AT: Final = 1000
@@ -47,6 +48,8 @@ def cause(result: Graded) -> str:
     record = result.record
     if record.grade == "valid":
         return ""
+    if record.grade == "unknown" and record.sentence.startswith(MAY_BE_LOST):
+        return f"unknown: {_first(record.sentence)}"
     if record.grade not in ("invalid", "crashed"):
         return f"{record.grade}: {alike(record.sentence.partition(ERRORS)[0])}"
     crashes = [crash for crash in record.crashes if not crash.excuse]

@@ -58,6 +58,11 @@ class BaseWorld(Generic[AnyInjector]):
             case Heal():
                 self._heal()
 
+    def _explain(self, error: BaseException | None) -> None:
+        """Add a broken assertion to the error with which the world ends, if any. Its servers must have ended."""
+        if error is not None and self._assertions is not None:
+            self._assertions.note_on(error)
+
     def _heal(self) -> None:
         """End all faults. The world reports `Healed` once the servers that come back are ready."""
         self._injector.heal()

@@ -10,7 +10,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from splitbrain.reports.assertions import Assertion, Kind, run_sentence
+from splitbrain.reports.assertions import MAY_BE_LOST, Assertion, Kind, run_sentence
 from splitbrain.reports.record import Finding
 from splitbrain.reports.server_record import LogLine
 from splitbrain.reports.words import clipped
@@ -65,6 +65,11 @@ class Collector:
         """Whether an assertion has been broken by now."""
         return bool(self._findings)
 
+    def note_on(self, error: BaseException) -> None:
+        """Name the first broken assertion in an error that ends a run without a result, as when a start fails."""
+        if first := min(self._findings.values(), key=lambda each: each.time, default=None):
+            error.add_note(f"before that, {first.node} broke {first.name}: {first.sentence}")
+
     def deliver_from(self, server: str) -> Deliver:
         """The function that takes the chunks of this server."""
         return partial(self._take, server)
@@ -112,14 +117,14 @@ class Collector:
                 stream.rest.clear()
             stream.rest += rest
             if chunk.problem:
-                self._doubt(f"{server} {chunk.problem}")
+                self._doubt(server, chunk.problem)
             if chunk.is_last:
                 self._end(server, self._streams.pop((server, chunk.file)), time)
 
     def _take_line(self, server: str, line: bytes, time: int) -> None:
         if reason := self._read(server, line, time):
             text = clipped(line.decode(errors="replace"), 200)
-            self._doubt(f"{server} wrote a line to its file of assertions that cannot be read ({reason}): {text}")
+            self._doubt(server, f"wrote a line that cannot be read; {reason}: {text}")
 
     def _end(self, server: str, stream: _Stream, time: int) -> None:
         """A kill may have cut the last line. That is no error, but a whole entry without a line end counts."""
@@ -144,8 +149,9 @@ class Collector:
             return clipped(str(error), 200)
         return ""
 
-    def _doubt(self, problem: str) -> None:
-        self._problem = self._problem or f"a broken assertion may have been missed, because {problem}"
+    def _doubt(self, server: str, problem: str) -> None:
+        what, _, details = problem.partition("; ")
+        self._problem = self._problem or f"{MAY_BE_LOST}, because a server {what}; {server}: {details}"
 
     def _note_event(self, server: str, event: Event, time: int) -> None:
         events = self._events.setdefault(server, [])

@@ -29,7 +29,8 @@ OVERLAP: Final = 256
 class Chunk(msgspec.Struct, frozen=True):
     """The next bytes of a file. They were written `offset` nanoseconds from now, which is negative for the past.
 
-    `is_last` says that no bytes continue them. `problem` says why lines of the file may have been lost.
+    `is_last` says that no bytes continue them. `problem` says why lines of the file may have been lost. After a
+    semicolon it has details and advice.
     """
 
     file: str
@@ -86,7 +87,7 @@ class GrowingFile:
 
     def _begin_again(self) -> None:
         self._forget(
-            "overwrote lines in its file of assertions: open the file to append, and if a child process has an SDK "
+            "overwrote lines in its file; open the file to append, and if a child process has an SDK "
             f"too, start it with {VARIABLE}=${VARIABLE}.2"
         )
 
@@ -94,7 +95,7 @@ class GrowingFile:
         """Empty the file, so that it does not fill the disk."""
         ftruncate(self._descriptor, 0)
         self._forget(
-            f"wrote more than {LARGEST >> 20} MiB of assertions and events, and the rest was not read: write only the "
+            f"wrote more than {LARGEST >> 20} MiB of assertions and events, and the rest was not read; write only the "
             "first true and the first false result of each assertion, and fewer events"
         )
 
@@ -148,6 +149,6 @@ class AssertionFiles:
         try:
             self._open[path] = GrowingFile(name, open(path, READ_AND_WRITE), self._deliver)
         except OSError as error:
-            problem = f"has a file of assertions that cannot be opened ({error.strerror}): create it with mode 644"
+            problem = f"has a file of assertions that cannot be opened; {error.strerror}: create it with mode 644"
             self._deliver(Chunk(name, is_last=True, problem=problem))
         return path in self._open

@@ -101,8 +101,10 @@ def entries_in(line: str) -> Iterator[Evaluation | Event]:
     while line := line.strip():
         try:
             entry, end = _DECODER.raw_decode(line)
-        except (ValueError, RecursionError):
+        except ValueError:
             raise ValueError("it is not JSON") from None
+        except RecursionError:
+            raise ValueError("its JSON is nested too deeply") from None
         if not isinstance(entry, dict):
             raise ValueError("it is not a JSON object")
         line = line[end:]
@@ -119,10 +121,17 @@ def entries_in(line: str) -> Iterator[Evaluation | Event]:
 
 def shown(details: object) -> str:
     """Details as JSON that is safe to print; "" if there are none."""
-    return "" if details in (None, {}) else clipped(json.dumps(details, ensure_ascii=False), LONGEST_DETAILS)
+    try:
+        return "" if details in (None, {}) else clipped(json.dumps(details, ensure_ascii=False), LONGEST_DETAILS)
+    except RecursionError:
+        return "details that are nested too deeply"
 
 
 def _evaluation(value: object) -> Evaluation:
+    """The Python SDK writes a condition as it is given, such as `[]`, and judges it by its truth. Other writers must
+    give true or false. All SDKs write `display_type`. The text "false" is taken for a mistake in any case."""
+    if isinstance(value, dict) and "display_type" in value and value.get("condition", "false") != "false":
+        value = {**value, "condition": bool(value["condition"])}
     try:
         return msgspec.convert(value, Evaluation)
     except msgspec.ValidationError as error:

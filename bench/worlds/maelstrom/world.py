@@ -118,8 +118,9 @@ class MaelstromWorld(BaseWorld[LeverInjector], ABC):
         try:
             self._start()
             self._router.spoke = -1
-        except BaseException:
+        except BaseException as error:
             self.close()
+            self._explain(error)
             raise
         return self
 
@@ -130,6 +131,7 @@ class MaelstromWorld(BaseWorld[LeverInjector], ABC):
             logs = {name: node.log for name, node in self._nodes.items()}
             self._silent = tuple(self._router.silence.sentences(logs))
         self.close()
+        self._explain(error)
 
     @property
     def now(self) -> int:

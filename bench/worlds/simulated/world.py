@@ -303,9 +303,10 @@ class Simulation(BaseWorld[LeverInjector]):
                     later = simulator.now + MILLISECOND
                     simulator.run(later)
                     simulator.now = later
-            except BaseException:
+            except BaseException as error:
                 if platform is not None:
                     platform.close(self.nodes.values())
+                self._explain(error)
                 raise
             if platform is not None:
                 platform.__enter__()  # until `__exit__`: in a gap, the garbage collector would close sockets of nodes

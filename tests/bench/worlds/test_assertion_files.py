@@ -67,6 +67,10 @@ def doubt(record: WorldRecord) -> str:
         ("reachability", {"condition": True}, "reachable", True, False),
         ("reachability", {"condition": False}, "unreachable", True, True),
         ("reachability", {"condition": True, "must_hit": False}, "unreachable", True, True),
+        # The Python SDK writes any value as the condition.
+        ("always", {"condition": [1], "display_type": "Always"}, "always", True, False),
+        ("always", {"condition": None, "display_type": "Always"}, "always", True, True),
+        ("sometimes", {"condition": 0, "display_type": "Sometimes"}, "sometimes", False, False),
         # Entries of the catalogue have a condition too, which means nothing.
         ("always", {"condition": False, "hit": False, "must_hit": True}, "always", False, False),
         ("sometimes", {"condition": True, "hit": False}, "sometimes", False, False),
@@ -76,7 +80,7 @@ def doubt(record: WorldRecord) -> str:
     ],
 )
 def test_each_kind(
-    server: Server, assert_type: str, fields: dict[str, bool], kind: Any, met: bool, broken: bool
+    server: Server, assert_type: str, fields: dict[str, Any], kind: Any, met: bool, broken: bool
 ) -> None:
     server.write(line(assert_type, **fields))
     record = server.end()
@@ -137,8 +141,9 @@ def test_a_file_that_ends_where_a_buffer_does_gets_a_warning(server: Server, siz
     [
         ("the log has a gap\n", "it is not JSON"),
         ("[1]\n", "not a JSON object"),
-        ("[" * 100_000 + "\n", "it is not JSON"),
+        ("[" * 100_000 + "\n", "nested too deeply"),
         (line(condition="false"), "$.condition"),
+        (line(condition="false", display_type="Always"), "$.condition"),
         (line(), "`condition` must be true or false"),
         (line("reachability"), "`condition` must be true or false"),
         (line("unreachable", condition=False), "always, sometimes or reachability"),
@@ -207,4 +212,5 @@ def test_shares_count_all_runs_and_begin_with_what_none_met() -> None:
         ("unchecked", "never reached"),
         ("rare", "1 of 4 runs (25%)"),
         ("often", "3 of 4 runs (75%)"),
+        ("checked", "3 of 4 runs (75%)"),
     ]

@@ -21,6 +21,7 @@ from splitbrain.bench.directories.directory import read_record, read_servers
 from splitbrain.bench.worlds.assertions.files import VARIABLE
 from splitbrain.checkers.verdict import Validity
 from splitbrain.errors import ContractError
+from splitbrain.reports.cause import cause
 from splitbrain.support.units import MILLISECOND
 
 SERVERS = Path(__file__).resolve().parents[2] / "helpers" / "asserting"
@@ -42,6 +43,13 @@ async def main(name, port, peers, directory):
         print("the journal has a gap", file=file)
     await journal.correct(name, port, peers, directory)
 system = splitbrain.service("by_hand", main, journals.Session, **journals.ONE)
+"""
+STILLBORN = """
+import journal, journals, splitbrain
+async def main(name, port, peers, directory):
+    journal.always(peers[1:], "there are peers")
+    raise RuntimeError
+system = splitbrain.service("stillborn", main, journals.Session, **journals.ONE)
 """
 WRITES = (Request("write", "x", 1, 0, at=0), Request("read", "x", None, 0), Request("write", "x", 2, 0))
 """The read finds the old connection gone. Then the second write gets through."""
@@ -179,7 +187,7 @@ def test_a_run_can_stop_at_the_assertion() -> None:
 def test_a_series_and_a_campaign_list_the_shares_and_the_cause(capsys: pytest.CaptureFixture[str]) -> None:
     options = ["--faults=kill", "--time=2s", "--clients=1", "--rate=20"]
     command(["run", "journals:correct", "--seed=1", "--seeds=2", *options])
-    listed = capsys.readouterr().out.partition("Assertions of journals:correct: no run met 2 of these 3")[2]
+    listed = capsys.readouterr().out.partition("Assertions of journals:correct: no run met 2 of these 5")[2]
     assert [" ".join(line.split()).partition(" (/")[0] for line in listed.splitlines()[1:4]] == [
         "never met sometimes a journal is huge",
         "never met reachable a register is emptied",
@@ -188,7 +196,7 @@ def test_a_series_and_a_campaign_list_the_shares_and_the_cause(capsys: pytest.Ca
     assert command(["campaign", "journals:forgetful", "--seeds=2", "--json", "--junit=junit.xml", *options]) == 1
     document = json.loads(capsys.readouterr().out)
     assert [(each["cause"], each["count"]) for each in document["causes"]] == [("numbers rise", 2)]
-    assert [each["met"] for each in document["assertions"]["journals:forgetful"]] == [0, 0, 2]
+    assert [each["met"] for each in document["assertions"]["journals:forgetful"]] == [0, 0, 2, 2, 2]
     assert "journal.py:" in Path("junit.xml").read_text()
     (page,) = Path("runs").glob("*/index.html")
     assert "a register is emptied" in page.read_text()
@@ -199,7 +207,15 @@ def test_a_run_that_may_have_lost_an_assertion_does_not_pass(tmp_path: Path, mon
     monkeypatch.syspath_prepend(tmp_path)
     result = run("by_hand:system", "recorded", seed=1, faults="none", clients=1, operations=5)
     assert (result.grade, result.exit_code, command(["check", "recorded"])) == ("unknown", 2, 2)
-    assert result.record.sentence.endswith("(it is not JSON): the journal has a gap")
+    assert result.record.sentence.endswith("; s1: it is not JSON: the journal has a gap")
+    assert cause(result) == "unknown: assertions may have been lost, because a server wrote a line that cannot be read"
+
+
+def test_a_start_that_fails_names_the_assertion_before_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "stillborn.py").write_text(STILLBORN)
+    monkeypatch.syspath_prepend(tmp_path)
+    with pytest.raises(ContractError, match="before that, s1 broke “there are peers”"):
+        run("stillborn:system", seed=1)
 
 
 def test_an_installed_library_with_assertions_must_be_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
