@@ -17,12 +17,12 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from splitbrain.support.units import MILLISECOND, SECOND
+from splitbrain.support.units import MILLISECOND
 
 from .draws import log_uniform, weighted
 from .family import Family
 from .fault import Fault, Moment, Trigger
-from .outages import SHORTEST, Target
+from .outages import Target
 from .schedule import clock_step
 from .selection import limit
 
@@ -30,10 +30,8 @@ CHAINED: Final = 2 / 3
 """The share of outages that begin as the one before them ends, and not after clients were served again."""
 AT_ONCE: Final = 1 / 2
 """The share of these that leave the server that returns no time at all to catch up."""
-LAGGARD: Final = 1 / 3
-"""The share of chains that begin with a follower. It lacks the latest writes when the leader goes."""
 
-SHORT_FAULTS: Final = {0: 1, 1: 3, 2: 2}
+SHORT_FAULTS: Final = {0: 1, 1: 4, 2: 2}
 FEW_SHORT_FAULTS: Final = {0: 1, 1: 1}
 """The number of short faults in an outage, by weight. Programs of others get few, since each costs a slow start."""
 AIMS: Final[Mapping[tuple[Moment, str], int]] = {
@@ -55,14 +53,25 @@ WAIT: Final[Mapping[Moment, tuple[float, float]]] = {
     "failover": (1 / 10_000, 1 / 10),
     "return": (1 / 10_000, 1 / 10),
 }
-"""How long after its moment a fault begins. This and the next two are bounds, as parts of the failover time."""
+"""How long after its moment a fault begins. This and the other times are bounds, as parts of the time scale."""
+ELECTION: Final = (1 / 10, 1 / 2)
+NOTICED: Final = (1 / 3, 2 / 3)
+"""The same for a fault in the course of an outage that waits for a failover, and of one that does not."""
+LATE, LATE_IF_TIMED = 1 / 3, 5 / 6
+"""The shares of faults that come so late."""
 RESTART: Final = (1 / 1000, 1 / 10)
 ABSENCE: Final = (1 / 20, 1 / 2)
 """A restart tests what a server remembers, so it is short. A pause or a partition must be noticed."""
+AFTER_HANDLER: Final = (1 / 1000, 1 / 100)
 
 WRONG_CLOCKS: Final[Mapping[Family, float]] = {"clock.jump": 1 / 2, "clock.drift": 1 / 2}
+AT_SYNCS: Final = 1 / 2
 RARE_KILLS: Final = 1 / 4
-"""The shares of outages with wrong clocks, and with kills between the writes of elections and of catching up."""
+"""The shares of outages with wrong clocks, with a kill in a sync, and with a kill in a rare handler."""
+POWER_FAILURE: Final = 2 / 3
+CRASH: Final = 1 / 2
+"""The shares of runs in which all servers restart after a rare handler, and of long chains with a crash at the end."""
+MOST_SYNCS: Final = 20
 
 
 @dataclass(frozen=True)
@@ -73,14 +82,17 @@ class _Draw:
     names: Collection[str]
     random: Random
 
-    @property
-    def failover(self) -> int:
-        """The system's time scale: its failover time, or a guess (nanoseconds)."""
-        model = self.target.model
-        return model.failover or max(SHORTEST, int(model.tempo * SECOND))
-
     def time(self, parts: tuple[float, float]) -> int:
-        return max(MILLISECOND, int(self.failover * log_uniform(self.random, *parts)))
+        """A time between these parts of the system's time scale (nanoseconds)."""
+        return max(MILLISECOND, int(self.target.scale * log_uniform(self.random, *parts)))
+
+    def at(self, moment: Moment, outage: Fault) -> Trigger:
+        """A time soon after a moment of the outage. Or in its course, once the servers have noticed it."""
+        is_timed = outage.lasts <= self.target.scale
+        may_be_late = moment == "outage" and not self.target.model.foreign
+        is_late = may_be_late and self.random.random() < (LATE_IF_TIMED if is_timed else LATE)
+        wait = self.time(NOTICED if is_timed else ELECTION) if is_late else self.time(WAIT[moment])
+        return Trigger(moment=moment, follows=outage.unit, wait=wait)
 
 
 def combined(outages: Sequence[Fault], names: Collection[str], target: Target, random: Random) -> tuple[Fault, ...]:
@@ -89,11 +101,11 @@ def combined(outages: Sequence[Fault], names: Collection[str], target: Target, r
         return ()
     draw = _Draw(target, names, random)
     chain = _chained(outages, draw)
-    inside = [
-        fault
-        for outage in chain
-        for fault in (*_short_faults(outage, draw), *_wrong_clocks(outage, draw), *_rare_kills(outage, draw))
-    ]
+    kinds = (_short_faults, _wrong_clocks, _kills_at_syncs, _rare_kills)
+    inside = [fault for outage in chain for kind in kinds for fault in kind(outage, draw)]
+    inside += _power_failure(chain[-1], draw)
+    if len(chain) > 2:
+        inside += _crash(chain[-1], draw)
     return (*chain, *(replace(fault, unit=unit) for unit, fault in enumerate(inside, chain[-1].unit + 1)))
 
 
@@ -106,11 +118,9 @@ def _chained(outages: Sequence[Fault], draw: _Draw) -> list[Fault]:
         if random.random() >= CHAINED or (model.foreign and before.family != "partition"):
             chain.append(outage)
             continue
-        if isinstance(chain[-1].at, int) and draw.target.roles and not model.foreign and random.random() < LAGGARD:
-            chain[-1] = replace(before, on="follower", lasts=draw.time(ABSENCE), linger=0)
         wait = 0 if random.random() < AT_ONCE else draw.time(WAIT["return"])
         # The servers that remain may be unable to take over yet. Waiting in vain for real ones would cost much.
-        lasts = min(outage.lasts, 2 * draw.failover) if model.foreign else outage.lasts
+        lasts = min(outage.lasts, 2 * draw.target.scale) if model.foreign else outage.lasts
         chain.append(replace(outage, at=Trigger(moment="return", follows=before.unit, wait=wait), lasts=lasts))
     return chain
 
@@ -118,7 +128,7 @@ def _chained(outages: Sequence[Fault], draw: _Draw) -> list[Fault]:
 def _short_faults(outage: Fault, draw: _Draw) -> Iterator[Fault]:
     """Restarts, pauses and partitions at the moments of an outage."""
     random, model = draw.random, draw.target.model
-    has_failover = outage.linger and not model.foreign
+    has_failover = outage.linger and outage.lasts > draw.target.scale and not model.foreign
     aims = {aim: weight for aim, weight in AIMS.items() if has_failover or aim[0] != "failover"}
     for _ in range(weighted(FEW_SHORT_FAULTS if model.foreign else SHORT_FAULTS, random)):
         moment, whom = weighted(aims, random)
@@ -129,7 +139,7 @@ def _short_faults(outage: Fault, draw: _Draw) -> Iterator[Fault]:
         yield Fault(
             unit=0,
             family=family,
-            at=Trigger(moment=moment, follows=outage.unit, wait=draw.time(WAIT[moment])),
+            at=draw.at(moment, outage),
             lasts=draw.time(ABSENCE if family in ("pause", "partition") else RESTART),
             on=f"{whom}:{outage.unit}" if whom in ("unit", "others") else whom,
             shape=random.choice(SHAPES) if family == "partition" else "",
@@ -147,16 +157,17 @@ def _can_hit(family: Family, whom: str, outage: Fault, draw: _Draw) -> bool:
 
 
 def _wrong_clocks(outage: Fault, draw: _Draw) -> Iterator[Fault]:
-    """Clocks that are wrong for the whole outage, when a lease has to end in time."""
+    """Clocks that are wrong until the outage is over, while a lease has to end in time."""
     random, model = draw.random, draw.target.model
     drift = max((tolerance.drift for tolerance in model.groups.values()), default=0)
+    start = Trigger(moment="outage", follows=outage.unit)
     for family, share in WRONG_CLOCKS.items():
         amount = drift if family == "clock.drift" else clock_step(model, random)
         if family in draw.names and amount and random.random() < share:
             yield Fault(
                 unit=0,
                 family=family,
-                at=Trigger(moment="outage", follows=outage.unit),
+                at=start if family == "clock.drift" else draw.at("outage", outage),
                 lasts=outage.lasts,
                 until=Trigger(moment="stop", follows=outage.unit),
                 rate=amount if family == "clock.drift" else 0,
@@ -164,10 +175,33 @@ def _wrong_clocks(outage: Fault, draw: _Draw) -> Iterator[Fault]:
             )
 
 
+def _kills_at_syncs(outage: Fault, draw: _Draw) -> Iterator[Fault]:
+    """A kill while a write is on its way to the disk. At any other time, a fault of the disk is only a kill."""
+    damage = [family for family in ("disk.torn", "disk.reorder") if family in draw.names]
+    if damage and not draw.target.model.foreign and draw.random.random() < AT_SYNCS:
+        at = Trigger(moment="sync_start", n=int(log_uniform(draw.random, 1, MOST_SYNCS)), follows=outage.unit)
+        yield Fault(unit=0, family=damage[0], at=at, lasts=draw.time(RESTART), on="trigger")
+
+
 def _rare_kills(outage: Fault, draw: _Draw) -> Iterator[Fault]:
-    """Kills between the writes of handlers that have hardly run before the outage."""
+    """A kill between the writes of a handler that has hardly run so far, such as that of a vote."""
     if "between-writes" in draw.names and draw.random.random() < RARE_KILLS:
-        servers = len(draw.target.servers)
-        at = Trigger(moment="writes", n=2 * servers, follows=outage.unit)
-        for _ in range(draw.random.randint(1, servers)):
-            yield Fault(unit=0, family="kill", at=at, lasts=draw.time(RESTART), on="trigger")
+        yield Fault(unit=0, family="kill", at=_rare_handler(outage, draw), lasts=draw.time(RESTART), on="trigger")
+
+
+def _power_failure(outage: Fault, draw: _Draw) -> Iterator[Fault]:
+    """All servers restart just after a rare handler, such as a compaction, before later writes repair its mistake."""
+    if "between-writes" in draw.names and draw.random.random() < POWER_FAILURE:
+        at = replace(_rare_handler(outage, draw), wait=draw.time(AFTER_HANDLER))
+        yield Fault(unit=0, family="kill", at=at, lasts=draw.time(RESTART), on="all")
+
+
+def _rare_handler(outage: Fault, draw: _Draw) -> Trigger:
+    return Trigger(moment="writes", n=len(draw.target.servers), follows=outage.unit)
+
+
+def _crash(outage: Fault, draw: _Draw) -> Iterator[Fault]:
+    """A follower that stops for good. The others must then overcome the outage without it."""
+    if "crash" in draw.names and draw.random.random() < CRASH:
+        at = Trigger(moment="outage", follows=outage.unit)
+        yield Fault(unit=0, family="crash", at=at, lasts=outage.lasts, on="follower")

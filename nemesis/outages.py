@@ -30,8 +30,6 @@ QUICK: Final = SECOND
 """Many faults of a schedule outlast a failover of this length, so that no outage is needed."""
 LINGER: Final = (400 * MILLISECOND, 800 * MILLISECOND)
 """The least time for which an outage goes on after the failover."""
-SLOW_LINGER: Final = (1 / 10, 1 / 2)
-"""The same as a part of a stated failover time."""
 MOST_TEMPO: Final = 6
 
 SHARE: Final = 1 / 3
@@ -46,14 +44,34 @@ FAMILY_WEIGHTS: Final[Mapping[Family, int]] = {"partition": 4, "kill": 1, "pause
 """A server that is cut off goes on serving, which finds most."""
 SHAPE_WEIGHTS: Final = {"isolate": 3, "sides": 1}
 
+OF_LEADERS: Final = 2 / 5
+"""The share of a slow system's further outages that take the leader away."""
+SLOW_LINGER: Final = (1 / 10, 1 / 2)
+TIMED: Final = (2 / 3, 1)
+"""As parts of its time scale: the time after a failover, and the length of an outage that does not wait for one."""
+PARTIAL: Final = {
+    ("follower", "isolate"): 4,
+    ("leader", "link"): 4,
+    ("leader", "deaf"): 1,
+    ("leader", "mute"): 1,
+    ("previous", "with-one"): 2,
+    ("one", "link"): 1,
+    ("all", "thirds"): 1,
+}
+"""The targets and shapes of such partitions, by weight. `previous` is the server that was away last."""
+
 
 @dataclass(frozen=True)
 class Target:
-    """The system that outages are drawn for. `roles` says whether its servers tell who leads."""
+    """The system that outages are drawn for. `roles` says whether its servers tell who leads.
+
+    `scale` is the time within which its timers run out, as far as that is known (nanoseconds).
+    """
 
     model: FaultModel
     servers: Sequence[str]
     roles: bool
+    scale: int = SHORTEST
 
 
 def bound(model: FaultModel) -> int:
@@ -62,24 +80,15 @@ def bound(model: FaultModel) -> int:
 
 
 def outages(
-    names: Collection[str],
-    target: Target,
-    *,
-    swarm: bool,
-    first: int,
-    duration: int,
-    random: Random,
-    count: int | None = None,
+    names: Collection[str], target: Target, *, swarm: bool, first: int, duration: int, random: Random
 ) -> tuple[Fault, ...]:
     """The outages of a run with these families and patterns, numbered from `first`.
 
-    `duration` is the expected length of the fault phase without them, in nanoseconds. `count` is their number, where
-    the system has stated a slow failover and the planner has chosen one.
+    `duration` is the expected length of the fault phase without them, in nanoseconds.
     """
     model = target.model
-    named = allowed(model) if "leaders" in names else names
-    families = {family: weight for family, weight in FAMILY_WEIGHTS.items() if family in named}
-    if not families or len(target.servers) < 2:
+    families = _families(names, target)
+    if not families:
         return ()
     if model.foreign and "leaders" in names and not swarm:
         turns, gap = [*families], int(2 * SECOND * model.tempo)
@@ -89,10 +98,6 @@ def outages(
         )
     if model.failover is not None and model.failover <= (0 if model.foreign else QUICK):
         return ()
-    if count is not None:
-        chosen = [weighted(families, random) for _ in range(count)]
-        drawn = (_outage(unit, family, MILLISECOND, target, random) for unit, family in enumerate(chosen, first))
-        return tuple(_lingering(outage, model.failover or 0, random) for outage in drawn)
     if model.foreign and target.roles:
         stops = [family for family in families if family != "partition"]
         left_out = random.choice(stops) if swarm and len(stops) > 1 else None
@@ -105,10 +110,31 @@ def outages(
     return tuple(_outage(unit, family, MILLISECOND, target, random) for unit, family in enumerate(chosen, first))
 
 
-def _lingering(outage: Fault, failover: int, random: Random) -> Fault:
-    """The outage with more time after the failover, because the clients of a slow system find the new leader late."""
-    linger = int(failover * log_uniform(random, *SLOW_LINGER))
-    return replace(outage, linger=max(outage.linger, linger)) if outage.linger else outage
+def slow_outages(names: Collection[str], target: Target, count: int, first: int, random: Random) -> tuple[Fault, ...]:
+    """So many outages for a system with slow timers, numbered from `first`.
+
+    The first takes the leader away, if servers replace each other. Others may hit a follower, or cut only some links.
+    """
+    families, model = _families(names, target), target.model
+    drawn = []
+    for unit in range(first, first + count if families else first):
+        outage = _outage(unit, weighted(families, random), MILLISECOND, target, random)
+        linger = max(outage.linger, int(target.scale * log_uniform(random, *SLOW_LINGER)))
+        if model.failover and (unit == first or random.random() < OF_LEADERS):
+            drawn.append(replace(outage, linger=linger if outage.linger else 0))
+            continue
+        # No failover need come, so this outage lasts only until all timers have run out.
+        timed = replace(outage, lasts=int(target.scale * random.uniform(*TIMED)), linger=linger, timeout=0)
+        on, shape = weighted(PARTIAL, random) if outage.family == "partition" else ("follower", "")
+        on = on if on != "previous" else f"unit:{unit - 1}" if drawn else "one"
+        drawn.append(replace(timed, on=on, shape=shape, linger=0 if on == "follower" else linger))
+    return tuple(drawn)
+
+
+def _families(names: Collection[str], target: Target) -> dict[Family, int]:
+    """The families of the run's outages, by weight."""
+    named = allowed(target.model) if "leaders" in names else names
+    return {family: weight for family, weight in FAMILY_WEIGHTS.items() if family in named and len(target.servers) > 1}
 
 
 def _outage(unit: int, family: Family, at: int, target: Target, random: Random) -> Fault:

@@ -27,8 +27,8 @@ def fault_phase(
     pace, real_time = int(workload.pace(test) * outline.stretch), not kind_of(system, test).repeatable
     outages = Outages(test, plan, outline, real_time=real_time)
     requests = calls.faults
-    if outline.stops_writing and (reads := reads_of(workload, calls)):
-        requests = OnlyReads(requests, reads, lambda: outages.ended_any)
+    if (last := outline.writes_until) and (reads := reads_of(workload, calls)):
+        requests = OnlyReads(requests, reads, lambda: outages.finished >= last)
     if test.requests:
         requests = Timetable(request for request in test.requests if request.at is not None)
     else:

@@ -9,12 +9,13 @@ the bound. If the test has few operations, they are spread over the stages. Othe
 
 import heapq
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final, Literal
 
 from splitbrain.nemesis.fault import Fault, Moment, Trigger, Unit
 from splitbrain.support.units import MILLISECOND, SECOND
 from splitbrain.systems.database import READS
+from splitbrain.systems.random_streams import stream
 
 from ..definition.generators import DONE, Context, Generator, Step, Update, Wait
 from ..definition.test import Test
@@ -27,6 +28,9 @@ STALL: Final = 250 * MILLISECOND
 """A client that has waited this long for a success is not served."""
 GROWTH: Final = 0.25
 """Gaps between operations grow with this part of the time so far, so that a quick failover is seen quickly."""
+ENDS_AT_A_WRITE: Final = 1 / 3
+FIRST_WRITES: Final = (1, 1, 2)
+"""The share of outages with haste that end when a write is answered, and the number of that write."""
 
 
 @dataclass(frozen=True)
@@ -49,6 +53,18 @@ class Stage:
         return last + min(even, int(so_far * max(GROWTH, growth)))
 
 
+@dataclass(frozen=True)
+class Haste:
+    """An outage with haste saves its operations for the moments after the failover, and then lasts only its `linger`.
+
+    It begins in the middle of the calm's last operation, after this `part` of the time that the one before it took.
+    It ends sooner if so many `writes` are answered, when the followers may not even know that they are committed.
+    """
+
+    part: float
+    writes: int | None
+
+
 def recovery(away: int) -> int:
     """The time that a simulated system gets after an outage of this length: it notices the end as slowly."""
     return away // 3
@@ -58,14 +74,14 @@ class Outages:
     """Carries out the outages of a plan, one at a time, and begins the faults that wait for their moments.
 
     The fault phase lasts for the outline's time, and longer by the outages if the test is `open_ended`. `length` is the
-    time that the finished outages have taken, `ended_any` whether there is one, and `warnings` tell of failovers that
+    time that the finished outages have taken, `finished` their number, and `warnings` tell of failovers that
     did not come.
     """
 
     def __init__(self, test: Test, plan: Sequence[Fault], outline: Outline, *, real_time: bool) -> None:
         self.current: Outage | None = None
         self.length = 0
-        self.ended_any = False
+        self.finished = 0
         self.warnings: list[str] = []
         self._test = test
         self._outline = outline
@@ -118,7 +134,7 @@ class Outages:
         """The time of an outage has come. Real servers get time to recover from the outage before it."""
         self._reserve()
         calm = Stage("calm", now, self._end, self._left - self._left // 4)
-        self.current = Outage(fault, self._test.clients, calm)
+        self.current = Outage(fault, self._test.clients, calm, self._haste(fault))
         self._wake = now + min(fault.linger if self._real_time else 0, (self._end - now) // 8)
 
     def actions(self, now: int) -> list[Action]:
@@ -160,7 +176,7 @@ class Outages:
             return
         away = now - outage.start
         self.length += away
-        self.ended_any = True
+        self.finished += 1
         self._wake = now + (0 if self._real_time else recovery(away))
         self._reach("return", unit, now)
         # If no client has noticed the outage, the remaining operations are better spent on the other faults.
@@ -194,6 +210,18 @@ class Outages:
             self._reserved = self._unused - for_outages // max(1, self._to_come)
             self._to_come -= 1
 
+    def _haste(self, outage: Fault) -> Haste | None:
+        """One of many outages has few operations. Some end at one of the new leader's first writes."""
+        if not self._is_one_of_many:
+            return None
+        random = stream(self._test.seed, "nemesis", "haste", str(outage.unit))
+        writes = random.choice(FIRST_WRITES) if random.random() < ENDS_AT_A_WRITE else None
+        return Haste(random.random(), writes)
+
+    @property
+    def _is_one_of_many(self) -> bool:
+        return (self._outline.outages or 0) > 1
+
     def _go_on(self, outage: "Outage", now: int) -> list[Action]:
         """End the outage's stage, if it is over."""
         if outage.stage.name == "away":
@@ -203,12 +231,17 @@ class Outages:
         if outage.stage.name == "calm":
             if not outage.may_begin(self._left) and 2 * now <= (outage.stage.since or 0) + self._end:
                 return []
+            if delay := outage.hesitate():
+                self._wake = now + delay
+                return []
             self._wake = None
             return [Inject(outage.fault)]
         following, self._next_outage, self.current = self._next_outage, None, None
         if following is None:
             return []
         self.is_due(following, now)
+        if self._is_one_of_many and not outage.is_served:
+            return []  # There is nobody to take away yet, so it begins with a calm.
         self._wake = None
         return [Inject(following)]
 
@@ -236,8 +269,8 @@ class Outages:
         waited, unit = outage.stage.end - (outage.start or 0), outage.fault.unit
         if outage.seen or self._in_vain or not waited or not outage.fault.linger:
             return
-        if outage.fault.in_outage:
-            return  # The server that had just returned may have been unable to take over.
+        if outage.fault.in_outage or (self._is_one_of_many and (self.finished or waited <= self._outline.scale)):
+            return  # The servers that remained may have had no reason to take over, or been unable to.
         self._in_vain = True
         if self._cut and (self._real_time or outage.by_roles):
             self.warnings.append(
@@ -278,16 +311,22 @@ class Outage:
     """One outage from the time when it is due. `stage` says how far it is. Times are nanoseconds.
 
     `start` is when its fault began, `seen` whether there was a failover since, `by_roles` whether roles show it.
+    `is_served` is whether the last operation that ended has succeeded.
     """
 
-    def __init__(self, fault: Fault, clients: int, calm: Stage) -> None:
+    def __init__(self, fault: Fault, clients: int, calm: Stage, haste: Haste | None) -> None:
         self.fault = fault
         self.stage = calm
         self.start: int | None = None
         self.seen = False
         self.by_roles = False
+        self.is_served = False
         self._clients = clients
+        self._haste = haste
         self._successes = 0
+        self._latency = 0
+        self._writes = 0
+        """The number of writes that have succeeded since the failover."""
         self._unserved: dict[int, tuple[int, str]] = {}
         """For each thread, the time and the f of its first operation that no success has followed."""
 
@@ -300,17 +339,30 @@ class Outage:
         """Whether clients were served, or have tried for long enough."""
         return self._successes >= SERVED or left <= self.stage.keep
 
+    def hesitate(self) -> int:
+        """The calm is over. Returns how much later the fault begins, and 0 from then on."""
+        if self._haste is None:
+            return 0
+        delay, self._haste = int(self._haste.part * min(self._latency, STALL)), replace(self._haste, part=0)
+        return delay
+
     def begin(self, unit: Unit, now: int, lasts: int, left: int) -> None:
         """The fault has begun, and lasts this long at most."""
         self.fault, self.start, self.by_roles = unit.fault, now, unit.deposes
-        self.stage = Stage("away", now, now + lasts, left // 4)
+        saves = self._haste is not None and unit.deposes
+        self.stage = Stage("away", now, now + lasts, 3 * left // 5 if saves else left // 4)
 
     def failed_over(self, now: int, left: int) -> None:
         """Another server has taken over. The fault goes on for half as long again, and for its `linger` at least."""
-        if self.stage.name == "away" and self.start is not None and self.fault.linger and not self.seen:
-            self.seen = True
-            end = now + max(self.fault.linger, (now - self.start) // 2)
+        linger = self.fault.linger
+        if self.stage.name != "away" or self.start is None or not linger or self.seen:
+            return
+        self.seen = True
+        if self._haste is None:
+            end = now + max(linger, (now - self.start) // 2)
             self.stage = Stage("away", None, min(end, self.stage.end), left // 3)
+        else:
+            self.stage = Stage("away", now - linger // 100, now + linger, left // 5)
 
     def update(self, update: Update, left: int) -> None:
         """Watch the clients: without roles, a failover is when most of them were not served, and one is again."""
@@ -318,13 +370,20 @@ class Outage:
         if completion is None:
             if self.stage.name == "away":
                 self._unserved.setdefault(update.thread, (op.time, op.f))
-        elif completion.outcome == "ok":
+            return
+        self.is_served = completion.outcome == "ok"
+        if self.is_served:
+            self._latency = completion.time - op.time
             self._succeeded(update.thread, op.f, completion.time or op.time, left)
 
     def _succeeded(self, thread: int, f: str, now: int, left: int) -> None:
         self._successes += 1
         if self.stage.name == "calm":
             self.stage = Stage("calm", now, self.stage.end, self.stage.keep)
+        if self.stage.name == "away" and self.seen and f not in READS:
+            self._writes += 1
+            if self._haste is not None and self._writes == self._haste.writes:
+                self.stage = Stage("away", None, now, left)
         since, first = self._unserved.get(thread, (now, f))
         if f in READS and first not in READS:
             return  # A server may answer reads without a leader.

@@ -5,48 +5,52 @@ number of operations. No one outline suits all bugs, so each seed draws one of t
 
     episodes     one outage, then short faults and dense operations       races, and writes that a kill cuts short
     slow motion  one outage, then the schedule on the scale of `failover`  any faults that outlast the timers
-    outages      two or three outages, with other faults in them           several failovers in a row
+    outages      several outages, with other faults in them                failovers in a row, two faults at once
 """
 
 from dataclasses import dataclass, replace
 from typing import Final
 
 from splitbrain.nemesis.draws import log_uniform, weighted
-from splitbrain.nemesis.outages import QUICK
+from splitbrain.nemesis.outages import QUICK, SHORTEST
 from splitbrain.nemesis.selection import NONE, SWARM
+from splitbrain.support.units import SECOND
 from splitbrain.systems.random_streams import stream
 from splitbrain.systems.system import FaultModel
 
 from ..definition.test import Test
 
 STYLES: Final = {"episodes": 3, "slow motion": 1, "outages": 5}
-OUTAGES: Final = {2: 2, 3: 1}
-"""The styles, and the numbers of outages in the last style, by weight."""
+"""The styles by weight."""
+OUTAGES: Final = (4, 7)
+"""The least and the most outages of the last style."""
 MOST, LITTLE, NAMED = 0.7, 0.05, 1 / 3
 """The schedule's share of the operations: after one outage, after several, and at least if the user named faults."""
 READS_FIRST: Final = 1 / 2
-STOPS_WRITING: Final = 1 / 5
-"""The shares of runs in which clients only read after the heal, and already after the first of several outages."""
+STOPS_WRITING: Final = 1 / 4
+"""The shares of runs in which clients only read after the heal, and already in the last two of several outages."""
 
 
 @dataclass(frozen=True)
 class Outline:
-    """The default is the outline of a handwritten plan, and of the first two planners.
-
-    `time` is the longest fault phase, without the time that outages wait (nanoseconds). `outages` is their number, or
-    None if the system has not stated a slow failover. `stretch` is how many times slower the schedule and the clients
-    are. `for_schedule` is the share of the operations that the outages leave, after equal shares for each of them; with
-    None each takes what it needs. `reads_first` and `stops_writing` count only in a run with outages (only_reads.py).
-    With `backs_off`, clients rest after failures (backoff.py).
-    """
+    """The default is the outline of a handwritten plan, and of the first two planners. Times are nanoseconds."""
 
     time: int
+    """The longest fault phase, without the time that outages wait."""
+    scale: int = SHORTEST
+    """The time within which the system's timers run out, as far as that is known."""
     outages: int | None = None
+    """The number of outages, if the system is known to be slow."""
     stretch: float = 1
+    """How many times slower the schedule and the clients are."""
     for_schedule: float | None = None
+    """The share of the operations that the outages leave. They divide the rest; with None each takes what it needs."""
     reads_first: bool = False
-    stops_writing: bool = False
+    """Whether clients only read after the heal, if there are outages (only_reads.py)."""
+    writes_until: int | None = None
+    """The number of outages after which they only read."""
     backs_off: bool = False
+    """Whether clients rest after failures (backoff.py)."""
 
 
 def outline_of(test: Test, model: FaultModel) -> Outline:
@@ -54,17 +58,27 @@ def outline_of(test: Test, model: FaultModel) -> Outline:
     if test.planner < 3 or test.schedule or test.requests or test.faults == NONE:
         return Outline(test.time)
     random = stream(test.seed, "nemesis", "outline")
-    usual = Outline(test.time, for_schedule=0, reads_first=random.random() < READS_FIRST, backs_off=model.sockets)
-    if model.foreign or model.interval or model.failover is None or model.failover <= QUICK:
+    scale = _time_scale(test, model)
+    reads_first = random.random() < READS_FIRST
+    usual = Outline(test.time, scale, for_schedule=0, reads_first=reads_first, backs_off=model.sockets)
+    if model.foreign or model.interval or model.failover is None or scale <= QUICK:
         return usual
+    one = 1 if model.failover else 0
     if not test.open_ended:
-        return replace(usual, outages=1, for_schedule=NAMED)
-    time = test.time + 2 * model.failover
+        return replace(usual, outages=one, for_schedule=NAMED)
     style = weighted(STYLES, random)
     if style == "outages":
-        share = LITTLE if test.faults == SWARM else NAMED
-        several = replace(usual, time=time, outages=weighted(OUTAGES, random), for_schedule=share)
-        return replace(several, reads_first=True, stops_writing=True) if random.random() < STOPS_WRITING else several
-    slower = model.failover / QUICK
+        count, share = random.randint(*OUTAGES), LITTLE if test.faults == SWARM else NAMED
+        several = replace(usual, time=test.time + count * scale, outages=count, for_schedule=share)
+        stops_writing = random.random() < STOPS_WRITING
+        return replace(several, reads_first=True, writes_until=count - 2) if stops_writing else several
+    slower = scale / QUICK
     stretch = log_uniform(random, max(1, slower / 3), slower) if style == "slow motion" and test.rate is None else 1
-    return replace(usual, time=int(time * stretch), outages=1, stretch=stretch, for_schedule=MOST)
+    return replace(usual, time=int((test.time + 2 * scale) * stretch), outages=one, stretch=stretch, for_schedule=MOST)
+
+
+def _time_scale(test: Test, model: FaultModel) -> int:
+    """The failover time. A service without failovers shows its timers only by the timeout that its clients need."""
+    if model.failover == 0:
+        return test.timeout if model.sockets else QUICK
+    return model.failover or max(SHORTEST, int(model.tempo * SECOND))

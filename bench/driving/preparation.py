@@ -12,7 +12,7 @@ from splitbrain.nemesis.combinations import combined
 from splitbrain.nemesis.demands import demands
 from splitbrain.nemesis.fault import ANY_CLASS, Fault
 from splitbrain.nemesis.handwritten import is_plan, load_schedule, require_sense
-from splitbrain.nemesis.outages import Target, bound, outages
+from splitbrain.nemesis.outages import MARGIN, Target, outages, slow_outages
 from splitbrain.nemesis.schedule import plan, upgrades
 from splitbrain.nemesis.selection import SIMULATED, SWARM, demanded, parse
 from splitbrain.systems.database import Database
@@ -27,7 +27,7 @@ from ..worlds.choice import kind_of
 from ..worlds.kind import WorldKind
 from ..worlds.nodes.host import messages_of
 from ..worlds.provenance import Provenance
-from .outline import outline_of
+from .outline import Outline, outline_of
 
 
 @dataclass(frozen=True)
@@ -191,9 +191,9 @@ def _drawn(test: Test, system: System, deployment: Deployment, expected: int) ->
         duration=duration,
         root=derive(test.seed, "nemesis", "demands"),
         swarm=test.faults == SWARM,
-        overtime=(outline.outages or 0) * bound(model),
+        overtime=(outline.outages or 0) * MARGIN * outline.scale,
     )
-    return faults + _outages(test, system, deployment, faults, expected, outline.outages)
+    return faults + _outages(test, system, deployment, faults, expected, outline)
 
 
 def _demanded(test: Test, system: System, deployment: Deployment) -> Collection[str]:
@@ -213,7 +213,7 @@ def _messages(test: Test, deployment: Deployment) -> tuple[str, ...]:
 
 
 def _outages(
-    test: Test, system: System, deployment: Deployment, schedule: tuple[Fault, ...], duration: int, count: int | None
+    test: Test, system: System, deployment: Deployment, schedule: tuple[Fault, ...], duration: int, outline: Outline
 ) -> tuple[Fault, ...]:
     """The faults that wait for a failover, and those that combine with them, to be added to the schedule."""
     model = system.fault_model.among(deployment.groups)
@@ -221,16 +221,12 @@ def _outages(
     if test.planner == 1:
         return ()
     roles = model.leaders if system.database is None else type(system.database).role is not Database.role
-    target = Target(model, tuple(deployment.servers), roles)
-    drawn = outages(
-        names,
-        target,
-        swarm=test.faults == SWARM,
-        first=1 + max((fault.unit for fault in schedule), default=-1),
-        duration=duration,
-        random=stream(test.seed, "nemesis", "outages"),
-        count=count,
-    )
+    target = Target(model, tuple(deployment.servers), roles, outline.scale)
+    first, random = 1 + max((fault.unit for fault in schedule), default=-1), stream(test.seed, "nemesis", "outages")
+    if outline.outages is None:
+        drawn = outages(names, target, swarm=test.faults == SWARM, first=first, duration=duration, random=random)
+    else:
+        drawn = slow_outages(names, target, outline.outages, first, random)
     # Further faults delay the failover, for which a given --time has no room. With an `interval`, faults come singly.
     if not drawn or test.planner == 2 or not test.open_ended or model.interval:
         return drawn

@@ -148,6 +148,7 @@ class Runner:
         "_probes",
         "_process",
         "_promised",
+        "_renews_at_failover",
         "_threads",
         "_timeouts",
         "_try_timeout",
@@ -174,7 +175,10 @@ class Runner:
         has_sessions = system.processes is not None or system.fault_model.foreign
         self._try_timeout = try_timeout(test, self._bound) if has_sessions else None
         outline = outline_of(test, system.fault_model)
-        reads = reads_of(workload, calls) if outline.reads_first and any(fault.outage for fault in plan) else ()
+        reads = reads_of(workload, calls) if any(fault.outage for fault in plan) else ()
+        # A workload with such reads keeps values under keys, so its clients hold nothing that a new one would lack.
+        self._renews_at_failover = bool(reads and outline.outages)
+        reads = reads if outline.reads_first else ()
         probes, self._absences = after_heal(test, calls, plan, self._bound, self._by_each, reads)
         self._patience = Patience()
         self._probed = self._drawn or any(probes.values())
@@ -311,6 +315,10 @@ class Runner:
                 )
             case FailedOver(unit):
                 self._faults.outages.failed_over(unit, now)
+                if self._renews_at_failover:
+                    # Clients that the old leader still serves would never meet the new one.
+                    for thread in self._free[::2]:
+                        self._renew(thread)
             case Undone(unit, since):
                 self._faults.ended(unit, now)
                 if self._timeouts.pop(unit, None) is not None:
@@ -502,12 +510,15 @@ class Runner:
             self._faults.succeeded()
         if outcome == "info" or (outcome == "fail" and self._phases and self._phases[0].renews_sessions()):
             # The operation may still take effect (or its session is given up):
-            # neither its process nor its client may be used again. The fresh
-            # number is one that no other thread comes to: process p is always of thread p % clients.
-            self._process[one.thread] += self._clients
-            self._outbox.append(Discard(one.thread))
+            # neither its process nor its client may be used again.
+            self._renew(one.thread)
         self._free.append(one.thread)
         self._ask(one.asker.update, Update(one.thread, one.op, completion))
+
+    def _renew(self, thread: int) -> None:
+        """Give a thread a new client, and a process number that no other comes to: p is of thread p % clients."""
+        self._process[thread] += self._clients
+        self._outbox.append(Discard(thread))
 
     def _ask(self, generator: Callable[[T], R], about: T) -> R:
         """Call the workload's code, which need not be ours."""

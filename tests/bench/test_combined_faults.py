@@ -82,7 +82,7 @@ def test_each_plan_of_a_slow_system_has_outages_and_many_combine_faults():
     plans = [plan_of(Test(SLOW, seed=seed)) for seed in range(40)]
     for plan in plans:
         require_sense(plan, ("s1", "s2", "s3"), "plan")
-    assert set(Counter(sum(each.outage for each in plan) for plan in plans)) == {1, 2, 3}
+    assert set(Counter(sum(each.outage for each in plan) for plan in plans)) == {1, 4, 5, 6, 7}
     assert sum(any(each.outage and each.in_outage for each in plan) for plan in plans) >= 10
     assert sum(any(each.family == "kill" and each.in_outage for each in plan) for plan in plans) >= 20
 
@@ -119,10 +119,10 @@ def test_clocks_jump_as_far_as_the_tolerance_allows():
 
 
 def test_clients_write_again_only_after_the_last_absence():
-    result = run(Test(SLOW, seed=seed_with(stops_writing=True)))
+    result = run(Test(SLOW, seed=seed_with(outages=4, writes_until=2)))
     record, operations = result.record, result.history.operations
-    first_outage = min(each.unit for each in plan_of(result.test) if each.outage)
-    since = next(each.stopped for each in record.effects if each.unit == first_outage)
+    _, second, *_ = (each.unit for each in plan_of(result.test) if each.outage)
+    since = next(each.stopped for each in record.effects if each.unit == second)
     until = max(each.stopped for each in record.effects if each.started > record.healed_at)
     reads = list(takewhile(lambda each: each.f == "read", (each for each in operations if each.invoked > since)))
     assert reads[-1].invoked >= until or reads[-1].completed >= until

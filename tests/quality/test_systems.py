@@ -14,12 +14,6 @@ SEEDS = 12
 FOUND = table()
 FIRST = [f"{name}/{next(iter(system(name).bugs))}" for name in SYSTEMS if system(name).bugs]
 OTHERS = [bug for name in SYSTEMS for each in system(name).bugs if (bug := f"{name}/{each}") not in FIRST]
-UNSERVED = {("raft", 2), ("raft_membership", 2)}
-"""With these seeds the leaders are pursued so closely that no operation succeeds during a fault."""
-
-
-def grade_of_correct(name: str, seed: int) -> str:
-    return "vacuous" if (name, seed) in UNSERVED else "valid"
 
 
 def test_the_table_has_all_planted_bugs_and_no_others() -> None:
@@ -31,7 +25,7 @@ def test_every_planted_bug_is_found_and_its_correct_twin_is_valid(bug: str) -> N
     name, _, broken = bug.partition("/")
     workload, seed, *expected = FOUND[bug]
     assert list(attempt(name, str(workload), int(str(seed)), broken).found_by) == expected
-    assert attempt(name, str(workload), int(str(seed))).record.grade == grade_of_correct(name, int(str(seed)))
+    assert attempt(name, str(workload), int(str(seed))).record.grade == "valid"
 
 
 @pytest.mark.parametrize(
@@ -40,7 +34,7 @@ def test_every_planted_bug_is_found_and_its_correct_twin_is_valid(bug: str) -> N
 def test_correct_systems_are_valid(name: str, workload: str, share: float) -> None:
     for seed in range(round(SEEDS * share)):
         record = attempt(name, workload, seed).record
-        assert record.grade == grade_of_correct(name, seed), f"seed {seed}: {record.sentence}"
+        assert record.grade == "valid", f"seed {seed}: {record.sentence}"
 
 
 @pytest.mark.parametrize(
