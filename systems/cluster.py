@@ -48,13 +48,16 @@ class Placement(msgspec.Struct, frozen=True, kw_only=True):
     """The container of a node, and the way to it.
 
     `engine` is a shell command with a fixed context, such as `ssh db1 docker --context default`. `identity` tells the
-    engine that answered there at the start from any other.
+    engine that answered there at the start from any other. `networks` has the container's address in each network, and
+    `published` the host's port for each of its ports, both as they were at the start.
     """
 
     engine: str
     identity: str
     id: str
     name: str
+    networks: dict[str, str] = {}
+    published: dict[int, int] = {}
 
 
 class Risk(msgspec.Struct, frozen=True):

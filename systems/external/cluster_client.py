@@ -5,6 +5,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final, TypeAlias
 
+from ..cluster import Risk
 from ..database import Connection, Database, Site
 from ..system import System
 from .declare import writable
@@ -79,9 +80,9 @@ class ClusterClient:
         """Whether these servers have no data, so that clients must use the announced addresses."""
         return False
 
-    def loss_by_kill(self, site: Site) -> str:
-        """Why this server is certain to lose data by a kill, as in "keeps its keys only in memory"; else ""."""
-        return ""
+    def kill_risk(self, site: Site) -> Risk | None:
+        """What this server shows that a kill would lose, as in "keeps its keys only in memory"; None if nothing."""
+        return None
 
     def set_up(self, site: Site) -> None:
         """Create the run's schema, bucket or queue, or check that its keys may be written."""

@@ -226,7 +226,14 @@ def _container_through(engine: Engine, recipe: str, target: str) -> Container:
 def _placements(engine: Engine, servers: Mapping[str, Container]) -> dict[str, Placement]:
     identity = engine.identity()
     return {
-        node: Placement(engine=engine.line, identity=identity, id=each.id, name=each.name)
+        node: Placement(
+            engine=engine.line,
+            identity=identity,
+            id=each.id,
+            name=each.name,
+            networks={name: network.get("IPAddress", "") for name, network in each.networks.items()},
+            published={port: address.port for port, address in each.published.items()},
+        )
         for node, each in servers.items()
     }
 

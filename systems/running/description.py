@@ -158,7 +158,6 @@ def _cluster(source: str, directory: Path, data: Mapping[str, Any], found: Found
         kill_risk=Risk(UNSEEN),
         **times,
     )
-    replaces_kill = bool(file.commands.keys() & {"kill", "start"})
     needs_shell = not engine_of(file.recipe) or "{" in target_of(file.target, "")
     if file.recipe and needs_shell:
         cluster = _by_other_tool(cluster, file, found)
@@ -167,9 +166,8 @@ def _cluster(source: str, directory: Path, data: Mapping[str, Any], found: Found
         cluster = _in_containers(cluster, of_recipe(file.recipe, targets, directory), file.commands)
     elif found:
         cluster = _in_containers(cluster, found, file.commands)
-    if replaces_kill and (cluster.kill_risk is None or cluster.kill_risk.is_certain):
-        doubt = cluster.kill_risk.reason if cluster.kill_risk else OWN_KILL  # the user's `start` may know of the risk
-        return msgspec.structs.replace(cluster, kill_risk=Risk(doubt))
+    if cluster.kill_risk is None and file.commands.keys() & {"kill", "start"}:
+        return msgspec.structs.replace(cluster, kill_risk=Risk(OWN_KILL))
     return cluster
 
 

@@ -195,11 +195,23 @@ class Engine:
     def text(self, container: Container, path: str) -> str:
         """The content of a file in the container; "" if there is none."""
         with suppress(UsageError, tarfile.TarError, UnicodeDecodeError):
-            packed = self.ask("cp", "--follow-link", f"{container.id}:{path}", "-")
+            packed = self.ask(*self._copy(container, path))
             with tarfile.open(fileobj=io.BytesIO(packed)) as archive:
                 file = archive.extractfile(archive.getmembers()[0])
                 return file.read().decode() if file else ""
         return ""
+
+    def has_on_disk(self, container: Container, path: str) -> bool:
+        """Whether `cp` finds this file or folder. Docker's `cp` sees volumes and the image's layers, but no tmpfs."""
+        copy = f"{self.line} {shlex.join(self._copy(container, path))}"
+        start = output_of((*SHELL, f"{copy} | head -c 512"), env=self.environment, cwd=self.shell_in or None)
+        return bool(start)
+
+    def resolved(self, container: Container, folder: str) -> str:
+        """The folder's path without symbolic links, as far as a shell in the container can tell."""
+        with suppress(UsageError):
+            return self.ask("exec", f"--workdir={folder}", container.id, "sh", "-c", "pwd").decode().strip() or folder
+        return folder
 
     def is_local(self) -> bool:
         """Whether the ports that it publishes are on this machine.
@@ -215,6 +227,10 @@ class Engine:
         kind = self.ask("info", "--format", "{{.OperatingSystem}}{{.SecurityOptions}}")
         forwards_ports = b"Docker Desktop" in kind or b"rootless" in kind
         return forwards_ports and not any(map(os.path.exists, _SIGNS_OF_CONTAINER))
+
+    def _copy(self, container: Container, path: str) -> tuple[str, ...]:
+        """The words that print a file or folder as an archive. Podman follows links without being asked."""
+        return ("cp", *["--follow-link"] * (not self.is_podman), f"{container.id}:{path}", "-")
 
     def _information(self, of_docker: str, of_podman: str) -> str:
         """Fields of `info`. Podman may have the name docker, and shows itself by lacking Docker's fields."""

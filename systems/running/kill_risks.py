@@ -34,10 +34,14 @@ def risks_of(
 ) -> Iterator[Risk]:
     """All risks of killing one server. `running` are the engine's containers, and `in_memory` its volumes of tmpfs."""
     storage = storage_of(engine, server)
+    folders = [*storage.folders, *(engine.resolved(server, folder) for folder in storage.folders)]
     yield from (Risk(why, is_certain=True) for why in _lost_containers(server, running))
-    yield from (Risk(why, is_certain=True) for why in _lost_files(server, storage.folders, in_memory))
+    yield from (Risk(why, is_certain=True) for why in _lost_files(server, folders, in_memory))
     if storage.risk:
         yield storage.risk
+    for path in storage.witnesses if server.runs else ():
+        if not engine.has_on_disk(server, path):
+            yield Risk(f"has no {path} on a disk, so a kill may erase its data")
     yield from map(Risk, _changes(server, running))
 
 

@@ -160,7 +160,10 @@ def _recipe(recipe: str, target: str) -> dict[str, str]:
 def _tool(recipe: str) -> re.Match[str]:
     """The last tool in the recipe, as in `docker exec box systemctl`. The value of a tool's option is no tool."""
     if not (tools := list(_TOOL.finditer(recipe))):
-        raise UsageError(f"there is no recipe {recipe!r}: there are docker compose, {', '.join(RECIPES)}")
+        known = f"docker compose, {', '.join(RECIPES)}"
+        raise UsageError(
+            f"there is no recipe {recipe!r}: there are {known}; a wrapper needs such a name, as ./bin/docker"
+        )
     return [tools[0], *(each for each in tools[1:] if not _OPTION.search(recipe[: each.start()]))][-1]
 
 

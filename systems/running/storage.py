@@ -4,6 +4,7 @@ Only a known server that the container starts directly is free of doubt: a scrip
 cluster, each time that it runs.
 """
 
+import posixpath
 import re
 import shlex
 from collections.abc import Callable, Mapping, Sequence
@@ -18,7 +19,7 @@ from ..cluster import Risk
 from .engine import Container, Engine
 from .images import flags_of, values_of
 
-IN_MEMORY: Final = "keeps its keys only in memory, so a kill would erase them"
+IN_MEMORY: Final = "is started without persistence, so a kill would erase its keys"
 _OFFICIAL: Final = re.compile(
     r"(docker\.io/)?(library/|valkey/)?(redis|valkey|postgres|mariadb|mongo|nats|rabbitmq|zookeeper)([:@].*)?"
 )
@@ -30,10 +31,14 @@ _NEW_GALERA: Final = re.compile(
 
 @dataclass(frozen=True)
 class Storage:
-    """The folders of a server's data as far as they are known, and the risk of a kill if these are on a disk."""
+    """The folders of a server's data as far as they are known, and the risk of a kill if these are on a disk.
+
+    The server has made each of the `witnesses`, so they must be found on a disk.
+    """
 
     folders: Sequence[str] = ()
     risk: Risk | None = None
+    witnesses: Sequence[str] = ()
 
 
 def storage_of(engine: Engine, server: Container) -> Storage:
@@ -82,7 +87,10 @@ def _redis(engine: Engine, server: Container, words: Sequence[str]) -> Storage:
         settings[name.lower()] = value.strip("\"' \t")
     folders = [_path(server, settings.get("dir", ""))]
     if settings.get("appendonly") == "yes":
-        return Storage(folders)
+        log = f"{folders[0]}/{settings.get('appenddirname', 'appendonlydir')}"
+        if not engine.has_on_disk(server, log):  # before Redis 7 it is one file
+            log = f"{folders[0]}/{settings.get('appendfilename', 'appendonly.aof')}"
+        return Storage(folders, witnesses=[log])
     sees_all = "include" not in settings and (text or not file)
     if sees_all and (settings.get("save"), settings.get("appendonly", "no")) == ("", "no"):
         return Storage(folders, Risk(IN_MEMORY, is_certain=True))
@@ -95,12 +103,13 @@ def _etcd(engine: Engine, server: Container, words: Sequence[str]) -> Storage:
     def setting(name: str) -> str | None:
         return values.get(f"--{name}", values.get(f"ETCD_{name.upper().replace('-', '_')}"))
 
-    folders = [_path(server, setting(name) or "") for name in ("data-dir", "wal-dir")]
+    data = _path(server, setting("data-dir") or f"{setting('name') or 'default'}.etcd")
+    folders = [data, _path(server, setting("wal-dir") or f"{data}/member/wal")]
     if setting("force-new-cluster") not in (None, "false"):
         return Storage(folders, Risk("has --force-new-cluster, so it would leave its cluster after a kill", True))
     if setting("config-file"):
         return Storage(folders, Risk("has its settings in a file, so the place of its data is not known"))
-    return Storage(folders)
+    return Storage(folders, witnesses=[f"{data}/member/snap", folders[1]])
 
 
 def _postgres(engine: Engine, server: Container, words: Sequence[str]) -> Storage:
@@ -110,7 +119,9 @@ def _postgres(engine: Engine, server: Container, words: Sequence[str]) -> Storag
         unlogged = engine.ask("exec", server.id, "find", f"{folder}/base", "-name", "*_init")
     except UsageError:
         return Storage([folder], Risk("may have unlogged tables, which a kill would empty"))
-    return Storage([folder], Risk("has unlogged tables, which a kill would empty", True) if unlogged else None)
+    if unlogged:
+        return Storage([folder], Risk("has unlogged tables, which a kill would empty", is_certain=True))
+    return Storage([folder], witnesses=[f"{folder}/PG_VERSION", f"{folder}/pg_wal/archive_status"])
 
 
 def _mariadb(engine: Engine, server: Container, words: Sequence[str]) -> Storage:
@@ -133,7 +144,7 @@ def _mongodb(engine: Engine, server: Container, words: Sequence[str]) -> Storage
         return Storage(folders, Risk(IN_MEMORY, is_certain=True))
     if flags.keys() & {"--config", "--f", "--nojournal"}:
         return Storage(folders, Risk("is not known to keep a journal on a disk"))
-    return Storage(folders)
+    return Storage(folders, witnesses=[f"{folders[0]}/WiredTiger"])
 
 
 def _nats(engine: Engine, server: Container, words: Sequence[str]) -> Storage:
@@ -148,7 +159,12 @@ def _rabbitmq(engine: Engine, server: Container, words: Sequence[str]) -> Storag
     return Storage((), Risk("may have transient queues or messages, which a kill would erase"))
 
 
-def _on_disk(engine: Engine, server: Container, words: Sequence[str]) -> Storage:
+def _zookeeper(engine: Engine, server: Container, words: Sequence[str]) -> Storage:
+    folders = [server.variables.get("ZOO_DATA_DIR", "/data"), server.variables.get("ZOO_DATA_LOG_DIR", "/datalog")]
+    return Storage(folders, witnesses=[f"{folder}/version-2" for folder in folders])
+
+
+def _sentinel(engine: Engine, server: Container, words: Sequence[str]) -> Storage:
     return Storage()
 
 
@@ -157,14 +173,14 @@ def _founds_galera() -> Risk:
 
 
 def _path(server: Container, name: str) -> str:
-    return str(PurePosixPath(server.config["WorkingDir"] or "/", name))
+    return posixpath.normpath(posixpath.join(server.config["WorkingDir"] or "/", name))
 
 
 _SERVERS: Final[Mapping[str, Callable[[Engine, Container, Sequence[str]], Storage]]] = {
     "redis-server": _redis,
     "valkey-server": _redis,
-    "redis-sentinel": _on_disk,
-    "valkey-sentinel": _on_disk,
+    "redis-sentinel": _sentinel,
+    "valkey-sentinel": _sentinel,
     "etcd": _etcd,
     "postgres": _postgres,
     "mariadbd": _mariadb,
@@ -172,5 +188,5 @@ _SERVERS: Final[Mapping[str, Callable[[Engine, Container, Sequence[str]], Storag
     "mongod": _mongodb,
     "nats-server": _nats,
     "rabbitmq-server": _rabbitmq,
-    "zkServer.sh": _on_disk,
+    "zkServer.sh": _zookeeper,
 }

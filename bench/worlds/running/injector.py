@@ -27,7 +27,7 @@ from ..actions import FailedOver, FaultsOver, Injected, Lost, Report, Undone
 from .guardian_connection import GuardianLine
 from .ledger import Step
 from .observers import CALM, SILENT, Observers, Symptom
-from .plan import VERBS
+from .plan import VERBS, left_out
 from .steps import probe_step
 from .strain import Strain, beyond_doubt
 
@@ -162,6 +162,9 @@ class CommandInjector:
             return
         if self._test.probe is not None:
             self._probe(fault, self._test.probe)
+        elif fault.family in left_out(self._test, self._cluster):  # the servers have shown a risk after the planning
+            self._pass("start", fault.unit)
+            self._pass("stop", fault.unit)
         elif not trigger or self._test.schedule or self._now() < self._test.time + self._overtime - LAST:
             self._inject(self._resolve(fault))
 

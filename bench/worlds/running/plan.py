@@ -59,7 +59,7 @@ def families_of(test: Test, cluster: RunningCluster) -> list[Family]:
                 f"faults: {family} needs the commands {verb} and {UNDO[verb]}: see docs/how-to/your-cluster.md"
             )
     if "kill" in asked and cluster.kill_risk and cluster.kill_risk.is_certain and not test.disposable:
-        raise kill_refusal(cluster.kill_risk.reason)
+        raise UsageError(f"faults: kill is refused: {cluster.kill_risk.reason} ({DISPOSABLE})")
     for fault in test.schedule:
         _require_possible(fault, cluster)
     return [family for family in able if family in asked]
@@ -74,11 +74,6 @@ def left_out(test: Test, cluster: RunningCluster) -> dict[Family, str]:
         advice = DISPOSABLE if risk.is_certain else "to kill anyway, name kill in --faults"
         reasons.setdefault("kill", f"{risk.reason} ({advice})")
     return {family: reasons[verb] for family, verb in VERBS.items() if verb in reasons and verb != "delay"}
-
-
-def kill_refusal(reason: str) -> UsageError:
-    """The error for a kill that would destroy data or a server."""
-    return UsageError(f"faults: kill is refused: {reason} ({DISPOSABLE})")
 
 
 def is_unchosen(test: Test) -> bool:

@@ -11,10 +11,11 @@ from typing import Final, TypeVar
 import msgspec
 
 from splitbrain.errors import UsageError
-from splitbrain.systems.cluster import Address, RunningCluster, address_of
+from splitbrain.systems.cluster import Address, Risk, RunningCluster, address_of
 from splitbrain.systems.database import Refused, Site, Unknown, dial
 from splitbrain.systems.external.cluster_client import LEADER, ClusterClient, Status
 from splitbrain.systems.running.clients import sites_of
+from splitbrain.systems.running.kill_risks import worst
 
 from .ledger import abandoned
 from .observers import reason_of
@@ -67,15 +68,15 @@ def survey(cluster: RunningCluster, client: ClusterClient, prefix: str, problems
     return Survey(cluster, statuses, tuple(warnings))
 
 
-def loss_by_kill(cluster: RunningCluster, client: ClusterClient) -> str:
-    """A sentence about the first server that says that it would lose data by a kill; "" if none does."""
+def kill_risk(cluster: RunningCluster, client: ClusterClient) -> Risk | None:
+    """The worst risk of a kill, by the cluster's description and by the answers of its servers."""
 
-    def ask(site: Site) -> str:
+    def ask(site: Site) -> Risk | None:
         with suppress(OSError, Refused, Unknown):  # the user may lack the permission to ask
-            return (loss := client.loss_by_kill(site)) and f"{site.name} {loss}"
-        return ""
+            return (risk := client.kill_risk(site)) and Risk(f"{site.name} {risk.reason}", risk.is_certain)
+        return None
 
-    return next(filter(None, _at_once(ask, sites_of(cluster, "splitbrain", PATIENCE, {}))), "")
+    return worst((cluster.kill_risk, *_at_once(ask, sites_of(cluster, "splitbrain", PATIENCE, {}))))
 
 
 def explained(cluster: RunningCluster, error: Exception) -> str:

@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from redis import RedisError
 
+from ...cluster import Risk
 from ...database import Connection, Site
 from ..cluster_client import LEADER, ClusterClient, Status, Statuses
 from ..declare import writable
@@ -14,7 +15,7 @@ from ..drivers import DRIVER, is_strict, os_errors
 from . import unwatched
 from .connection import ELEMENTS, PORT, Client, key_of
 from .link import Link, following, link
-from .persistence import loss_by_kill
+from .persistence import kill_risk
 
 SENTINEL: Final = "sentinel"
 
@@ -68,9 +69,9 @@ class RedisClient(ClusterClient):
             primary = _watched(site, opened)
             return [f"{each['ip']}:{each['port']}" for each in (primary, *opened.sentinel_slaves(primary["name"]))]
 
-    def loss_by_kill(self, site: Site) -> str:
+    def kill_risk(self, site: Site) -> Risk | None:
         with _opened(site) as (opened, _):
-            return loss_by_kill(opened)
+            return kill_risk(opened)
 
     def set_up(self, site: Site) -> None:
         _delete(_primary(site), [ELEMENTS])  # the key is new, so this only checks the permission

@@ -1,21 +1,41 @@
-"""Asks a Redis server whether its keys would outlive a kill."""
+"""Asks a Redis server whether its keys and its settings would outlive a kill."""
 
 from contextlib import suppress
+from typing import Final
 
 from redis import ResponseError
 
+from ...cluster import Risk
 from .link import Link
 
+AT_RUN_TIME: Final = (
+    ("replicaof", "", "its role"),
+    ("slaveof", "", "its role"),
+    ("acl|setuser", "acl|save", "users"),
+    ("config|set", "config|rewrite", "settings"),
+)
+"""Commands whose effect a restart loses, each with the command that saves it, and with what it changes."""
 
-def loss_by_kill(server: Link) -> str:
-    """Why a kill would lose keys; "" if that is not certain. Replicas lose them too, when their primary is back."""
-    info = server.info()
-    if info.get("aof_enabled") != 0:  # a sentinel has no such field
-        return ""
-    with suppress(ResponseError):  # CONFIG may be forbidden
-        if not any(server.config_get("save").values()):
-            return "keeps its keys only in memory, so a kill would erase them"
-    has_keys = any(name.removeprefix("db").isdecimal() for name in info)
-    if has_keys and info.get("rdb_changes_since_last_save"):
-        return "has changes that are in no snapshot, so a kill would lose them: run SAVE, or set `appendonly yes`"
-    return ""
+
+def kill_risk(server: Link) -> Risk | None:
+    """What a kill would lose, if the server shows it. Replicas lose keys too, when their primary is back."""
+    info = server.info("all")
+    if "aof_enabled" not in info:  # a sentinel
+        return None
+    if not info["aof_enabled"]:
+        with suppress(ResponseError):  # CONFIG may be forbidden
+            if "" in server.config_get("save").values():
+                return Risk("keeps its keys only in memory, so a kill would erase them", is_certain=True)
+        has_keys = any(name.removeprefix("db").isdecimal() for name in info)
+        if has_keys and info.get("rdb_changes_since_last_save"):
+            advice = "run SAVE, or start it with `appendonly yes`"
+            return Risk(f"has changes that are in no snapshot, so a kill would lose them: {advice}", is_certain=True)
+
+    def was_run(command: str) -> bool:
+        counts = info.get(f"cmdstat_{command}", {})
+        return bool(counts.get("calls", 0) > counts.get("failed_calls", 0))
+
+    for command, saving, what in AT_RUN_TIME:
+        if was_run(command) and not was_run(saving):
+            return Risk(f"got {what} at run time by {command.replace('|', ' ').upper()}, which a kill may undo")
+    return None

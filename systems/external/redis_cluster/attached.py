@@ -5,12 +5,13 @@ from contextlib import closing
 
 from redis import RedisError
 
+from ...cluster import Risk
 from ...database import Site
 from ..cluster_client import ClusterClient, Status, Statuses
 from ..drivers import os_errors
 from ..redis.connection import PORT
 from ..redis.link import link
-from ..redis.persistence import loss_by_kill
+from ..redis.persistence import kill_risk
 from . import system
 from .connection import Client, login
 
@@ -38,9 +39,9 @@ class RedisClusterClient(ClusterClient):
         with closing(link(site, **login(site))) as opened, os_errors(RedisError):
             return [address for address in opened.cluster("nodes") if not address.startswith(":")]
 
-    def loss_by_kill(self, site: Site) -> str:
+    def kill_risk(self, site: Site) -> Risk | None:
         with closing(link(site, **login(site))) as opened, os_errors(RedisError):
-            return loss_by_kill(opened)
+            return kill_risk(opened)
 
     def set_up(self, site: Site) -> None:
         self.remove(site)  # the keys are new, so this only checks the permission

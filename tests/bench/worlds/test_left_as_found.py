@@ -18,6 +18,7 @@ import redis
 from compose_project import until
 from docker_engine import (
     IMAGE,
+    LATEST,
     OTHER_NETWORK,
     SECOND,
     Project,
@@ -35,11 +36,13 @@ from docker_engine import (
 
 from splitbrain import Test, UsageError
 from splitbrain.bench.cli.main import run
+from splitbrain.bench.directories.directory import read_record
 from splitbrain.bench.driving.preparation import plan_of
 from splitbrain.bench.worlds.running.containers.helper_image import helper_image
 from splitbrain.bench.worlds.running.ledger import abandoned
 from splitbrain.systems.running.description import cluster_of
 from splitbrain.systems.running.engine import Engine
+from splitbrain.systems.running.kill_risks import risks_of
 
 pytestmark = [pytest.mark.containers, pytest.mark.slow]
 COMPOSE = Path(__file__).with_name("compose") / "redis.yaml"
@@ -300,7 +303,7 @@ def test_containers_are_inspected_through_any_recipe(ssh: str, recipe: str) -> N
         ([f"--tmpfs=/tmp {IMAGE} nats-server -js"], "has /tmp on a tmpfs"),
         ([f"--tmpfs=/tmp {IMAGE} nats-server -js -sd /tmp/js"], "has /tmp on a tmpfs"),
         ([f"--tmpfs=/data {IMAGE} {REDIS} --appendonly yes"], "has /data on a tmpfs"),
-        ([f"{IMAGE} {REDIS} --save ''"], "keeps its keys only in memory"),
+        ([f"{IMAGE} {REDIS} --save ''"], "is started without persistence"),
         ([f"--label=com.docker.swarm.task.id=x {IMAGE} {REDIS}"], "is a task of Swarm"),
         ([f"{IMAGE} {REDIS}", f"--name=agent --pid=container:db {IMAGE} sleep 1d"], "shares its processes with agent"),
         ([f"{IMAGE} {REDIS}", f"--name=agent --net=container:db {IMAGE} sleep 1d"], "shares its network with agent"),
@@ -331,6 +334,38 @@ def test_redis_is_asked_whether_the_users_keys_outlive_a_kill(capsys: pytest.Cap
         assert keys(7003) == {}
 
 
+def test_a_role_that_was_given_at_run_time_is_not_lost_by_the_default_faults() -> None:
+    server = f"{IMAGE} {REDIS} --appendonly yes --repl-diskless-sync-delay 0"
+    with containers(
+        f"--name=db -p 127.0.0.1:7003:6379 {server}", f"--name=copy -p 127.0.0.1:7004:6379 {server}"
+    ) as file:
+        Path(file).write_text(Path(file).read_text().replace("}", ', copy = "127.0.0.1:7004"}\nfault_time = "1s"'))
+        until(lambda: keys(7003) == keys(7004) == {})
+        docker("exec", "copy", "redis-cli", "replicaof", Engine().inspect(["db"])[0].addresses[0], "6379")
+        with subprocess.Popen(command(f"run {file} --time 1h --rate 20 --clients 2"), stderr=subprocess.PIPE) as bench:
+            until(lambda: docker("ps", "--quiet", "--filter=status=paused") or bench.poll() is not None, seconds=0.2)
+            bench.send_signal(signal.SIGINT)
+            assert b"no kill in this run: copy got its role at run time by REPLICAOF" in bench.communicate()[1]
+        record = read_record(LATEST)
+        assert record is not None
+        assert "kill" not in {effect.family for effect in record.effects}
+        record, _ = splitbrain(f"run {file} {plan('kill', at=0, lasts=1, on='copy')} --time 2s --rate 20 --clients 2")
+    assert "the cluster has changed: copy was a replica, and now leads beside another server" in record.warnings
+
+
+def test_data_behind_a_link_to_a_tmpfs_is_not_taken_for_safe(tmp_path: Path) -> None:
+    Path("link").symlink_to("/dev/shm")
+    with containers(
+        f"--name=db -p 127.0.0.1:7003:6379 -v {tmp_path}:/data {IMAGE} {REDIS} --appendonly yes --dir link"
+    ):
+        until(lambda: keys(7003) is not None)
+        (server,) = Engine().inspect(["db"])
+        assert [risk.reason for risk in risks_of(Engine(), server, Engine().running())] == [
+            "has /dev/shm on a tmpfs, which a kill would erase",
+            "has no /data/link/appendonly.aof on a disk, so a kill may erase its data",  # for images without a shell
+        ]
+
+
 def test_settings_are_read_from_the_file_of_redis(tmp_path: Path) -> None:
     with containers(f"--name=db --volume={tmp_path}:/data {IMAGE} redis-server redis.conf", verb="create") as file:
         Path("redis.conf").write_text("appendonly yes\n")
@@ -351,17 +386,27 @@ def test_unlogged_tables_are_not_emptied() -> None:
             families(file, faults="kill")
 
 
-def test_another_address_is_foreseen_and_named() -> None:
-    server = f"--name=db --publish=127.0.0.1:7003:6379 {IMAGE} {REDIS} --appendonly yes"
+def test_another_address_is_foreseen_followed_and_named() -> None:
+    server = f"--name=db {IMAGE} {REDIS} --appendonly yes"
     with containers(f"--name=job {IMAGE} sleep 1d", server) as file:
-        assert families(file) == {"kill", "pause"}
         free, old = (each.addresses[0] for each in Engine().inspect(["job", "db"]))
+        Path(file).write_text(Path(file).read_text().replace("127.0.0.1:7003", old))
+        until(lambda: "Ready to accept" in docker("logs", "db"), seconds=0.2)
+        assert families(file) == {"kill", "pause"}
         docker("kill", "job")
         assert families(file) == {"pause"}
         record, said = splitbrain(f"run {file} {plan('kill', at=0, lasts=1)} --time 2s --rate 20")
+        assert docker("exec", "db", "redis-cli", "dbsize") == "0\n"
     assert f"a kill may not be safe: db may come back at another address than {old}" in said
-    assert f"the cluster has changed: db is at {free} and 127.0.0.1:7003, and was at {old}" in str(record.warnings)
+    assert f"the cluster has changed: db is at {free}, and was at {old}" in record.warnings
     assert abandoned() == []
+
+
+def test_commands_of_the_user_do_not_make_a_kill_harmless() -> None:
+    with containers(f"--name=db --rm {IMAGE} {REDIS} --appendonly yes") as file:
+        Path(file).write_text(Path(file).read_text() + 'commands = {start = "docker start {node}"}')
+        with pytest.raises(UsageError, match="kill is refused: db was started with --rm"):
+            families(file, faults="kill")
 
 
 def test_podman(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -388,6 +433,7 @@ def test_podman(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     try:
         start("first")
         start("second", "--replicaof", nodes["first"], "6379")
+        until(lambda: all(b"Ready to accept" in podman.ask("logs", name) for name in nodes), seconds=0.2)
         assert families("c.toml") == {"kill", "pause", "partition"}
         key = podman.inspect(["second"])[0].described["NetworkSettings"]["SandboxKey"]
         rules = partial(subprocess.check_output, ["nsenter", f"--net={key}", "nft", "list", "ruleset"])

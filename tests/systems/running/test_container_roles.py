@@ -13,6 +13,7 @@ from splitbrain.systems.running.obstacles import refusals_of
 from splitbrain.systems.running.roles import Occupied, client_for, may_be_proxy, servers_among
 
 NO_ENGINE = Engine(("false",))
+ONLY_COPIES = Engine(("sh", "-c", '[ "$1" = cp ] && echo found', "-"))
 PATRONI = "/usr/bin/python3 /usr/bin/patroni postgres0.yml"
 
 
@@ -126,6 +127,7 @@ def test_links_are_not_cut_in_a_network_of_others(mode: str) -> None:
         (container("shop-store"), "doubtful"),
         (container("etcd", PortBindings={"2379/tcp": [{"HostPort": "7000-7009"}]}), "doubtful"),
         (container("etcd --data-dir /tmp/etcd", Tmpfs={"/tmp": ""}), "harmful"),
+        (container("etcd -data-dir=data/../dev/shm/e"), "harmful"),
         (container("etcd", "ETCD_WAL_DIR=/dev/shm/wal"), "harmful"),
         (container("etcd", "ETCD_FORCE_NEW_CLUSTER=true"), "harmful"),
         (container("postgres", "PGDATA=/run/data", Tmpfs={"/run": ""}), "harmful"),
@@ -138,5 +140,5 @@ def test_links_are_not_cut_in_a_network_of_others(mode: str) -> None:
     ],
 )
 def test_a_kill_is_safe_only_where_that_is_shown(server: Container, kill: str) -> None:
-    risk = worst(risks_of(NO_ENGINE, server, [server]))
+    risk = worst(risks_of(ONLY_COPIES, server, [server]))
     assert ("safe" if risk is None else "harmful" if risk.is_certain else "doubtful") == kill, risk

@@ -7,7 +7,7 @@ from functools import cached_property
 import msgspec
 
 from splitbrain.errors import UsageError
-from splitbrain.systems.cluster import Address, Member, RunningCluster
+from splitbrain.systems.cluster import Address, Member, Placement, RunningCluster
 from splitbrain.systems.running.engine import Container, Engine
 
 from .tunnel import Tunnel
@@ -32,14 +32,15 @@ class Locator:
         return msgspec.structs.replace(self._cluster, nodes=self._cluster.nodes | self.addresses({}))
 
     def addresses(self, further: Mapping[str, Member]) -> dict[str, Address]:
-        """The addresses of the servers that no file gives, and of the first ports of further containers."""
+        """The present addresses of the servers, and of the first ports of further containers."""
         members = {**self._servers, **further}
         found = {each.name: each for each in self._engine.inspect({member.name for member in members.values()})}
         owners = self._engine.inspect({each.network_owner for each in found.values()} - {""})
         for name, each in found.items():
             if each.runs and each.network_owner:
                 found[name] = next((owner for owner in owners if owner.is_called(each.network_owner)), each)
-        return {name: self._address(found.get(member.name), member.ports[0]) for name, member in members.items()}
+        located = {name: self._address(found.get(member.name), member.ports[0]) for name, member in members.items()}
+        return located | self._followed()
 
     def close(self) -> None:
         for tunnel in self._tunnels.values():
@@ -50,6 +51,16 @@ class Locator:
     @cached_property
     def _is_local(self) -> bool:
         return self._engine.is_local()
+
+    def _followed(self) -> dict[str, Address]:
+        """The addresses that a file gives, after the changes that a start of their containers has made."""
+        placements = self._cluster.placements if self._cluster.containers else {}
+        given = {each.name: node for node, each in placements.items() if node not in self._servers}
+        return {
+            node: _moved(self._cluster.nodes[node], placements[node], each)
+            for each in self._engine.inspect(given)
+            if (node := given.get(each.name)) and each.runs
+        }
 
     def _address(self, container: Container | None, port: int) -> Address:
         if container is None or not container.runs:
@@ -77,3 +88,14 @@ class Locator:
             self._nowhere = socket.socket()
             self._nowhere.bind(("127.0.0.1", 0))
         return Address(*self._nowhere.getsockname())
+
+
+def _moved(address: Address, before: Placement, now: Container) -> Address:
+    """The address that has replaced one which led to the container at the start, directly or by a published port."""
+    for name, host in before.networks.items():
+        if host == address.host:
+            return Address(now.networks.get(name, {}).get("IPAddress") or host, address.port)
+    for port, published in before.published.items():
+        if published == address.port and port in now.published:
+            return Address(address.host, now.published[port].port)
+    return address
