@@ -12,7 +12,7 @@ _BENCH = str(Path(_PACKAGE, "bench"))
 _SYSTEMS = str(Path(_PACKAGE, "systems"))
 _CONTRACT = (
     "node.py", "system.py", "storage.py", "file_log.py", "file_tree.py", "codec.py", "random_streams.py", "database.py",
-    "services",
+    "services", "external/declare.py",
 )  # fmt: skip
 """The parts of `systems/` that belong to the bench, and to no system."""
 _MISTAKES = (
@@ -53,7 +53,8 @@ def own_frames(error: BaseException) -> list[tuple[FrameType, int]]:
 def is_own(filename: str) -> bool:
     """Whether a file has code of the user or of a bundled system."""
     if filename.startswith(_SYSTEMS):
-        return PurePath(filename).relative_to(_PACKAGE).parts[1] not in _CONTRACT
+        path = PurePath(filename).relative_to(_SYSTEMS)
+        return not any(path.is_relative_to(part) for part in _CONTRACT)
     return not filename.startswith(("<", _PACKAGE, *_LIBRARIES)) and not re.search("(site|dist)-packages", filename)
 
 

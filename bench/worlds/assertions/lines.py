@@ -136,4 +136,6 @@ def _evaluation(value: object) -> Evaluation:
         return msgspec.convert(value, Evaluation)
     except msgspec.ValidationError as error:
         kinds = "; it is always, sometimes or reachability" if "$.assert_type" in str(error) else ""
-        raise ValueError(f"{error}{kinds}") from None
+        message = value.get("message") if isinstance(value, dict) else None
+        which = f"in “{clipped(message, 60)}”, " if isinstance(message, str) else ""
+        raise ValueError(f"{which}{error}{kinds}") from None

@@ -144,7 +144,7 @@ def test_a_file_that_ends_where_a_buffer_does_gets_a_warning(server: Server, siz
         ("[" * 100_000 + "\n", "nested too deeply"),
         (line(condition="false"), "$.condition"),
         (line(condition="false", display_type="Always"), "$.condition"),
-        (line(), "`condition` must be true or false"),
+        (line(), "in “it holds”, `condition` must be true or false"),
         (line("reachability"), "`condition` must be true or false"),
         (line("unreachable", condition=False), "always, sometimes or reachability"),
         ('{"assert_type": "always", "message": "m", "condition": false}\n', "must stand inside"),
