@@ -21,6 +21,8 @@ _INSIDE: Final = re.compile(r"\([^()]*\)")
 _WHEN: Final = re.compile(r" at (?:\d+ ns|\d+\.\d{3} s(?=: ))\b")
 _PARTICULAR: Final = re.compile(r"'[^']*'|\"[^\"]*\"|\b(?:None|True|False)\b|\S*\d\S*")
 """Values, and whatever has a digit in it: numbers, times, names of nodes."""
+_REASONS: Final = re.compile(r", because |, so |; ")
+"""Where the details of a sentence begin."""
 _GAP: Final = re.compile(r"[\s…,]*…[\s…,]*")
 
 
@@ -75,7 +77,7 @@ def name_of(cause: str, found_by: Sequence[str]) -> str:
     """
     finder = finder_of(cause, found_by)
     if not finder:
-        return _without_gaps(title(cause))
+        return _without_gaps(_REASONS.split(title(cause))[0])
     finding = cause.removeprefix(finder).removeprefix(": ")
     if finder == "crash":
         return _without_gaps(cause)

@@ -73,6 +73,7 @@ def test_the_title_of_an_untested_run_has_no_gap_where_its_faults_stood() -> Non
         ("log: never shrinks", ["log", "log: never shrinks"], "log: never shrinks"),
         ("crash: … Server.on_Ask: KeyError: …", ["crash"], "crash: Server.on_Ask: KeyError"),
         ("liveness: client … no snapshot was ok within … s", ["liveness"], "liveness"),
+        ("unknown: an assertion was missed, because … wrote { :{ : :false}}", [], "unknown: an assertion was missed"),
         ("inert: … faults were planned, and not one had an effect", [], "no fault had an effect"),
     ],
 )
