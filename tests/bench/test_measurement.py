@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from splitbrain import ClientNode, Deployment, Fault, FaultModel, Message, Node, System, Test, Tolerance, run
+from splitbrain import ClientNode, Deployment, Fault, FaultModel, Message, Node, System, Test, Tolerance, Trigger, run
 from splitbrain.bench.directories.directory import read_results
 from splitbrain.bench.driving.leaders import Leaders
 from splitbrain.bench.driving.writes import acknowledged_writes
@@ -188,13 +188,13 @@ def test_counts_add_up_and_unknown_stays_unknown() -> None:
 
 def test_partitions_during_which_nothing_succeeded_are_no_pass() -> None:
     """The store has a bug that only a read during a partition shows."""
-    record = run(Test(system="raft", bug="reads-locally", seed=2)).record
+    record = run(Test(system="raft", bug="reads-locally", seed=2, planner=2)).record
     assert (record.grade, record.tested.succeeded_during_faults) == ("vacuous", 0)
     assert "(7 partition, 1 kill, 1 pause)" in record.sentence
 
 
 def test_partitions_that_turn_all_clients_away_prove_nothing() -> None:
-    result = run("raft", bug="reads-locally", seed=2)
+    result = run("raft", bug="reads-locally", seed=2, planner=2)
     assert (result.grade, result.record.tested.succeeded_during_faults) == ("vacuous", 0)
 
 
@@ -250,3 +250,16 @@ def test_a_system_that_stops_serving_one_kind_or_one_key_does_not_pass(bug: str,
     result = run(TIRING, bug=bug, faults="none", operations=300)
     assert result.grade == "vacuous"
     assert dead in result.record.sentence
+
+
+def test_a_fault_after_the_heal_does_not_make_up_for_faults_that_turned_all_clients_away() -> None:
+    """No write was acknowledged before the pause ended, so it could not have lost one."""
+    served = Trigger(moment="served")
+    faults = [
+        Fault(family="pause", on="all", at=0, lasts="1500ms"),
+        Fault(family="pause", on="all", at=served, until=served, lasts="60s"),
+    ]
+    record = run("raft", seed=1, faults=faults).record
+    assert record.effects[1].count
+    assert record.grade == "vacuous"
+    assert record.sentence.startswith("no fault was tested (1 pause)")
