@@ -1,7 +1,7 @@
 """What does a database cost in the simulator, and are its simulated runs exact and free of false alarms?
 
     python benchmarks/simulated_servers.py [SYSTEM…] [--time 10s] [--rate N] [--faults NAMES]
-    python benchmarks/simulated_servers.py [SYSTEM…] --campaign 100
+    python benchmarks/simulated_servers.py [SYSTEM…] --campaign 75
     python benchmarks/simulated_servers.py [SYSTEM…] --count FOLDER [--seeds 50] [--repeats 20]
 
 The first command runs the same test in both worlds. CPU time and memory are those of all its processes together;
@@ -97,8 +97,8 @@ def campaigns(systems: list[str], seconds: int) -> Iterator[str]:
     for system in systems:
         for world in WORLDS:
             with tempfile.TemporaryDirectory() as folder:
-                began = time.monotonic()
-                done = splitbrain("campaign", system, "--world", world, "--for", f"{seconds}s", "--runs-dir", folder)
+                began, options = time.monotonic(), ("--for", f"{seconds}s", "--no-shrink", "--runs-dir", folder)
+                done = splitbrain("campaign", system, "--world", world, *options)
                 runs, took = done["tests"], time.monotonic() - began
             yield f"| {system} | {world} | {runs} | {took:.0f} | {60 * runs / took:.1f} |"
 
