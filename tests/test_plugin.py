@@ -62,6 +62,7 @@ def test_the_commands_of_the_page_run_in_a_folder_with_its_files(pasted: Path, c
 
 @pytest.mark.servers
 @pytest.mark.slow
+@pytest.mark.timeout(900)
 def test_the_weak_setting_of_the_page_fails(
     pasted: Path,
     installed: Callable[[str], object],
