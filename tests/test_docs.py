@@ -65,8 +65,8 @@ def test_the_files_of_campaigns_are_as_they_are_described(tmp_path: Path) -> Non
     example, nightly = re.findall(r"```toml\n(.*?)```", page, flags=re.DOTALL)
     (tmp_path / "campaign.toml").write_text(example)
     assert len(read(tmp_path / "campaign.toml").tests) == 9
-    (tmp_path / "nightly.toml").write_text(nightly.replace("my_etcd.py", "raft"))
-    assert len(read(tmp_path / "nightly.toml").tests) == 1
+    (tmp_path / "nightly.toml").write_text(nightly.replace("my_etcd.py", "etcd"))
+    assert len(read(tmp_path / "nightly.toml").tests) == 2
 
 
 def test_the_example_of_the_readme_runs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
