@@ -46,6 +46,8 @@ AIMS: Final[Mapping[tuple[Moment, str], int]] = {
 }
 """When a short fault comes and whom it hits, by weight. `unit` is the server that is away, `others` are the rest."""
 FAMILY_WEIGHTS: Final[Mapping[Family, int]] = {"kill": 4, "disk.reorder": 1, "disk.torn": 1, "pause": 1, "partition": 1}
+DAMAGE: Final[Sequence[Family]] = ("disk.torn", "disk.reorder")
+"""The faults of the disk, the worst first."""
 SHAPES: Final = ("isolate", "link", "deaf", "mute")
 
 WAIT: Final[Mapping[Moment, tuple[float, float]]] = {
@@ -177,7 +179,7 @@ def _wrong_clocks(outage: Fault, draw: _Draw) -> Iterator[Fault]:
 
 def _kills_at_syncs(outage: Fault, draw: _Draw) -> Iterator[Fault]:
     """A kill while a write is on its way to the disk. At any other time, a fault of the disk is only a kill."""
-    damage = [family for family in ("disk.torn", "disk.reorder") if family in draw.names]
+    damage = [family for family in DAMAGE if family in draw.names]
     if damage and not draw.target.model.foreign and draw.random.random() < AT_SYNCS:
         at = Trigger(moment="sync_start", n=int(log_uniform(draw.random, 1, MOST_SYNCS)), follows=outage.unit)
         yield Fault(unit=0, family=damage[0], at=at, lasts=draw.time(RESTART), on="trigger")

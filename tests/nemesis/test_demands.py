@@ -221,5 +221,7 @@ def test_kills_fall_between_the_file_operations_of_a_service():
     results = (run("compacting_service:wrong", seed, faults="between-writes") for seed in range(6))
     result = next(each for each in results if each.found_by)
     assert any("remove log, create log.new" in each.writes for each in result.record.effects)
-    grades = {run("compacting_service:correct", seed, faults="between-writes").record.grade for seed in range(6)}
+    grades = {
+        run("compacting_service:correct", seed, faults="between-writes", planner=2).record.grade for seed in range(6)
+    }
     assert grades == {"valid"}

@@ -8,7 +8,7 @@ import tested_services
 from splitbrain import Test, run
 
 FOUND = {"reads_locally": 1, "writes_again": 12, "answers_early": 10}
-"""Seeds that find the variants."""
+"""Seeds that find the variants. The stories are those of the second planner's runs."""
 
 
 @pytest.mark.parametrize("variant", FOUND)
@@ -30,7 +30,7 @@ def test_a_wrong_variant_is_found_and_the_right_one_passes(variant: str) -> None
 )
 def test_the_report_says_what_the_service_has_done(variant: str, said: str, tmp_path: Path) -> None:
     story = run(
-        Test(system=f"{tested_services.__name__}:{variant}", seed=FOUND[variant]), tmp_path / "run"
+        Test(system=f"{tested_services.__name__}:{variant}", seed=FOUND[variant], planner=2), tmp_path / "run"
     ).record.story
     assert story is not None
     assert any(said in sentence.text for sentence in story.sentences)
