@@ -10,7 +10,7 @@ from splitbrain.reports.words import plain, printable
 from .triage import Triage
 from .words import absence, counted, marks, needs, options_of, table, tested_sentence
 
-LINKED: Final = r"(?:[\w.+-]*@[\w./-]+|#\d+|(?:\w+://|www\.)[^\s`|]+|:[\w+-]+:)+"
+LINKED: Final = r"(?:[\w.+-]*@[\w./-]+|#\d+|(?:\w+://|www\.)[^\s`|]+|[\w./-]*:[\w+-]+:)+"
 """Mentions, numbers of issues, addresses and emojis. GitHub finds them in spite of a backslash, but not in code."""
 MARKUP: Final = r"[\\`*_|<>\[\]#~&$]"
 

@@ -250,7 +250,7 @@ class _Campaign:
         many = (
             f"{size:,} test{'s' * (size != 1)}"
             if size is not None
-            else f"new seeds for {words.length(self._plan.seconds or 0)}"
+            else f"seeds from {self._plan.tests[0].test.seed} for {words.length(self._plan.seconds or 0)}"
         )
         goes_on = f", {done:,} of them done" if done else ""
         each = f", {tests} kinds of tests" if tests > 1 else ""

@@ -13,6 +13,7 @@ from splitbrain.reports.tested import Tested
     ("text", "code"),
     [
         ("~~gone~~ *a* _b_ <i> [c](d) &amp; $x$ a|b \\", []),
+        ("my_kv:system: stale read", ["my_kv:system:"]),
         ("ask @octo-cat or @org/team, see #12", ["@octo-cat", "@org/team", "#12"]),
         (
             "`@a@b` :smile: http://127.0.0.1/a_b me@example.org",
