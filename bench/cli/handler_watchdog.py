@@ -63,8 +63,8 @@ def handler_of(frame: types.FrameType | None) -> types.FrameType | None:
 
 def code_of(handler: types.FrameType, frame: types.FrameType | None) -> types.FrameType:
     """The user's code that the handler runs, where the innermost frame is this one: of a service, its coroutine."""
-    if frame is not None and THREADS in sys.modules:
-        frame = sys.modules[THREADS].innermost(frame)
+    if frame is not None and (threads := _threads()):
+        frame = threads.innermost(frame)
     while SERVICES in _module(handler) and frame is not None and frame is not handler:
         if SERVICES not in _module(frame) and _module(frame).partition(".")[0] not in sys.stdlib_module_names:
             return frame
@@ -74,8 +74,14 @@ def code_of(handler: types.FrameType, frame: types.FrameType | None) -> types.Fr
 
 def _caller(frame: types.FrameType) -> types.FrameType | None:
     """The frame that waits for this one: services have a stack of their own, for which a handler waits."""
-    threads = sys.modules.get(THREADS)
+    threads = _threads()
     return frame.f_back if frame.f_back is not None or threads is None else threads.caller_of(frame)
+
+
+def _threads() -> types.ModuleType | None:
+    """The module of the services' threads, unless the main thread has not imported it, or is still doing so."""
+    module = sys.modules.get(THREADS)
+    return module if hasattr(module, "caller_of") and hasattr(module, "innermost") else None
 
 
 def _module(frame: types.FrameType) -> str:

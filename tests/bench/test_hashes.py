@@ -6,11 +6,12 @@ import subprocess
 import sys
 import types
 from pathlib import Path
+from types import ModuleType
 
 import pytest
 
 from splitbrain import Test
-from splitbrain.bench.cli.handler_watchdog import code_of, handler_of
+from splitbrain.bench.cli.handler_watchdog import THREADS, code_of, handler_of
 from splitbrain.bench.driving.replay_command import again
 
 SHOWS = """
@@ -81,3 +82,8 @@ def _caller(module: str) -> types.FunctionType:
     space: dict[str, types.FunctionType] = {}
     exec("def call(function, *arguments): function(*arguments)", {"__name__": f"splitbrain.{module}"}, space)
     return space["call"]
+
+
+def test_the_watchdog_may_look_while_a_module_is_half_imported(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, THREADS, ModuleType(THREADS))
+    assert handler_of(sys._getframe()) is None
