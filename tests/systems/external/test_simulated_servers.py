@@ -1,5 +1,6 @@
 """Real databases in the simulated world."""
 
+import json
 import re
 from collections.abc import Callable
 from pathlib import Path
@@ -45,6 +46,15 @@ def test_redis_loses_the_writes_of_an_isolated_primary(installed: Installed) -> 
     result = run("redis", workload="set", schedule=[ISOLATION], time="5s", **SHORT)
     assert result.grade == "invalid"
     assert result.record.sentence.startswith("lost")
+
+
+def test_the_leader_of_a_stream_that_the_set_up_creates_is_known_from_the_start(
+    installed: Installed, tmp_path: Path
+) -> None:
+    installed("nats")
+    run("nats", tmp_path, faults="none", time="500ms", **SHORT)
+    roles = json.loads((tmp_path / "servers.json").read_text())["roles"]
+    assert min(span["start"] for span in roles if span["role"] == "leader") <= 0
 
 
 def test_a_member_of_etcd_is_removed_and_joins_again(installed: Installed, tmp_path: Path) -> None:
