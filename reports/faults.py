@@ -22,7 +22,7 @@ _DONE: Final = {
     "disk.reorder": "killed, and any of the unsynced writes may survive",
     "disk.torn": "killed, and an unsynced write may be torn",
     "members": "removed from the cluster",
-    "power": "cut off from power",
+    "power": "about to lose power",  # The fault begins when the disk stalls, and the server still answers then.
 }
 """For each family of faults, the words for a server that it hits."""
 
@@ -90,7 +90,8 @@ def fault_sentence(family: str, targets: str) -> str:
     """The start of a fault as a sentence, such as `The network splits: s1 | s2 s3`."""
     if lost := LOST_CHANGES.search(targets):
         killed = fault_sentence(family, targets[: lost.start()])
-        return f"{killed}, and the disk loses unsynced changes of {plain(lost[1], 160)}"
+        loses = "will lose" if family == "power" else "loses"
+        return f"{killed}, and the disk {loses} unsynced changes of {plain(lost[1], 160)}"
     if family in _DONE and re.fullmatch(r"\w[\w ./-]*", targets):
         *most, last = targets.split()
         return f"{', '.join(most)} and {last} are {_DONE[family]}" if most else f"{last} is {_DONE[family]}"

@@ -141,13 +141,13 @@ def shrunk(
     except SplitbrainError as error:
         return None, [Line(f"note: the run was not shrunk: {error}", "unsure")]
     smallest = None if small is None else JudgedRun(small.record, small.history, small.verdicts)
-    return smallest, [] if finished else [shrink_hint(result.test, directory)]
+    return smallest, [] if finished else [shrink_hint(result.test, directory, is_begun=small is not None)]
 
 
-def shrink_hint(test: Test, directory: Path) -> Line:
-    """The command that shrinks a run without a time limit."""
+def shrink_hint(test: Test, directory: Path, *, is_begun: bool = False) -> Line:
+    """The command that shrinks a run without a time limit. `is_begun` says that a smaller run was found already."""
     stopped = "Shrinking stopped early. To finish it"
-    advice = "To shrink it, which may take minutes" if kind_of_test(test).costly else stopped
+    advice = "To shrink it, which may take minutes" if kind_of_test(test).costly and not is_begun else stopped
     return Line(f"{advice}: {replay_command(directory, 'shrink')}", "command")
 
 

@@ -88,7 +88,7 @@ def test_a_database_loses_unsynced_writes_only_with_the_power(family: str, grade
 def test_the_story_of_a_database_names_the_files_that_lost_changes(tmp_path: Path) -> None:
     schedule = faults("power", [("complete", "write")] * 3, SECOND * 2 // 3)
     story = database("plain", schedule, directory=tmp_path / "run").record.story
-    assert "n1 is cut off from power, and the disk loses unsynced changes of n1/" in "\n".join(story.lines())
+    assert "n1 is about to lose power, and the disk will lose unsynced changes of n1/" in "\n".join(story.lines())
 
 
 def test_the_story_of_a_maelstrom_program_names_them_too(tmp_path: Path) -> None:
