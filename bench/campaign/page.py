@@ -4,6 +4,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
+from urllib.parse import quote
 
 from splitbrain.reports import overview as view
 from splitbrain.reports.judged_run import shrinkage
@@ -55,6 +56,15 @@ def overview(directory: Path, plan: Plan, triage: Triage, spent: str, origin: st
         kinds=table(tally)[1:],
         times=_times(directory, tally.ended),
         origin=origin,
+    )
+
+
+def redirect_to(directory: Path) -> str:
+    """A page beside the directory that leads to its page. Unlike a symbolic link, it survives in an archive."""
+    target = quote(f"{directory.name}/{PAGE}")
+    return (
+        f'<!doctype html><meta charset="utf-8"><meta http-equiv="refresh" content="0; url={target}">\n'
+        f'<title>Newest campaign</title><a href="{target}">The newest campaign</a>\n'
     )
 
 

@@ -40,6 +40,10 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
             ", ".join(filter(None, (variant(each.bug, each.options), *_differences(each, tests)))) for each in tests
         ]
 
+    def from_seed(self, seed: int) -> "Plan":
+        """The same plan, in which all tests begin with this seed."""
+        return replace(self, tests=tuple(replace(job, test=replace(job.test, seed=seed)) for job in self.tests))
+
     def job(self, number: int) -> Job:
         """The test of that number; they are counted from 0."""
         more, place = divmod(number, len(self.tests))

@@ -53,6 +53,12 @@ class Counted:
     plan: Plan
     tally: Tally
 
+    @property
+    def next_seed(self) -> int:
+        """The seed after those that it has tested."""
+        counts = {place: runs.count for place, runs in self.tally.runs.items()}
+        return max(job.test.seed + counts.get(place, 0) for place, job in enumerate(self.plan.tests))
+
     def test(self, place: int) -> Test:
         return self.plan.tests[place].test
 

@@ -1,5 +1,6 @@
 """The directory of a campaign, from which a campaign that was killed can be resumed.
 
+runs/<name>.html                leads to the page of the newest campaign of that name
 runs/<name>/                    the next campaign of that name is <name>-2, and so on
     campaign.json               the plan, and the code that ran it
     results.jsonl               a line for each test that is over, written at once

@@ -29,7 +29,7 @@ from ..campaign.job import Job
 from ..campaign.junit import junit as junit_of
 from ..campaign.loop import Executor, work_off
 from ..campaign.markdown import markdown as markdown_of
-from ..campaign.page import PAGE, overview
+from ..campaign.page import PAGE, overview, redirect_to
 from ..campaign.plan import Plan
 from ..campaign.pool import Limits, Pool
 from ..campaign.previous import Counted, read_campaign
@@ -80,7 +80,7 @@ LIVE_EVERY, PLAIN_EVERY, SELDOM = 0.2, 60.0, 600.0
     help="Length of the campaign, including the time to shrink failures. Tests run with one seed after the other.",
 )
 @number("--seeds", help=f"Number of seeds for each test. [default: {SEEDS}]")
-@number("--seed", low=0, help="The first seed. [default: 0]")
+@number("--seed", low=0, help="The first seed. [default: 0; with --for, the next one after the last campaign]")
 @click.option("--resume", is_flag=True, help="Resume the last campaign of the same name.")
 @click.option("--name", help="Name of the campaign and of its directory. [default: the file's name, or the systems]")
 @jobs_option(formerly="--processes")
@@ -144,12 +144,16 @@ def command(
     name = _name(name or _usual_name(tuple(map(public, what))))
     for job in plan.tests if cluster is None else ():
         require_platform(kind_of_test(job.test).abilities(job.test), job.test)
-    about = About(plan=plan, provenance=code_of(plan.tests))
     earlier = campaigns(runs_dir, name)
-    if resume:
-        if not earlier:
-            raise UsageError(f"there is no campaign {name} in {runs_dir} to go on with: leave out --resume")
-        _require_same(earlier[-1], about)
+    if resume and not earlier:
+        raise UsageError(f"there is no campaign {name} in {runs_dir} to go on with: leave out --resume")
+    resumed = earlier.pop() if resume else None
+    previous = _previous(earlier[-1]) if earlier else None
+    if not wanted.has_seed:
+        plan = plan.from_seed(_first_seed(plan, resumed, previous))
+    about = About(plan=plan, provenance=code_of(plan.tests))
+    if resumed is not None:
+        _require_same(resumed, about)
     limits = Limits(test_time / SECOND, test_memory)
     executor: Cluster | Pool
     if cluster is None:
@@ -160,8 +164,7 @@ def command(
 
         executor, where = Dask(cluster, limits, plan.tests), f"on {cluster}"
         at_once = executor.threads
-    directory = earlier.pop() if resume else create(runs_dir, name, about)
-    previous = _previous(earlier[-1]) if earlier else None
+    directory = resumed or create(runs_dir, name, about)
     before = None if previous is None else previous.tally.groups
     tally = Tally(keep, before, known=wanted.known, variants=plan.variants)
     kept_at = partial(place_of, directory, plan)
@@ -181,6 +184,8 @@ def command(
         spent = words.time_spent(campaign.seconds, campaign.keeping_seconds)
         page = directory / PAGE
         reported = written(page, lambda: render_overview(overview(directory, plan, triage, spent, _origin(about))))
+        if reported:
+            written(runs_dir / f"{name}.html", lambda: redirect_to(directory))
     asked_for = [
         junit is None or written(junit, lambda: junit_of(name, tally, kept_at, interrupted=interrupted)),
         markdown is None or written(markdown, lambda: markdown_of(name, triage)),
@@ -373,13 +378,21 @@ def _wanted(what: tuple[str, ...], requested: Requested, seed: int | None) -> Co
     """The tests that the user requests, by a file or by options."""
     files = [each for each in what if each.lower().endswith(".toml")]
     if not files:
-        return Contents(tuple(requested.job(requested.test(system, seed or 0)) for system in what))
+        tests = tuple(requested.job(requested.test(system, seed or 0)) for system in what)
+        return Contents(tests, has_seed=seed is not None)
     if len(what) > 1:
         raise UsageError(f"{files[0]} says which systems are tested: give it alone")
     context = click.get_current_context()
     theirs = {"seed", *(str(option.name) for option in of_tests.params)}
     given = [name for name in theirs if context.get_parameter_source(name) is click.core.ParameterSource.COMMANDLINE]
     return read(Path(files[0]), {name: context.params[name] for name in given})
+
+
+def _first_seed(plan: Plan, resumed: Path | None, previous: Counted | None) -> int:
+    """The first seed, if the user gave none. A campaign of a given length goes on after the seeds of the last one."""
+    if resumed is not None:
+        return read_about(resumed).plan.tests[0].test.seed
+    return 0 if previous is None or plan.seconds is None else previous.next_seed
 
 
 def _usual_name(what: tuple[str, ...]) -> str:

@@ -24,12 +24,16 @@ _PAIRS: Final = ("options", "binaries")
 
 @dataclass(frozen=True)
 class Contents:
-    """The content of a file: tests with their first seed, the number of seeds or nanoseconds, and known causes."""
+    """The content of a file: tests with their first seed, the number of seeds or nanoseconds, and known causes.
+
+    `has_seed` says whether the user has chosen a first seed.
+    """
 
     tests: tuple[Job, ...]
     seeds: int | None = None
     time: int | None = None
     known: tuple[str, ...] = field(default=())
+    has_seed: bool = False
 
 
 def read(path: Path, overrides: Mapping[str, Any] | None = None) -> Contents:
@@ -71,6 +75,7 @@ def _contents(data: Mapping[str, Any], overrides: Mapping[str, Any]) -> Contents
         seeds=_number(data, SEEDS, 1) if SEEDS in data else None,
         time=duration(str(data[TIME])) if TIME in data else None,
         known=tuple(known),
+        has_seed=any(SEED in each for each in (overrides, data, *tables)),
     )
 
 

@@ -69,7 +69,7 @@ def _archived(members: Sequence[str]) -> Iterator[tuple[str, str]]:
         folder = os.path.dirname(file)
         if os.path.basename(file) == HISTORY:
             yield folder, file
-        elif folder in campaigns:
+        elif folder in campaigns or file.endswith(".html"):
             continue
         elif not any(os.path.join(file, "").startswith(os.path.join(run, "")) for run in runs):
             yield file, file
@@ -94,7 +94,7 @@ def _walk(folder: str, visited: set[str]) -> Iterator[tuple[str, str]]:
                 yield path, path
             else:
                 yield from _walk(path, visited)
-        elif os.path.isfile(path) and CAMPAIGN not in names and name != ".gitignore":
+        elif os.path.isfile(path) and CAMPAIGN not in names and name != ".gitignore" and not name.endswith(".html"):
             yield path, path
 
 

@@ -91,7 +91,22 @@ def test_old_campaigns_may_be_removed() -> None:
         assert campaign("ping_pong", "--seeds", 1) == 0
     rmtree("runs/ping_pong")
     assert campaign("ping_pong", "--seeds", 1) == 0
-    assert sorted(path.name for path in Path("runs").glob("[!.]*")) == ["ping_pong-2", "ping_pong-3"]
+    assert sorted(path.name for path in Path("runs").glob("[!.]*")) == ["ping_pong-2", "ping_pong-3", "ping_pong.html"]
+    assert 'url=ping_pong-3/index.html"' in Path("runs/ping_pong.html").read_text()
+
+
+@pytest.mark.slow
+def test_a_campaign_of_a_given_length_goes_on_with_new_seeds() -> None:
+    def first_seed(name: str, *arguments: object) -> int:
+        campaign("ping_pong", "--faults", "none", *arguments)
+        return read_about(Path("runs", name)).plan.tests[0].test.seed
+
+    assert first_seed("ping_pong", "--seeds", 2, "--seed", 40) == 40
+    assert first_seed("ping_pong-2", "--for", "1ns") == 42
+    assert first_seed("ping_pong-2", "--seeds", 1, "--resume") == 42
+    assert [row["seed"] for row in rows("ping_pong-2")] == [42]
+    assert first_seed("ping_pong-3", "--for", "1ns", "--seed", 0) == 0
+    assert first_seed("ping_pong-4", "--seeds", 1) == 0
 
 
 def test_equal_tests_are_one(capsys: pytest.CaptureFixture[str]) -> None:
