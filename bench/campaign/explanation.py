@@ -87,11 +87,11 @@ class Explanation:
 
     @property
     def suspects(self) -> list[Event]:
-        """The events whose code is to be read first: those that the story marks, and a request carried out again."""
+        """The events whose code is to be read first: those that the story tells or marks."""
         story = self.story
         if story is None:
             return []
-        positions = {*story.look_at, *(each.position for each in story.sentences if each.repeats is not None)}
+        positions = {*story.look_at, *(each.position for each in story.sentences)}
         return [event for event in story.events if event.position in positions and event.code]
 
     def _last_event(self) -> Event | None:
