@@ -30,7 +30,7 @@ PROBLEMS = """() => {
   return found;
 }"""
 LAYOUT = """() => [...document.querySelectorAll('h1, .step, .row, .cause, summary')]
-  .map(each => [each.innerText.replace('Copy', '').trim().split(/\\s+/), each.getBoundingClientRect().toJSON()])"""
+  .map(each => [each.innerText.replaceAll('Copy', '').trim().split(/\\s+/), each.getBoundingClientRect().toJSON()])"""
 PAPER = "parseInt(getComputedStyle(document.documentElement).backgroundColor.slice(4))"
 UNITS = {"ns": 1, "µs": 1e3, "ms": 1e6, "s": 1e9}
 WIDE, NARROW = {"width": 1400, "height": 900}, {"width": 400, "height": 900}
