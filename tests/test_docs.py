@@ -95,6 +95,7 @@ def test_the_model_in_the_docs_finds_the_history_beside_it_wrong(
     assert capsys.readouterr().out.startswith("invalid ")
 
 
+@pytest.mark.slow
 def test_the_demo_prints_what_the_tutorial_shows(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], brief: None
 ) -> None:
@@ -190,6 +191,7 @@ def test_every_system_has_a_place_in_its_overview() -> None:
         assert ".external." not in where or f"\n| `{name}` |" in databases, name
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("repository", ["", "https://example.org/somebody/splitbrain"])
 def test_links_work_from_a_package_index(repository: str, monkeypatch: pytest.MonkeyPatch) -> None:
     given: dict[str, Any] = {}

@@ -89,6 +89,7 @@ def test_the_adapter_for_mongodb_is_short() -> None:
     assert not re.search(r"\._[a-z]", FILES["my_mongo.py"])
 
 
+@pytest.mark.slow
 def test_with_an_entry_point_a_system_has_a_name(pasted: Path, tmp_path: Path) -> None:
     source = shutil.copytree(pasted, tmp_path / "source", ignore=shutil.ignore_patterns("runs", "__pycache__"))
     (project,) = re.findall(r"```toml\n(.*?)```", PAGE, re.DOTALL)
@@ -145,6 +146,7 @@ def test_a_new_project_replaces_nothing(
     )
 
 
+@pytest.mark.slow
 def test_the_nodes_are_correct_whatever_the_seed(monkeypatch: pytest.MonkeyPatch) -> None:
     """Among these seeds are messages that arrive twice, answers for a client that was replaced, and kills."""
     monkeypatch.syspath_prepend(TEMPLATES / "nodes")

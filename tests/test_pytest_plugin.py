@@ -24,6 +24,7 @@ def run(pytester: pytest.Pytester, *options: str) -> pytest.RunResult:
     return pytester.runpytest_subprocess("-p", "no:cacheprovider", "-rA", *options)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("workers", [(), ("-n2",)], ids=["alone", "xdist"])
 def test_each_seed_is_a_test(pytester: pytest.Pytester, workers: tuple[str, ...]) -> None:
     pytester.makepyfile(SUITE)
@@ -39,6 +40,7 @@ def test_seeds_are_counted() -> None:
         seeds(test_seeds_are_counted)  # type: ignore[arg-type]
 
 
+@pytest.mark.slow
 def test_seeds_are_named(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(SUITE.replace("seeds(4)", "seeds([2, 17])"))
     result = run(pytester)
@@ -46,6 +48,7 @@ def test_seeds_are_named(pytester: pytest.Pytester) -> None:
     result.stdout.fnmatch_lines_random(["FAILED *::test_store[[]2[]]*", "PASSED *::test_store[[]17[]]*"])
 
 
+@pytest.mark.slow
 def test_one_seed_can_be_chosen(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(SUITE)
     result = run(pytester, "--splitbrain-seed", "77")
@@ -53,6 +56,7 @@ def test_one_seed_can_be_chosen(pytester: pytest.Pytester) -> None:
     result.stdout.fnmatch_lines_random(["PASSED *::test_store[[]77[]]*"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("workers", [(), ("-n2",)], ids=["alone", "xdist"])
 def test_what_is_left_when_the_time_is_over_is_skipped(pytester: pytest.Pytester, workers: tuple[str, ...]) -> None:
     pytester.makepyfile(SUITE)
@@ -82,6 +86,7 @@ class TestPlain:
 """
 
 
+@pytest.mark.slow
 def test_methods_of_unittest_try_each_seed(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(test_methods=UNITTEST)
     result = run(pytester)
@@ -94,12 +99,14 @@ def test_methods_of_unittest_try_each_seed(pytester: pytest.Pytester) -> None:
     alone.stderr.fnmatch_lines_random(["FAIL: test_store*(seed=2)", "FAIL: test_awaited*(seed=1)", "Ran 2 tests*"])
 
 
+@pytest.mark.slow
 def test_a_time_that_is_none_is_refused(pytester: pytest.Pytester) -> None:
     result = run(pytester, "--splitbrain-time", "soon")
     assert result.ret == pytest.ExitCode.USAGE_ERROR
     result.stderr.fnmatch_lines(["*'soon' is not a length of time: give a number with ms, s, m or h, as in 10m*"])
 
 
+@pytest.mark.slow
 def test_it_loads_nothing_where_it_is_not_used(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(
         """
@@ -178,6 +185,7 @@ class TestCase(unittest.TestCase):
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("workers", [(), ("-n2",)], ids=["alone", "xdist"])
 def test_a_test_fails_if_all_its_seeds_proved_nothing(pytester: pytest.Pytester, workers: tuple[str, ...]) -> None:
     pytester.makepyfile(SKIPPING)

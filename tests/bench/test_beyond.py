@@ -57,6 +57,7 @@ def test_in_the_report_beside_the_lints() -> None:
     assert "leaves the outcome open" in page
 
 
+@pytest.mark.slow
 def test_run_keeps_and_shows_it() -> None:
     small = {"operations": 60, "clients": 4, "keys": 2, "planner": 1}
     stale = Test(system="primary_backup", bug="no-backup-ack", faults="partition,kill", seed=5, **small)

@@ -54,6 +54,7 @@ def test_a_pass_takes_at_most_8_lines(printed, terminal, system):
     assert not any("warning" in line for line in lines)
 
 
+@pytest.mark.slow
 def test_a_failure_ends_with_its_verdict_its_command_and_its_report(printed):
     lines = printed(1, "run", *STALE, "--seed", 3)
     assert len(lines) <= 30
@@ -84,6 +85,7 @@ def test_the_verdict_names_the_violation_that_is_shown(printed):
     assert "INVALID  invariant one-vote broken" in lines
 
 
+@pytest.mark.slow
 def test_long_evidence_and_many_warnings_are_cut(printed, terminal):
     printed(1, "run", *STALE, "--seed", 3)
     results = read_results(find_run("latest", Path("runs")))
@@ -121,6 +123,7 @@ def test_a_series_ends_with_its_counts(printed):
     assert re.fullmatch(r"10 passed in [\d.]+ s", lines[-1])
 
 
+@pytest.mark.slow
 def test_a_series_lists_a_few_failures_and_writes_junit(printed):
     lines = printed(1, "run", *BUG, "--seed", 1, "--seeds", 15, "--operations", 5, "--junit", "results.xml")
     assert len(lines) <= 30

@@ -23,6 +23,7 @@ def elsewhere(folder: Path, *commands: str) -> tuple[list[int], str]:
     return [int(line.removeprefix("exit ")) for line in text.splitlines() if line.startswith("exit ")], text
 
 
+@pytest.mark.slow
 def test_simulations_and_checks_run_on_any_system(tmp_path: Path) -> None:
     codes, text = elsewhere(
         tmp_path,
@@ -47,6 +48,7 @@ def test_failures_are_found_explored_and_explained_on_any_system(tmp_path: Path)
     assert len((tmp_path / "runs" / "ping_pong" / "results.jsonl").read_text().splitlines()) == 4
 
 
+@pytest.mark.slow
 def test_anything_that_needs_linux_is_refused_in_one_line(tmp_path: Path) -> None:
     (tmp_path / "mine.py").write_text(SERVICE)
     commands = ("run raft --world local --seed 1", "run etcd --seeds 3", "campaign etcd --seeds 5", "run mine:system")

@@ -133,6 +133,7 @@ def test_a_file_that_cannot_be_written_costs_that_file_only() -> None:
     assert not [path.name for path in place.iterdir() if path.name.startswith((".", "report"))]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seeds", [[], ["--seeds", "2"]])
 def test_a_journal_that_cannot_be_written_any_more_costs_no_verdict(seeds: list[str]) -> None:
     with start([*FAILING, *seeds], little_room(3000)) as process:
@@ -157,6 +158,7 @@ def test_a_journal_is_made_whole_once_there_is_space(tmp_path: Path, monkeypatch
     assert load(tmp_path / "run") == result.history
 
 
+@pytest.mark.slow
 def test_ctrl_c_after_the_verdict_does_not_change_it(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -168,6 +170,7 @@ def test_ctrl_c_after_the_verdict_does_not_change_it(
     assert "interrupted before all files were written" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("place", "code", "headline"),
     [
@@ -198,6 +201,7 @@ def test_ctrl_c_does_not_change_the_verdict_of_a_check(place: str, monkeypatch: 
     assert main.run(["check", "stale.jsonl", "--report", "page.html"]) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("place", ["world.LocalWorld._start", "machines.ThisMachine.close"])
 def test_ctrl_c_while_processes_start_or_end_is_no_error(place: str, monkeypatch: pytest.MonkeyPatch) -> None:
     press(f"worlds.local.{place}", monkeypatch)
@@ -216,6 +220,7 @@ def test_who_interrupts_a_run_twice_is_told_where_its_history_is(
     assert main.run(command.split()[1:]) == 1
 
 
+@pytest.mark.slow
 def test_too_few_file_descriptors_are_called_that() -> None:
     def before() -> None:
         resource.setrlimit(resource.RLIMIT_NOFILE, (16, 16))
@@ -226,6 +231,7 @@ def test_too_few_file_descriptors_are_called_that() -> None:
     assert "too few file descriptors: raise the limit" in err.splitlines()[-1]
 
 
+@pytest.mark.slow
 def test_an_interrupted_series_counts_what_it_found() -> None:
     def before() -> None:
         signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -239,6 +245,7 @@ def test_an_interrupted_series_counts_what_it_found() -> None:
     assert " failed" in out.splitlines()[-1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("place", ["_started", "cpu_of", "_Worker.begin", "Pool._over"])
 def test_ctrl_c_while_the_pool_is_updated_loses_no_test(
     place: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
@@ -249,6 +256,7 @@ def test_ctrl_c_while_the_pool_is_updated_loses_no_test(
     assert re.findall(r"^[A-Z]+ +seed (\d+)", capsys.readouterr().out, re.MULTILINE) == ["1279", "1280"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("place", ["pool._Worker.begin", "tally.Tally.add"])
 def test_an_interrupted_campaign_counts_the_rows_that_it_has_stored(
     place: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
@@ -260,6 +268,7 @@ def test_an_interrupted_campaign_counts_the_rows_that_it_has_stored(
     assert document["tests"] == len(Path(document["results"]).read_text().splitlines())
 
 
+@pytest.mark.slow
 def test_sigterm_waits_like_ctrl_c_in_a_background_job(monkeypatch: pytest.MonkeyPatch) -> None:
     def terminated(*_: object) -> None:
         signal.raise_signal(signal.SIGTERM)
@@ -292,6 +301,7 @@ __main__.main()
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("code", ["class Owner: named = Named()", "exec('signal.raise_signal(signal.SIGINT)')"])
 def test_ctrl_c_while_a_module_is_loaded_does_not_change_the_verdict(code: str) -> None:
     Path("pressed.py").write_text(PRESSED_IN.format(code=code))

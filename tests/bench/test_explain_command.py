@@ -48,6 +48,7 @@ def ask(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureF
     return asked
 
 
+@pytest.mark.slow
 def test_a_failing_run_is_shrunk_and_explained(
     ask: Ask, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -74,6 +75,7 @@ def test_a_failing_run_is_shrunk_and_explained(
     assert not run(replace(test, schedule=())).found_by
 
 
+@pytest.mark.slow
 def test_without_time_to_shrink_the_command_is_suggested(ask: Ask, capsys: pytest.CaptureFixture[str]) -> None:
     assert main.run(f"run {TWICE} --shrink --shrink-time 1ms".split()) == 1
     assert re.search(r"How it came about.*splitbrain shrink runs/default/", capsys.readouterr().out, re.DOTALL)

@@ -100,6 +100,7 @@ def described(case):
     return system, options, [system, *(word for name, value in options.items() for word in (f"--{name}", value))]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("grade", "case"), RUNS, ids=str)
 def test_a_run(places, grade, case):
     system, options, words = described(case)

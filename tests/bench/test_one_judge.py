@@ -23,6 +23,7 @@ def said(*arguments: str) -> int:
     return main.run(["check", *arguments])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", SYSTEMS)
 def test_runs_are_judged_as_they_were(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Broken invariants and liveness included, which no history shows."""

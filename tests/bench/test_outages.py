@@ -45,6 +45,7 @@ def test_a_system_that_never_takes_over_passes_its_outages():
     assert {run(test).record.grade for test in tests} == {"valid"}
 
 
+@pytest.mark.slow
 def test_an_outage_ends_some_time_after_another_server_leads():
     result = run(made("seen", schedule=outage()))
     assert 30 <= seconds(result) <= 33
@@ -70,6 +71,7 @@ def test_the_operations_of_the_test_are_spread_over_the_outage():
         assert any(since <= time / SECOND < 3 * since for time in asked), since
 
 
+@pytest.mark.slow
 def test_clients_wait_longer_under_a_fault_with_a_timeout():
     result = run(made("correct", schedule=outage("pause", on="s3", lasts=5 * SECOND, linger=0, timeout=9 * SECOND)))
     during = [each for each in result.history.operations if each.invoked > result.record.effects[0].started]
@@ -77,6 +79,7 @@ def test_clients_wait_longer_under_a_fault_with_a_timeout():
     assert max(each.completed - each.invoked for each in during) > 4 * SECOND
 
 
+@pytest.mark.slow
 def test_a_given_time_is_kept_and_said_to_be_too_short():
     test = made("seen", schedule=outage(), time=20 * SECOND)
     record = run(test).record
@@ -134,6 +137,7 @@ def test_processes_of_a_service_tell_who_leads():
     assert result.record.tested.failovers >= 1  # In real time it is chance whether clients meet both leaders.
 
 
+@pytest.mark.slow
 def test_faults_of_a_class_aim_at_packets_that_a_service_sends():
     effects = [each for seed in range(3) for each in run(made("correct", seed, faults="kinds")).record.effects]
     assert not any(name in effect.detail for effect in effects for name in ("WindowUpdate", "Datagram", "*"))

@@ -49,6 +49,7 @@ def killed_after_a_write(system: System, where: Path) -> RunResult:
     return run(next(test for test in tests if run(test).found_by), where, trials=False)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("system", [unsynced, threaded])
 def test_a_write_without_a_sync_is_told_with_its_file_and_line(system: System, tmp_path: Path) -> None:
     text = told(killed_after_a_write(system, tmp_path / "run"))
@@ -102,6 +103,7 @@ def test_a_stall_says_what_ended_a_task_and_where_the_others_wait(tmp_path: Path
     assert "has no timer, and no message is on its way to it" in text
 
 
+@pytest.mark.slow
 def test_servers_at_localhost_are_told_why_they_find_nobody() -> None:
     with pytest.raises(ContractError, match=r"not ready .* at 127.0.0.1:\d+, but each server has a machine of its own"):
         run(Test(unmapped, seed=1))

@@ -54,6 +54,7 @@ def test_a_counter_that_loses_answers_is_correct_although_its_operation_is_named
     assert {each.outcome for each in result.history.operations} == {"ok", "info"}
 
 
+@pytest.mark.slow
 def test_a_simulated_service_asks_the_workload_too():
     def outcomes(workload):
         history = run("erasing_services:silent", workload=workload, seed=1, faults="none", operations=10).history

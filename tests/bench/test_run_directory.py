@@ -47,6 +47,7 @@ def test_benches_at_once_never_share_a_directory(tmp_path: Path) -> None:
         assert read_recorded(each.path) == RECORDED
 
 
+@pytest.mark.slow
 def test_a_simulated_run_is_replaced_by_its_equal_only(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     first = run(PING, tmp_path / "id").directory
     assert first == tmp_path / "id"

@@ -20,6 +20,7 @@ def told(result: RunResult) -> Story:
     return result.record.story
 
 
+@pytest.mark.slow
 def test_a_lost_copy_is_the_cause_of_a_stale_read(tmp_path: Path) -> None:
     result = run(Test(system=late_replicas, seed=1), tmp_path / "run")
     texts = [sentence.text for sentence in told(result).sentences]
@@ -29,6 +30,7 @@ def test_a_lost_copy_is_the_cause_of_a_stale_read(tmp_path: Path) -> None:
     assert "Without fault 2 (partition s1 | s3 (majorities-ring)) this run passes" in told(result).note
 
 
+@pytest.mark.slow
 def test_the_story_is_in_the_report(tmp_path: Path) -> None:
     result = run(Test(system=late_replicas, seed=1), tmp_path / "run")
     assert result.directory is not None
@@ -36,6 +38,7 @@ def test_the_story_is_in_the_report(tmp_path: Path) -> None:
     assert "the link from s1 to s3 is cut" in page
 
 
+@pytest.mark.slow
 def test_what_is_done_again_is_said_to_be(tmp_path: Path) -> None:
     result = run(Test(system="exactly_once", workload="kv", bug="volatile-table", seed=2), tmp_path / "run")
     texts = " ".join(sentence.text for sentence in told(result).sentences)
@@ -45,6 +48,7 @@ def test_what_is_done_again_is_said_to_be(tmp_path: Path) -> None:
     assert "s1 restarts, drops store.replies" in texts
 
 
+@pytest.mark.slow
 def test_a_leader_that_was_replaced_is_named(tmp_path: Path) -> None:
     result = run(Test(system="raft", workload="register", bug="reads-locally", seed=269, servers=5), tmp_path / "run")
     texts = [sentence.text for sentence in told(result).sentences]
@@ -52,6 +56,7 @@ def test_a_leader_that_was_replaced_is_named(tmp_path: Path) -> None:
     assert "reads x at s5 (leader), which answers 9" in texts[-1]
 
 
+@pytest.mark.slow
 def test_a_broken_invariant_is_walked_back_from(tmp_path: Path) -> None:
     test = Test(system="causal_broadcast", bug="standing-clock", seed=0)
     texts = [sentence.text for sentence in told(run(test, tmp_path / "run")).sentences]
@@ -59,6 +64,7 @@ def test_a_broken_invariant_is_walked_back_from(tmp_path: Path) -> None:
     assert texts[-1].startswith("s4 gets Ask (add 4) from c3")
 
 
+@pytest.mark.slow
 def test_a_write_after_the_sync_is_not_called_synced(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     execute = VolatileTable.execute
 
@@ -99,6 +105,7 @@ def test_without_time_it_says_so(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     assert " reads z, and the system answers null" in told(result).sentences[-1].text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("system", "bug", "workload", "seed", "servers", "said"),
     [
@@ -134,6 +141,7 @@ def test_each_kind_of_mistake_has_its_words(
     assert said in "\n".join(told(run(test, tmp_path / "run")).lines())
 
 
+@pytest.mark.slow
 def test_the_point_of_no_return_is_marked(tmp_path: Path) -> None:
     result = run(Test(system="raft", workload="register", bug="reads-locally", seed=269, servers=5), tmp_path / "run")
     story = told(result)

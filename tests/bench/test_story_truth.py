@@ -67,6 +67,7 @@ def test_the_story_of_each_system_is_true(name: str, tmp_path: Path) -> None:
     assert_true(failing_run(name, tmp_path / "run"))
 
 
+@pytest.mark.slow
 def test_a_redirected_request_is_told_at_the_server_that_answered(tmp_path: Path) -> None:
     result = run(Test(system="raft", bug="reads-locally", seed=3), tmp_path / "run", trials=False)
     assert_true(result)
@@ -103,6 +104,7 @@ def test_the_story_of_the_smallest_run_is_true(
     assert {*re.findall(r'"(s\d)"', smallest.record.sentence)} <= {f"s{n + 1}" for n in range(smallest.test.servers)}
 
 
+@pytest.mark.slow
 def test_the_result_of_a_quorum_is_not_credited_to_its_last_server(tmp_path: Path) -> None:
     problem = Problem(Test(system="quorum_register:system", seed=0, clients=2, keys=1), kinds=["read", "write"])
     failed = explore(problem, Plan(breadth=False, walks=500)).failed

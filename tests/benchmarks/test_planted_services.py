@@ -10,6 +10,7 @@ from splitbrain import run
 BUGS = {bug.name: bug for bug in planted_bugs()}
 
 
+@pytest.mark.slow
 def test_each_edit_fits_its_service(tmp_path):
     sources = {ast.dump(ast.parse(bug.plant(tmp_path).read_text())) for bug in BUGS.values()}
     assert len(sources) == 20

@@ -74,6 +74,7 @@ def reader(browser: Any) -> Iterator[Reader]:
     made.plain.close()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", EVERY_SYSTEM)
 def test_the_page_of_each_system(name: str, reader: Reader, tmp_path: Path) -> None:
     failing_run(name, tmp_path / "run")
@@ -110,6 +111,7 @@ def test_a_long_history_with_hostile_values(quiet: int, reader: Reader, tmp_path
     assert page.locator("details:not([open])").count() == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("width", [1280, 390])
 def test_plots_fit_the_window_and_share_one_axis(width: int, reader: Reader) -> None:
     """A pause lasts from 100 to 150 ms. A stale read of 10 ms is requested as it begins."""
@@ -140,6 +142,7 @@ def test_plots_fit_the_window_and_share_one_axis(width: int, reader: Reader) -> 
         page.set_viewport_size(WIDE)
 
 
+@pytest.mark.slow
 def test_transactions_show_their_cycle(reader: Reader, tmp_path: Path) -> None:
     skew = [(("r", seen, ()), ("append", changed, 1)) for seen, changed in ("xy", "yx")]
     history = build([(n, "txn", steps, steps, "ok", n, 9) for n, steps in enumerate(skew)], key=None)

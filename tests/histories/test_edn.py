@@ -168,6 +168,7 @@ def test_what_is_written_is_read_again(value: Value) -> None:
     assert "\n" not in write(value)
 
 
+@pytest.mark.slow
 @given(st.text(alphabet='{}[]()#_"\\;:,^a1/.-N \n', max_size=40))
 @settings(max_examples=500)
 def test_any_text_is_read_or_refused(text: str) -> None:

@@ -302,6 +302,7 @@ def test_native_code_reads_the_same_json() -> None:
     assert same_natively(texts, "elle") > 60
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not plain.NATIVE, reason="there is no native code here")
 def test_native_code_reads_the_same_edn() -> None:
     random = Random(1)

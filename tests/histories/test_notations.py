@@ -16,6 +16,7 @@ from splitbrain.bench.cli.main import run
 FILES = 250
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("held_back", "wrong", "right"), [(False, 0, 225), (True, 0, 150)])
 def test_verdicts(held_back: bool, wrong: int, right: int) -> None:
     """At most so many verdicts are wrong, and at least so many right."""
@@ -63,6 +64,7 @@ def test_printed_options_give_the_printed_verdicts(
     assert asked
 
 
+@pytest.mark.slow
 def test_notations_differ_and_repeat() -> None:
     """The same seed writes the same file; all objects and containers occur, with valid histories and invalid ones."""
     files = [written(f"ci.{number}") for number in range(600)]

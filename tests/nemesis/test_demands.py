@@ -109,6 +109,7 @@ def deaf_view_service(monkeypatch):
     monkeypatch.setattr(ViewService, "take_report", lambda self, msg: None)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("deaf_view_service")
 def test_a_store_that_never_fails_over_fails_only_if_it_promised_to(tmp_path):
     result = sb.run(sb.Test(system="primary_backup", seed=1, operations=20), tmp_path)
@@ -184,6 +185,7 @@ def test_a_promise_that_was_not_made_is_not_tested():
             run(correct, faults=name)
 
 
+@pytest.mark.slow
 def test_kills_find_the_wrong_order_of_writes_in_a_rare_compaction():
     wrong = [result for seed in range(6) if (result := run(loses_log, seed, faults="between-writes")).found_by]
     assert len(wrong) >= 3

@@ -2,6 +2,8 @@ import os
 import subprocess
 import sys
 
+import pytest
+
 CODE = """
 from random import Random
 from splitbrain.nemesis.cluster import Cluster
@@ -17,6 +19,7 @@ for seed in range(100):
 """
 
 
+@pytest.mark.slow
 def test_plans_and_targets_do_not_depend_on_the_hash_seed() -> None:
     printed = {
         subprocess.run(

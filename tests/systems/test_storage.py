@@ -1,5 +1,6 @@
 """The disk of a node as a data structure, against a simple reference."""
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -28,6 +29,7 @@ def after(changes: list[Write]) -> dict[str, int]:
     return state
 
 
+@pytest.mark.slow
 @given(synced=writes, unsynced=writes, keep=st.integers(0, 12), again=writes)
 def test_a_crash_keeps_what_was_synced_and_a_prefix(
     synced: list[Write], unsynced: list[Write], keep: int, again: list[Write]

@@ -31,6 +31,7 @@ def test_it_stays_the_same_when_the_test_gets_smaller() -> None:
     assert of("primary_backup", 0, "no-backup-ack", "register", operations=60) == whole
 
 
+@pytest.mark.slow
 def test_how_many_findings_there_are_does_not_count() -> None:
     assert {of("broadcast", seed, "no-resend") for seed in (0, 3)} == {"converged-set: missing at …"}
     assert of("snapshot", 0, "one-marker") == "liveness: client … no snapshot was ok within … s"

@@ -91,6 +91,7 @@ def test_a_series_of_a_users_nodes_has_only_their_files(tmp_path: Path) -> None:
     assert found["coverage"]["nodes:system"]["files"] == 1
 
 
+@pytest.mark.slow
 def test_a_bundled_system_runs_as_without_coverage_and_has_none_of_the_benchs_files() -> None:
     test = Test(system="exactly_once", seed=1, operations=20)
     plain, measured = carry_out(Job(test=test)), carry_out(Job(test=test, coverage=True))

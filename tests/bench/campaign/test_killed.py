@@ -21,6 +21,7 @@ def somewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
 
 
+@pytest.mark.slow
 def test_a_worker(seed: int) -> None:
     campaign = begin("--processes", "2")
     wait_for_a_moment(campaign, seed)
@@ -31,6 +32,7 @@ def test_a_worker(seed: int) -> None:
     require_complete()
 
 
+@pytest.mark.slow
 def test_the_campaign_itself(seed: int) -> None:
     campaign = begin("--processes", "2")
     wait_for_a_moment(campaign, seed)

@@ -47,6 +47,7 @@ def test_each_test_has_one_row_whatever_it_does(system: str, limits: Limits, gra
     assert {row.sentence for row in rows if row.grade == grade} == {sentence}
 
 
+@pytest.mark.slow
 def test_a_test_whose_process_is_killed_runs_again() -> None:
     rows: list[Row] = []
     asked = iter(range(1000))
@@ -62,6 +63,7 @@ def test_a_test_whose_process_is_killed_runs_again() -> None:
     assert [(row.number, row.grade) for row in rows] == [(0, "valid"), (1, "valid"), (2, "valid")]
 
 
+@pytest.mark.slow
 def test_who_interrupts_tests_that_begin_has_not_made_them_die(monkeypatch: pytest.MonkeyPatch) -> None:
     """Their processes are still starting then."""
     monkeypatch.setattr("splitbrain.bench.campaign.pool.MODULE", "late_worker")
@@ -97,6 +99,7 @@ with pool.Pool(2, forking=contextlib.nullcontext) as workers:
 """
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="workers are forked on Linux only")
 def test_a_forked_worker_that_ends_costs_its_own_test_only() -> None:
     variables = {**os.environ, "PYTHONHASHSEED": "0", "PYTHONPATH": search_path()}

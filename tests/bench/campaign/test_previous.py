@@ -77,6 +77,7 @@ def test_the_chance_is_that_of_all_ways_to_place_the_failures(failures: int, bef
     assert chance_of_none(failures, before, now) == pytest.approx(all_before / comb(before + now, failures))
 
 
+@pytest.mark.slow
 def test_a_damaged_last_campaign_does_not_stop_the_next(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     command = ["campaign", "ping_pong", "--seeds", "1", "--runs-dir", str(tmp_path), "--json"]
     assert main.run(command) == 0

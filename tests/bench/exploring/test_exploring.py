@@ -31,6 +31,7 @@ def breadth(given: Problem, bounds: Bounds, **more: Any) -> Explored:
     return explore(given, Plan(bounds, walks=0, seconds=600, **more))
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not NATIVE, reason="native code was not built")
 @pytest.mark.parametrize(
     ("system", "bug", "servers", "bounds"),
@@ -65,6 +66,7 @@ def reachable(given: Problem, *counters: int, lasting: bool = False, reduced: bo
     return seen, search(space, (*counters, *space.first()[len(counters) :]), lambda *_: True).states
 
 
+@pytest.mark.slow
 def test_the_search_meets_the_node_states_that_plain_enumeration_meets() -> None:
     given = Problem(Test(system="exactly_once", bug="small-table", seed=0, clients=1, keys=1), kinds=["append", "get"])
 
@@ -86,6 +88,7 @@ def test_the_search_meets_the_node_states_that_plain_enumeration_meets() -> None
     assert set(enumerated([])) == reachable(given, 2, 1)[0]
 
 
+@pytest.mark.slow
 def test_the_reduction_leaves_out_orders_but_no_states_of_nodes() -> None:
     given = problem("primary_backup", servers=2)
     (full, more), (reduced, fewer) = (reachable(given, 1, 1, lasting=True, reduced=each) for each in (False, True))
@@ -115,6 +118,7 @@ def test_a_violation_that_needs_more_duplicates_does_not_count(bounds: Bounds, v
     assert widened.searches == plain.searches
 
 
+@pytest.mark.slow
 def test_configurations_agree_with_the_checker() -> None:
     random, model, verdicts = Random(1), cas_register(), []
     for _ in range(150):
@@ -187,6 +191,7 @@ def test_walks_find_nothing_in_correct_systems(system: str) -> None:
     assert explored.answered > 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("system", "bug"), [("raft", "lazy-log"), ("primary_backup", "no-dedup")])
 def test_a_walk_fails_as_a_run_and_passes_without_the_bug(system: str, bug: str) -> None:
     failed = explore(problem(system, bug, 3, 3), Plan(breadth=False, walks=500)).failed

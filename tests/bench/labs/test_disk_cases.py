@@ -23,6 +23,7 @@ def _without_importer_afterwards(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "meta_path", sys.meta_path[:])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("lab", "name", "right", "wrong"),
     [

@@ -64,6 +64,7 @@ def marked(folder: Path, number: int = 1) -> Mark:
     return mark_with_page(Exam(handouts.lab_of(folder), [1]), number, folder, Path("runs"))
 
 
+@pytest.mark.slow
 def test_a_node_reaches_no_file_no_listener_and_no_reference(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("LAB_TEST_VARIABLE", "1")
     Path("secret.py").write_text("SEEDS = [1]")
@@ -95,6 +96,7 @@ import splitbrain.systems.ping_pong""")
     assert not Path("written").exists()
 
 
+@pytest.mark.slow
 def test_nodes_share_no_memory_and_a_kill_takes_all_of_it() -> None:
     assert marked(pinging("SEEN.add((ctx.id, ctx.epoch))\nassert len(SEEN) == 1"), 5).reason == ""
 
@@ -176,6 +178,7 @@ def negative(run):
     assert main.run(["lab", "grade", "all", "--secret", "all/ada/secret.py"]) == 254
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-16-be"])
 def test_a_solution_in_utf_16_is_told_to_use_utf_8(encoding: str) -> None:
     solution = pinging("pass") / "solution.py"
@@ -206,6 +209,7 @@ def test_a_class_is_not_taken_for_one_student(
     assert not Path("grades").exists()
 
 
+@pytest.mark.slow
 def test_a_warning_names_each_file_that_is_not_graded(capsys: pytest.CaptureFixture[str]) -> None:
     Path("secret.py").write_text('LAB, SEEDS = "ping_pong", [1]')
     for file in ("ada/solution.py", "ada/old/solution.py", "ada/bob.py", "eve/solution.py"):
@@ -242,6 +246,7 @@ def test_each_entry_gets_a_row(capsys: pytest.CaptureFixture[str]) -> None:
     assert (again.returncode, "SyntaxError" in again.stdout) == (1, True)
 
 
+@pytest.mark.slow
 def test_one_submission_gets_feedback_without_the_seed() -> None:
     pinging("assert src != 'c7', '<c7> & \\x1b'")
     Path("secret.py").write_text('LAB, SEEDS = "ping_pong", [5839201746]')
@@ -257,6 +262,7 @@ def test_one_submission_gets_feedback_without_the_seed() -> None:
     assert "Ten clients ping at the same time" in "".join(failed.itertext())
 
 
+@pytest.mark.slow
 def test_a_grading_that_is_interrupted_leaves_the_earlier_grades() -> None:
     Path("all/ada").mkdir(parents=True)
     pinging("pass", "all/bob")
@@ -275,6 +281,7 @@ def pressed(run):
     assert [row[0] for row in csv.reader(Path("grades/unfinished.csv").read_text().splitlines())][1:] == ["ada"]
 
 
+@pytest.mark.slow
 def test_the_verdicts_come_before_any_page(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     pinging("1 / 0")
     monkeypatch.setattr(grading, "with_page", lambda _, mark, *__: sys.stdout.write("explaining\n") and mark)
@@ -418,6 +425,7 @@ def test_a_server_that_never_syncs_gets_no_points_for_kills_during_syncs() -> No
     assert failure(run(case.test("lab_references:exactly_once", 1, "answers-unlogged")))
 
 
+@pytest.mark.slow
 def test_the_page_of_an_unanswered_operation_shows_the_lost_message() -> None:
     folder = write_solution("ping_pong", Path("mine"), "Client.on_timer_retry = lambda *_: None")
     failed = next(each for number in range(1, 7) if (each := marked(folder, number)).reason)

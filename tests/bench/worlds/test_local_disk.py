@@ -3,6 +3,7 @@
 import tempfile
 from pathlib import Path
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -23,6 +24,7 @@ def carry_out(steps: list[tuple[str, ...] | None], disk: Disk) -> None:
             getattr(disk, step[0])(*step[1:])
 
 
+@pytest.mark.slow
 @given(STEPS)
 def test_what_is_read_back_is_what_was_written(steps: list[tuple[str, ...] | None]) -> None:
     in_memory = Disk()

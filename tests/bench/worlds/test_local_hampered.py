@@ -45,6 +45,7 @@ def may_open(world: LocalWorld, server: str) -> int:
     return resource.prlimit(world.pids()[server], resource.RLIMIT_NOFILE)[0]
 
 
+@pytest.mark.slow
 def test_a_slow_server_stands_still_again_and_again_and_answers(world: LocalWorld, driver: Driver) -> None:
     unit = driver.begin("cpu.slow", "s1", rate=0.6)
     assert unit.nodes == ("s1",)
@@ -60,6 +61,7 @@ def test_a_slow_server_stands_still_again_and_again_and_answers(world: LocalWorl
     assert effect.detail == "s1 for 60% of the time"
 
 
+@pytest.mark.slow
 def test_a_slow_server_may_be_paused_and_killed_and_is_slow_again_when_it_is_back(
     world: LocalWorld, driver: Driver
 ) -> None:
@@ -92,6 +94,7 @@ def test_open_files_are_limited_and_the_limit_is_lifted(world: LocalWorld, drive
     assert may_open(world, "s1") == before
 
 
+@pytest.mark.slow
 def test_a_connection_that_a_limited_server_cannot_accept_is_made_later(world: LocalWorld, driver: Driver) -> None:
     driver.begin("files.limit", "s1")
     driver.notes("s2")

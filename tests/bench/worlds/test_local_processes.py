@@ -39,6 +39,7 @@ def world() -> LocalWorld:
     return LocalWorld(example(), deploy(2, None), system.fault_model)
 
 
+@pytest.mark.slow
 def test_a_world_leaves_no_process_file_or_descriptor_behind(root: Path) -> None:
     with world():
         pass  # so that whatever is opened once has been
@@ -53,6 +54,7 @@ def test_a_world_leaves_no_process_file_or_descriptor_behind(root: Path) -> None
     assert list(root.iterdir()) == []
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="no /dev/full here")
 def test_a_server_serves_on_when_there_is_no_room_for_its_log(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("splitbrain.bench.worlds.local.machines.ThisMachine.log", lambda *_: Path("/dev/full"))
@@ -61,6 +63,7 @@ def test_a_server_serves_on_when_there_is_no_room_for_its_log(monkeypatch: pytes
         assert [driver.told("look", "s2") for _ in range(3)] == ["0:", "0:", "0:"]
 
 
+@pytest.mark.slow
 def test_a_server_that_ends_by_itself_ends_the_run() -> None:
     with world() as opened:
         driver = Driver(opened)
@@ -69,6 +72,7 @@ def test_a_server_that_ends_by_itself_ends_the_run() -> None:
             driver.silence(20 * SECOND)
 
 
+@pytest.mark.slow
 def test_a_system_that_cannot_be_started_is_an_error_that_says_why() -> None:
     test = example(system="no_such_module:system")
     with (
@@ -78,6 +82,7 @@ def test_a_system_that_cannot_be_started_is_an_error_that_says_why() -> None:
         pass
 
 
+@pytest.mark.slow
 def test_a_message_that_is_longer_than_any_may_be_is_an_error_that_names_it(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("splitbrain.bench.worlds.local.node.LONGEST", 1000)
     with world() as opened:

@@ -56,6 +56,7 @@ def op(f: str, value: Value = None, key: Value = None) -> Invocation:
     return Invocation(operation=7, process=0, f=f, key=key, input=value, time=0, node="c0")
 
 
+@pytest.mark.slow
 @linux
 def test_echo_and_what_is_left_behind(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))  # where no other run leaves anything
@@ -65,6 +66,7 @@ def test_echo_and_what_is_left_behind(tmp_path: Path, monkeypatch: pytest.Monkey
     assert ("messages", "130, 0 of them between nodes: 0.00 for each operation") in result.record.facts
 
 
+@pytest.mark.slow
 @linux
 def test_ids_that_are_given_out_twice_are_found() -> None:
     assert ran("echo.py", "unique_ids").record.grade == "valid"
@@ -100,6 +102,7 @@ def test_nodes_are_killed_and_paused_where_the_program_survives_it() -> None:
         ran("proxy.py lin-kv", "lin_kv", faults="kill")
 
 
+@pytest.mark.slow
 @linux
 @pytest.mark.parametrize(
     ("program", "problem"),

@@ -191,6 +191,7 @@ for second in (1, 3):
     assert pair.run(5) == [["TimeoutError", 2], ["echoed", 3]]
 
 
+@pytest.mark.slow
 def test_a_stream_larger_than_the_window_arrives_whole_and_in_order_despite_losses(pair: Pair) -> None:
     program = """
 at(1); end, data, got = dial(), bytes(range(251)) * 40_000, bytearray()

@@ -147,6 +147,7 @@ def test_a_server_that_ends_by_itself_ends_the_run(made: sshd.Hosts, tmp_path: P
     assert (tmp_path / "s2.log").exists()
 
 
+@pytest.mark.slow
 def test_more_servers_than_hosts_share_them(made: sshd.Hosts) -> None:
     test = example(world="remote", remote=sshd.reached(made, 1))
     with KIND.open(Setting(test, system, deploy(2, None))) as world:
@@ -155,6 +156,7 @@ def test_more_servers_than_hosts_share_them(made: sshd.Hosts) -> None:
         assert driver.told("pass", "s1", "s2") == "passed by s1"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("changes", "reason"),
     [
@@ -174,6 +176,7 @@ def test_a_host_that_cannot_be_used_is_an_error_of_one_line(
     assert "\n" not in str(raised.value)
 
 
+@pytest.mark.slow
 def test_a_key_that_is_another_ones_is_refused_unless_nobody_looks(made: sshd.Hosts, tmp_path: Path) -> None:
     one, other = (host.address for host in made.hosts[:2])
     keys = dict(line.split(" ", 1) for line in made.known_hosts.read_text().splitlines())
@@ -187,6 +190,7 @@ def test_a_key_that_is_another_ones_is_refused_unless_nobody_looks(made: sshd.Ho
         assert Driver(world).told("look", "s2") == "0:"
 
 
+@pytest.mark.slow
 def test_a_python_without_what_servers_need_says_what_to_install(made: sshd.Hosts, tmp_path: Path) -> None:
     bare = tmp_path / "python"
     bare.write_text(f'#!/bin/sh\nexec {sys.executable} -S "$@"\n')
@@ -196,6 +200,7 @@ def test_a_python_without_what_servers_need_says_what_to_install(made: sshd.Host
         KIND.open(Setting(test, system, deploy(2, None)))
 
 
+@pytest.mark.slow
 def test_a_host_that_prints_something_before_the_agent_does_is_told_so(made: sshd.Hosts, tmp_path: Path) -> None:
     chatty = tmp_path / "python"
     chatty.write_text(f'#!/bin/sh\necho Welcome!\nexec {sys.executable} "$@"\n')
@@ -205,6 +210,7 @@ def test_a_host_that_prints_something_before_the_agent_does_is_told_so(made: ssh
         KIND.open(Setting(test, system, deploy(2, None)))
 
 
+@pytest.mark.slow
 def test_a_host_that_is_dead_at_the_start_is_an_error_and_the_others_are_left_alone(made: sshd.Hosts) -> None:
     remote = sshd.reached(made, 2)
     dead = f"{made.hosts[0].host}:2"
@@ -213,6 +219,7 @@ def test_a_host_that_is_dead_at_the_start_is_an_error_and_the_others_are_left_al
         KIND.open(Setting(test, system, deploy(2, None)))
 
 
+@pytest.mark.slow
 def test_several_servers_on_a_host_cannot_be_cut_off_by_its_firewall(made: sshd.Hosts) -> None:
     test = example(world="remote", network="nftables", remote=sshd.reached(made, 1))
     with pytest.raises(UsageError, match="it has several servers: leave out --network nftables"):

@@ -31,6 +31,7 @@ class Refusing:
 """
 
 
+@pytest.mark.slow
 def test_errors_have_no_password_and_the_keys_are_removed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     (tmp_path / "refusing_store.py").write_text(CLIENT)

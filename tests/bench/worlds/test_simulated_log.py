@@ -14,6 +14,7 @@ MOST = "splitbrain.bench.worlds.simulated.world.MOST"
 RAFT = Test(system="raft", seed=3, operations=200)
 
 
+@pytest.mark.slow
 def test_a_long_run_keeps_the_same_events_compressed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     plain = run(RAFT, tmp_path / "plain")
     monkeypatch.setattr(MOST, 2_000)

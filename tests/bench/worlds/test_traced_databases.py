@@ -89,6 +89,7 @@ def test_a_server_at_the_wrong_address_is_told_where_it_listens() -> None:
         simulated("misplaced")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("world", ["local", "simulated"])
 def test_an_error_in_prepare_is_the_adapter_s(world: str) -> None:
     with pytest.raises(ContractError, match="prepare for n1: ValueError: no settings"):

@@ -105,6 +105,7 @@ def test_programs_see_what_they_see_on_linux(case: str, probe: str, tmp_path: Pa
     assert traced(tmp_path, probe, case) == (AS_ON_LINUX[case], 0, [], False)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", LOOPS)
 def test_a_loop_that_never_waits_is_paused_and_named(case: str, probe: str, tmp_path: Path) -> None:
     ended, (output, remark) = traced(tmp_path, probe, case), LOOPS[case]

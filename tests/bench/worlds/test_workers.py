@@ -81,17 +81,20 @@ def test_no_operation_of_a_driver_in_c_succeeds_during_a_full_partition(c_driver
     assert any(each.outcome == "ok" and each.invoked > stop for each in history.operations)
 
 
+@pytest.mark.slow
 def test_an_exception_of_a_client_before_any_fault_is_an_error_that_names_its_line():
     with pytest.raises(ContractError, match=r"before any fault, client c0: KeyError: 'x' \(adapters.py:"):
         run(of("Broken", clients=1))
 
 
+@pytest.mark.slow
 def test_a_later_exception_of_a_client_is_a_crash_that_names_its_line():
     result = run(of("BreaksLater", clients=1))
     assert (result.record.grade, result.exit_code, result.found_by) == ("crashed", 1, ("crash",))
     assert result.record.sentence.startswith("client c0: KeyError: 'x' (adapters.py:")
 
 
+@pytest.mark.slow
 def test_a_driver_that_ends_its_process_costs_only_the_outcome_of_its_operation():
     result = run(of("Crashing", clients=1))
     assert result, result.record.sentence
@@ -99,6 +102,7 @@ def test_a_driver_that_ends_its_process_costs_only_the_outcome_of_its_operation(
     assert "the process of client c0 has ended (1 time): its driver may have crashed" in result.record.warnings[0]
 
 
+@pytest.mark.slow
 def test_an_adapter_that_cannot_be_pickled_is_loaded_by_its_name():
     assert run(of("Locked"))
 
@@ -122,6 +126,7 @@ def test_the_run_begins_when_the_cluster_takes_a_write():
     assert len(outcomes) - outcomes.count("fail") == 3 + 20 + 2 * 2 + 5  # warm-up, the test, probes, last reads
 
 
+@pytest.mark.slow
 def test_the_first_writes_do_not_make_a_run_without_writes_valid():
     assert run(of("Tiring")).record.grade == "vacuous"
 

@@ -109,6 +109,7 @@ def test_all_that_is_said_of_small_histories_is_true() -> None:
     assert seen[False, False, True] > 300, seen
 
 
+@pytest.mark.slow
 def test_on_one_key_the_session_guarantees_are_sequential_consistency() -> None:
     seen: Counter[bool] = Counter()
     for choose, shape in shapes("one key", 3_000, keys=1, cas=False, unique=True):

@@ -44,6 +44,7 @@ def judged(history: History) -> Verdict:
     return linearizable(by_name("register")).check(history, Budget(seconds=None))
 
 
+@pytest.mark.slow
 def test_it_stands_against_all_operations(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(local_search, "NEAR", 40)
     looked_at: list[int] = []

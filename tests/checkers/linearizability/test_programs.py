@@ -21,6 +21,7 @@ from splitbrain.histories.operation import Operation
 pytestmark = pytest.mark.skipif(not kernel.NATIVE, reason="native code only")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", KINDS)
 def test_programs_do_what_steps_do(name: str) -> None:
     model = KINDS[name].model

@@ -7,6 +7,7 @@ from splitbrain.checkers.transactions.levels import EVERY, weaker
 from splitbrain.checkers.verdict import Validity
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
 def test_levels_are_judged_as_every_order_says(kind: str) -> None:
     found = compare(0, 150, kind)

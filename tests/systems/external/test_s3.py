@@ -93,6 +93,7 @@ def invoke(url, f, value=None, key="x", **options):
         return connection.invoke(Invocation(operation=0, process=0, f=f, key=key, input=value, time=0))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("driver", ["strict", "defaults"])
 @pytest.mark.parametrize("login", ["", "given:secret@"])
 def test_the_driver_takes_nothing_from_its_surroundings(store, login, driver, tmp_path, monkeypatch):
@@ -132,6 +133,7 @@ def test_the_driver_takes_nothing_from_its_surroundings(store, login, driver, tm
     assert ("Credential=given/" in headers["Authorization"]) if login else "Authorization" not in headers
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("salt", [b"", b"encrypted"])
 def test_compare_and_set_does_not_depend_on_the_form_of_tags(store, salt):
     store.salt, url = salt, f"s3://{store.place}/shop"
@@ -140,6 +142,7 @@ def test_compare_and_set_does_not_depend_on_the_form_of_tags(store, salt):
     assert invoke(url, "read") == 5
 
 
+@pytest.mark.slow
 def test_objects_are_answered_with_their_tags(store):
     url = f"s3://{store.place}/shop"
     tag = invoke(url, "create", 1)
@@ -150,6 +153,7 @@ def test_objects_are_answered_with_their_tags(store):
     assert invoke(url, "get") is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("failure", "outcome"), [((500, "InternalError"), Unknown), ((403, "AccessDenied"), Refused)])
 def test_a_write_is_sent_once(store, failure, outcome):
     store.failure = error(*failure)
@@ -168,6 +172,7 @@ def test_a_condition_that_fails_after_a_retry_says_nothing(store, f, value):
     assert invoke(f"s3://{store.place}/shop", f, value, driver="defaults") is False
 
 
+@pytest.mark.slow
 def test_a_conditional_delete_says_nothing_in_a_store_where_it_succeeds_for_a_missing_object(store):
     store.like_ceph, url = True, f"s3://{store.place}/shop"
     with pytest.raises(Unknown, match="deleted or missing"):
@@ -177,6 +182,7 @@ def test_a_conditional_delete_says_nothing_in_a_store_where_it_succeeds_for_a_mi
     assert invoke(url, "delete") is None
 
 
+@pytest.mark.slow
 def test_the_set_has_only_the_elements_of_its_run(store):
     store.objects, url = {"other/elements/1": b"1"}, f"s3://{store.place}/shop"
     for element in (10, 2):

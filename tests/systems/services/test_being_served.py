@@ -39,6 +39,7 @@ def test_the_clients_of_a_crashed_server_need_not_be_served() -> None:
     assert record.liveness.sentence.startswith("every client of a remaining server was served")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "reason"),
     [("stops_early", "only 4 of 100 operations"), ("stops_late", "the system stopped serving"), ("seldom", "only ")],

@@ -14,6 +14,7 @@ from splitbrain.nemesis.family import Family
 ROUNDS = 10
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("family", ["kill", "disk.reorder", "disk.torn"])
 def test_only_stores_that_do_not_sync_lose_something(family: Family) -> None:
     """They are tried at the same time: whatever one of them syncs must not help another."""

@@ -11,6 +11,7 @@ FOUND = {"reads_locally": 1, "writes_again": 12, "answers_early": 10}
 """Seeds that find the variants. The stories are those of the second planner's runs."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("variant", FOUND)
 def test_a_wrong_variant_is_found_and_the_right_one_passes(variant: str) -> None:
     grades = {

@@ -43,6 +43,7 @@ def test_the_task_order_is_recorded_and_is_only_for_services(tmp_path: Path) -> 
         ran("correct", task_order="off")
 
 
+@pytest.mark.slow
 def test_threads_give_the_same_run_each_time_and_end_with_it() -> None:
     before = set(threading.enumerate())
     assert ran("threads")
@@ -64,6 +65,7 @@ def test_a_service_that_refuses_all_at_first_is_told_of_ready() -> None:
     assert "`ready`" in record.sentence
 
 
+@pytest.mark.slow
 def test_a_story_counts_time_from_readiness_and_has_no_variables_of_asyncio(tmp_path: Path) -> None:
     kill = Fault(unit=0, family="kill", on="s1", at=10**8, lasts=10**8)
     test = Test(system="small_services:late", seed=1, schedule=(kill,), operations=20, clients=1, keys=1, time="3s")
@@ -74,11 +76,13 @@ def test_a_story_counts_time_from_readiness_and_has_no_variables_of_asyncio(tmp_
     assert not [each.text for each in record.story.events if "seplen" in each.text or "sets outcome" in each.text]
 
 
+@pytest.mark.slow
 def test_a_server_on_its_loopback_address_is_never_ready() -> None:
     with pytest.raises(ContractError, match="s1 is not ready after 60 simulated seconds: `ready` raised ConnectionRef"):
         ran("unreachable")
 
 
+@pytest.mark.slow
 def test_a_server_that_ignores_the_end_of_file_hangs_and_the_line_is_named() -> None:
     result = ran("spinning", servers=2, schedule=Fault(unit=0, family="kill", on="s2", at=10**8, lasts=10**8))
     assert result.found_by == ("liveness",)
@@ -92,6 +96,7 @@ def test_an_exception_that_asyncio_only_logs_is_a_warning_unless_a_connection_fa
     assert warning.startswith("a task of s1 ended with KeyError at small_services.py:")
 
 
+@pytest.mark.slow
 def test_no_exact_replay_is_promised_with_native_randomness() -> None:
     assert ran("native").record.again == "replays it, except for random numbers that native code draws (in ctypes)"
     assert "except" not in ran("correct").record.again
@@ -103,6 +108,7 @@ def test_native_randomness_is_found_in_the_libraries_of_a_library() -> None:
     assert unseeded(["json", "click"]) == ()
 
 
+@pytest.mark.slow
 def test_a_replay_says_that_the_simulation_was_corrected(tmp_path: Path) -> None:
     ran("correct", tmp_path / "old", task_order="fixed")
     file = tmp_path / "old" / "test.json"
