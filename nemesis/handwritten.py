@@ -196,7 +196,8 @@ def _shape(fault: Fault) -> Iterator[str]:
             yield "`on` names the links already; leave out `shape`"
     elif fault.family == "partition":
         if fault.shape not in SHAPES:
-            yield f"no partition shape {fault.shape!r}; use one of {', '.join(SHAPES)}"
+            problem = f"no partition shape {fault.shape!r}" if fault.shape else "a partition needs a `shape`"
+            yield f"{problem}; use one of {', '.join(SHAPES)}"
     elif fault.family.startswith(ON_LINKS):
         if fault.shape not in MESSAGES:
             yield f"no messages {fault.shape!r}; use one of {', '.join(filter(None, MESSAGES))}, or leave it out"
