@@ -61,8 +61,9 @@ def test_etcd_is_cut_paused_and_killed(made: sshd.Hosts, tmp_path: Path) -> None
 
 def test_links_between_hosts_are_held(made: sshd.Hosts) -> None:
     hold = Fault(unit=0, family="links.hold", at=SECOND, lasts=2 * SECOND, on="all > n3", bandwidth=50_000)
-    test = Test(system="etcd", seed=1, remote=ALIASES, network="proxies", schedule=hold, time=8 * SECOND, rate=30)
-    result = run(test)
+    # If n3 leads, nothing succeeds during the fault. The final read of a set then still tests the earlier writes.
+    given = {"workload": "set", "network": "proxies", "time": 8 * SECOND, "rate": 30}
+    result = run(Test(system="etcd", seed=1, remote=ALIASES, schedule=hold, **given))
     [effect] = result.record.effects
     assert result, result.record.sentence
     assert effect.count
