@@ -76,7 +76,6 @@ def test_evidence_is_always_found(name: str, share: float) -> None:
     assert found > 250 * share
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["register", "cas-register"])
 def test_what_is_called_a_stale_read_is_not_linearizable(name: str) -> None:
     model, found = by_name(name), 0
@@ -92,7 +91,6 @@ def test_what_is_called_a_stale_read_is_not_linearizable(name: str) -> None:
     assert found > 100
 
 
-@pytest.mark.slow
 def test_zones_find_every_violation_of_registers_with_unique_values() -> None:
     """And so do reductions of the failing prefix, which know nothing of zones."""
     model = by_name("register")

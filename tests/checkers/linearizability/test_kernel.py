@@ -67,7 +67,6 @@ def test_what_a_segment_shows_holds_of_the_whole() -> None:
     assert partial > 500
 
 
-@pytest.mark.slow
 def test_segments_find_what_is_wrong() -> None:
     found = {kernel.search: 0, general.search: 0}
     for columns in histories("stuck", 1_000, medium):
@@ -113,7 +112,6 @@ def test_ranking_refuses_a_return_before_the_call() -> None:
         rank.ranked(columns, Meter(NO_LIMITS))
 
 
-@pytest.mark.slow
 def test_what_is_called_a_linearization_is_one(monkeypatch: pytest.MonkeyPatch) -> None:
     choose = random.Random("verify")
     seen = {True: 0, False: 0}
@@ -137,7 +135,6 @@ def test_what_is_called_a_linearization_is_one(monkeypatch: pytest.MonkeyPatch) 
     assert min(seen.values()) > 1_500
 
 
-@pytest.mark.slow
 def test_every_set_of_rules() -> None:
     for number, columns in enumerate(histories("rules", 1_600)):
         expected = is_linearizable(columns)
@@ -147,7 +144,6 @@ def test_every_set_of_rules() -> None:
             check(columns, general.search(columns, rules=rules, way=way), expected)
 
 
-@pytest.mark.slow
 def test_the_shortest_prefix_that_fails_and_the_states_before() -> None:
     found = 0
     for columns in histories("prefix", 2_000):
