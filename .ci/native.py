@@ -1,5 +1,6 @@
-"""Fails unless each native module was built. An installation does not fail if a compiler does."""
+"""Fails unless each native module was built and loads. An installation does not fail if a compiler does."""
 
+import importlib
 import sys
 from pathlib import Path
 
@@ -7,8 +8,10 @@ import splitbrain.bench
 import splitbrain.checkers
 import splitbrain.histories
 
-layers = (splitbrain.histories, splitbrain.checkers, splitbrain.bench)
-modules = [types for layer in layers for types in Path(layer.__path__[0]).rglob("_native/_*.pyi")]
-missing = [types.stem for types in modules if not types.with_suffix(".abi3.so").exists()]
-if missing or not modules:
-    sys.exit(f"native code was not built: {', '.join(missing) or 'there is none at all'}")
+for layer in (splitbrain.histories, splitbrain.checkers, splitbrain.bench):
+    folder = Path(layer.__path__[0])
+    modules = [types.relative_to(folder).with_suffix("") for types in folder.rglob("_native/_*.pyi")]
+    if not modules:
+        sys.exit(f"{folder} has no native code at all")
+    for module in modules:
+        importlib.import_module(".".join((layer.__name__, *module.parts)))
