@@ -21,13 +21,14 @@ from msgspec.structs import replace
 
 from splitbrain.bench.campaign.job import Job
 from splitbrain.bench.campaign.loop import Executor, until, work_off
-from splitbrain.bench.campaign.pool import Pool, cores
+from splitbrain.bench.campaign.pool import Pool
 from splitbrain.bench.campaign.row import NOT_STARTED, Row
 from splitbrain.bench.definition import catalogue
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.driving.preparation import plan_of
 from splitbrain.nemesis.fault import Fault
 from splitbrain.nemesis.selection import NONE
+from splitbrain.support.cores import cores
 
 APART = 1_000_000
 """How far the seeds of two campaigns are apart."""

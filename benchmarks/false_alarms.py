@@ -18,8 +18,9 @@ import click
 from splitbrain import Test
 from splitbrain.bench.campaign.job import Job
 from splitbrain.bench.campaign.loop import work_off
-from splitbrain.bench.campaign.pool import Pool, cores
+from splitbrain.bench.campaign.pool import Pool
 from splitbrain.bench.campaign.row import Row
+from splitbrain.support.cores import cores
 
 FOLDER = Path(__file__).resolve().parent / "correct_services"
 SERVICES = ("viewstamped", "caspaxos", "leased", "chain")

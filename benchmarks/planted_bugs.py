@@ -17,9 +17,10 @@ import click
 from splitbrain import Test
 from splitbrain.bench.campaign.job import Job
 from splitbrain.bench.campaign.loop import until
-from splitbrain.bench.campaign.pool import Pool, cores
+from splitbrain.bench.campaign.pool import Pool
 from splitbrain.bench.campaign.row import Row
 from splitbrain.nemesis.selection import PLANNER
+from splitbrain.support.cores import cores
 
 HERE = Path(__file__).resolve().parent
 

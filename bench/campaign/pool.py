@@ -18,7 +18,6 @@ from typing import IO, Final, TypeAlias
 
 import msgspec
 
-from splitbrain.support.cores import cores as cores
 from splitbrain.support.interrupts import PRESSES, blocked
 from splitbrain.support.units import SECOND
 

@@ -16,13 +16,14 @@ from dataclasses import dataclass
 
 from splitbrain.bench.campaign.job import Job
 from splitbrain.bench.campaign.loop import Executor, work_off
-from splitbrain.bench.campaign.pool import Pool, cores
+from splitbrain.bench.campaign.pool import Pool
 from splitbrain.bench.campaign.row import Row
 from splitbrain.bench.definition.catalogue import SYSTEMS, system
 from splitbrain.bench.definition.test import Test
 from splitbrain.bench.run import RunResult, run
 from splitbrain.checkers.verdict import Validity
 from splitbrain.errors import UsageError
+from splitbrain.support.cores import cores
 
 EMPTY = 0.03
 """The part of the runs of a correct system that may happen to prove nothing: no fault had an effect, or faults left

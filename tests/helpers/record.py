@@ -16,8 +16,9 @@ from campaign import made
 
 from splitbrain.bench.campaign.job import Job
 from splitbrain.bench.campaign.loop import Executor, until
-from splitbrain.bench.campaign.pool import Pool, cores
+from splitbrain.bench.campaign.pool import Pool
 from splitbrain.bench.definition.catalogue import SYSTEMS, system
+from splitbrain.support.cores import cores
 
 TABLE = Path(__file__).parent.parent / "quality" / "found.json"
 SEEDS = 1000
