@@ -161,5 +161,5 @@ def _kinds(families: Iterable[Family]) -> set[str]:
 
 
 def _rank(cause: Cause) -> tuple[bool, bool, bool, int, str]:
-    """What is shown first: what nobody knows yet, what is wrong for certain, what is frequent."""
+    """The key for sorting causes: known ones last, then failures before others, new before old, frequent first."""
     return cause.known, not cause.failed, not cause.new, -cause.count, cause.full_name

@@ -27,7 +27,7 @@ MOST_RESERVED: Final = 0.5
 
 @dataclass(frozen=True)
 class Keeping:
-    """What a campaign keeps: so many `examples` of each symptom, of which the first is shrunk. `at_once` jobs run."""
+    """Plans the jobs that keep `examples` runs of each symptom and shrink the first, `at_once` at a time."""
 
     directory: Path
     plan: Plan

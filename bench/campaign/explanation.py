@@ -1,4 +1,4 @@
-"""What the kept run of a symptom says about it: its story, the faults that it needs, and the code in which it ends."""
+"""Explains a symptom by its kept run: the story, the faults that it needs, and the code in which it ends."""
 
 import re
 from dataclasses import dataclass
@@ -47,7 +47,7 @@ class Explanation:
 
     @property
     def sentence(self) -> str:
-        """What went wrong first. The violation that clients saw may be only a later effect of that."""
+        """The first failure of the run. The violation that clients saw may be only a later effect of that."""
         if self.results is None or self.results.violation is None:
             return self.row.sentence
         crash = next((each for each in self.results.record.crashes if not each.excuse), None)

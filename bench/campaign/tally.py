@@ -91,7 +91,7 @@ class Group:
 
     @property
     def rank(self) -> tuple[bool, bool, bool, int, str, str]:
-        """What is shown first: what nobody knows yet, what is wrong for certain, what is frequent."""
+        """The key for sorting groups: known ones last, then new before old, failures before others, frequent first."""
         return self.known, not self.new, not self.failed, -self.count, self.symptom.system, self.symptom.cause
 
 

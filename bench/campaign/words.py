@@ -170,7 +170,7 @@ def options_of(cause: Cause) -> str:
 
 
 def marks(cause: Cause, *, compared: bool) -> Sequence[str]:
-    """What is to be said of a cause beside its name. `compared` says whether there was an earlier campaign."""
+    """The labels beside a cause's name, such as `new`. `compared` says whether there was an earlier campaign."""
     said = (("new", cause.new), ("still there", compared and not cause.new), ("known", cause.known))
     return [name for name, is_so in said if is_so]
 

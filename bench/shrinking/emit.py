@@ -54,7 +54,7 @@ def emitted(result: RunResult, folder: Path = Path(), original: Test | None = No
 
 
 def subject(result: RunResult) -> str:
-    """What was found to be wrong, as a part of a name: `stale_read`."""
+    """The kind of the failure, as a part of a name: `stale_read`."""
     record = result.record
     monitors = [finding.monitor for finding in record.findings]
     anomalies = [evidence.anomaly for verdict in result.verdicts for evidence in verdict.evidence]
