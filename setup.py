@@ -5,11 +5,15 @@ The six top-level folders are the subpackages of `splitbrain`.
 
 import os
 import re
+import shlex
+import subprocess
 import sys
+import sysconfig
 from pathlib import Path
 
 from setuptools import Extension, setup
 from setuptools.command.build_ext import build_ext
+from setuptools.errors import BaseError, CCompilerError
 
 ROOT = Path(__file__).resolve().parent
 LAYERS = ("histories", "checkers", "systems", "nemesis", "reports", "bench")
@@ -65,6 +69,35 @@ class NativeBuild(build_ext):
         self.extensions.sort(key=size, reverse=True)  # so that no core waits for a large module at the end
         if self.editable_mode:  # Otherwise pip gives a new, empty folder each time.
             self.build_lib = str(ROOT / "build" / "editable")
+
+    def build_extension(self, module: Extension) -> None:
+        """A module that fails leaves the reason in its place, as NAME.failure, because pip hides the build's output."""
+        folder = Path(module.sources[0] if self.editable_mode else self.get_ext_fullpath(module.name)).parent
+        reason = folder / f"{module.name.rpartition('.')[2]}.failure"
+        reason.unlink(missing_ok=True)
+        try:
+            super().build_extension(module)
+        except (BaseError, CCompilerError) as error:
+            folder.mkdir(parents=True, exist_ok=True)
+            reason.write_text(self.diagnosis(module) or f"the build failed: {error}", "utf-8")
+            raise
+
+    def diagnosis(self, module: Extension) -> str | None:
+        """The compiler's first error. The compiler is asked again, because setuptools does not keep what it prints."""
+        compiler = shlex.split(os.environ.get("CXX") or sysconfig.get_config_var("CXX") or "c++")
+        options = [*shlex.split(os.environ.get("CPPFLAGS", "")), *shlex.split(os.environ.get("CXXFLAGS", ""))]
+        options += [*module.extra_compile_args, *(f"-I{folder}" for folder in self.include_dirs), "-fsyntax-only"]
+        try:
+            said = subprocess.run(
+                [*compiler, *options, *module.sources],
+                env=os.environ | {"LC_ALL": "C"},
+                capture_output=True,
+                text=True,
+                errors="replace",
+            ).stderr
+        except FileNotFoundError:
+            return f"there was no C++ compiler `{compiler[0]}`: install one, and then Splitbrain again"
+        return next((f"the compiler said: {line}" for line in said.splitlines() if "error:" in line), None)
 
 
 def size(module: Extension) -> int:

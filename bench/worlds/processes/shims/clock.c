@@ -185,7 +185,10 @@ int clock_gettime(clockid_t clock, struct timespec *into) {
     return 0;
 }
 
-int gettimeofday(struct timeval *restrict into, void *restrict zone) {
+/* Under another name in C, because glibc before 2.31 declares `zone` with another type. */
+int time_of_day(struct timeval *into, void *zone) __asm__("gettimeofday");
+
+int time_of_day(struct timeval *into, void *zone) {
     struct timespec at = parts(told(REALTIME));
     *into = (struct timeval){.tv_sec = at.tv_sec, .tv_usec = at.tv_nsec / 1000};
     if (zone)
@@ -425,7 +428,7 @@ long syscall(long number, ...) {
     case SYS_clock_gettime:
         return clock_gettime((clockid_t)a, (struct timespec *)b);
     case SYS_gettimeofday:
-        return a ? gettimeofday((struct timeval *)a, (void *)b) : 0;
+        return a ? time_of_day((struct timeval *)a, (void *)b) : 0;
 #ifdef SYS_time
     case SYS_time:
         return time((time_t *)a);

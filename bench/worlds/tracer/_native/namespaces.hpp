@@ -2,10 +2,10 @@
 // ids, paths and ports in every run, and the kernel ends them all when the tracer ends.
 #pragma once
 #include <arpa/inet.h>
+#include <linux/fs.h>
 #include <net/if.h>
 #include <sched.h>
 #include <sys/ioctl.h>
-#include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -40,6 +40,11 @@ inline void become_first_process() {
         _exit(WEXITSTATUS(status));
     }
     check(prctl(PR_SET_PDEATHSIG, SIGKILL), "the tracer cannot be tied to the bench");
+}
+
+// Stands in for sys/mount.h. With glibc before 2.36, that header does not compile after linux/fs.h.
+inline long mount(const char* source, const char* target, const char* type, unsigned long flags, const char* options) {
+    return syscall(SYS_mount, source, target, type, flags, options);
 }
 
 inline void mount_files() {

@@ -15,14 +15,18 @@
 #ifndef SYS_io_pgetevents
 #define SYS_io_pgetevents 333
 #endif
-#ifndef SYS_pidfd_open
+#ifndef SYS_pidfd_send_signal
 #define SYS_pidfd_send_signal 424
 #define SYS_io_uring_setup 425
+#endif
+#ifndef SYS_pidfd_open
 #define SYS_pidfd_open 434
 #define SYS_clone3 435
 #endif
-#ifndef SYS_pidfd_getfd
+#ifndef SYS_openat2
 #define SYS_openat2 437
+#endif
+#ifndef SYS_pidfd_getfd
 #define SYS_pidfd_getfd 438
 #endif
 #ifndef SYS_faccessat2

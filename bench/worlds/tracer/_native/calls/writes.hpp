@@ -1,7 +1,5 @@
 // Calls that change the content of a file. The disk notes the bytes that they replace, and the kernel carries them out.
 #pragma once
-#include <sys/mount.h>  // before linux/fs.h, or their names collide with glibc before 2.36
-
 #include <linux/falloc.h>
 #include <linux/fs.h>
 
