@@ -5,12 +5,14 @@ These files were written with that release and never change. Only the `report.ht
 """
 
 import os
+import re
 import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from traced import needs_tracer
 
 CORRECTED = {
     "06-lock_service-valid 26 9 unknown 26 13": "06-lock_service-valid 26 9 valid 26 13",
@@ -19,6 +21,7 @@ CORRECTED = {
 """Lines that were wrong: no model knew what an `increment` is, and a history without one answer was valid."""
 NOW_READ = {'splitbrain check "$U/histories/worker.json"': 0}
 """Files that a release refused, with the exit code that the release gave them once their fields were named."""
+READS_LATEST = re.compile(" latest|replay --")
 RELEASES = sorted(path.parent for path in Path(__file__).parent.glob("*/commands.txt"))
 
 
@@ -29,8 +32,10 @@ def commands() -> Iterator[object]:
         for line in (release / "commands.txt").read_text().splitlines():
             code, _, command = line.partition(" ")
             if code != "#":
-                script = f"{before}; {command}" if " latest" in command and "&&" not in command else command
-                yield pytest.param(release, script, NOW_READ.get(command, int(code)), id=f"{release.name} {command}")
+                script = f"{before}; {command}" if READS_LATEST.search(command) and "&&" not in command else command
+                marks = [needs_tracer] if "--world simulated" in script else []
+                expected = NOW_READ.get(command, int(code))
+                yield pytest.param(release, script, expected, id=f"{release.name} {command}", marks=marks)
                 before = command
 
 
