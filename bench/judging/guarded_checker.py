@@ -7,7 +7,7 @@ from splitbrain.checkers.checker import Budget, Checker, model_in, stages
 from splitbrain.checkers.models.model import Model
 from splitbrain.checkers.signatures import Signatures, signatures_of
 from splitbrain.checkers.verdict import Validity, Verdict
-from splitbrain.errors import SplitbrainError
+from splitbrain.errors import SplitbrainError, UsageError
 from splitbrain.histories.history import History
 from splitbrain.support.tracebacks import line_of
 
@@ -28,7 +28,13 @@ class Guarded:
         return model_in(self.checker)
 
     def signatures(self, history: History) -> Signatures | None:
-        return signatures_of(self.checker, history)
+        """Raises UsageError if the checker cannot say which operations it knows."""
+        try:
+            return signatures_of(self.checker, history)
+        except SplitbrainError:
+            raise
+        except Exception as error:
+            raise UsageError(self._raised(error)) from error
 
     def check(self, history: History, budget: Budget) -> Verdict:
         *_, verdict = self.stages(history, budget)
@@ -47,9 +53,12 @@ class Guarded:
                 yield verdict
         except SplitbrainError:
             raise
-        except Exception as error:
-            what = f"the checker {self.name} raised {type(error).__name__}: {error} ({line_of(error)})"
+        except (Exception, SystemExit) as error:
+            what = self._raised(error)
             if last is None:
                 yield Verdict(self.name, Validity.UNKNOWN, what)
             else:
                 yield replace(last, reason=f"{last.reason}; {what}")
+
+    def _raised(self, error: BaseException) -> str:
+        return f"the checker {self.name} raised {type(error).__name__}: {error} ({line_of(error)})"

@@ -161,3 +161,8 @@ def sentence_of(error: BaseException) -> str:
     line = line_of(error)
     text = "the code of the system called sys.exit" if isinstance(error, SystemExit) else str(error)
     return encodable(f"{text} ({line})" if line else text)
+
+
+def named_sentence_of(error: BaseException) -> str:
+    """The same with the error's class, as in `KeyError: 'x' (store.py:42)`."""
+    return f"{type(error).__name__}{':' * bool(str(error))} {sentence_of(error).strip()}".strip()

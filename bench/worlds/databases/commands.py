@@ -7,14 +7,17 @@ from typing import TypeGuard
 from splitbrain.errors import ContractError
 from splitbrain.systems.database import Database, Site
 
+from .adapter_errors import calling
+
 
 def commands_of(database: Database, site: Site) -> Sequence[Sequence[str]]:
     """The commands that start the server, in words; paths and numbers may stand among them.
 
     Raises ContractError, with what to write, if `commands` gives anything else.
     """
-    given: object = database.commands(site)
-    commands = [*given] if _is_list(given) else [given]
+    with calling("commands", site.name):
+        given: object = database.commands(site)
+        commands = [*given] if _is_list(given) else [given]
     words = [[_word(database, word) for word in command] for command in commands if _is_list(command)]
     if len(words) < len(commands):
         raise ContractError(
@@ -22,6 +25,12 @@ def commands_of(database: Database, site: Site) -> Sequence[Sequence[str]]:
             "as in [['redis-server', '--port', '7000']]"
         )
     return words
+
+
+def environment_of(database: Database, site: Site) -> dict[str, str]:
+    """The variables that the server's processes get besides those of the bench."""
+    with calling("environment", site.name):
+        return dict(database.environment(site))
 
 
 def _is_list(given: object) -> TypeGuard[Iterable[object]]:

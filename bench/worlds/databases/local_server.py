@@ -17,7 +17,7 @@ from ..processes.shims.interceptor import Interceptor
 from ..processes.shims.power import Outage, written_through
 from ..processes.shims.preload import together
 from ..processes.workspace import Process
-from .commands import commands_of
+from .commands import commands_of, environment_of
 from .listening import listening
 from .programs import misplaced
 from .server import Server
@@ -64,7 +64,7 @@ class LocalServer(Server):
         prefix = (*(self.interceptor.prefix if self.interceptor else ()), *self._prefix)
         self.commands = commands_of(self.database, self.site)
         shims = [shim.environment() for shim in (self.clock, self.disk) if shim is not None]
-        environment = together(self.database.environment(self.site), *shims)
+        environment = together(environment_of(self.database, self.site), *shims)
         for command in self.commands:
             variables = self._assertions.new() | environment
             self._pids = self._processes.start([[*prefix, *command]], variables, self.site.directory)

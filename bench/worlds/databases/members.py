@@ -7,7 +7,6 @@ from dataclasses import replace
 from itertools import cycle
 from typing import Final
 
-from splitbrain.errors import ContractError, SplitbrainError
 from splitbrain.support.units import SECOND
 from splitbrain.systems.database import Database, Refused, Site, Unknown
 
@@ -15,6 +14,7 @@ from ..crash import ending
 from ..nodes.clock import RunClock
 from ..processes.clients.launcher import Caller
 from . import adapter_calls
+from .adapter_errors import calling
 from .server import Server
 
 ANSWER: Final = 5.0
@@ -74,7 +74,8 @@ class Members:
         yield from self._request(adapter_calls.add_member, server, "added")
         server.wipe()
         server.site = replace(server.site, joins=True)
-        server.prepare()
+        with calling("prepare", server.name):
+            server.prepare()
         while not server.up or server.blocked:
             yield
         server.outside, server.joining = False, True
@@ -118,6 +119,5 @@ class Members:
         while is_asking():
             yield
         for error in errors:
-            if isinstance(error, SplitbrainError):
+            with calling(call.__name__, server.name):
                 raise error
-            raise ContractError(f"{call.__name__} for {server.name}: {type(error).__name__}: {error}") from error

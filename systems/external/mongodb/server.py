@@ -61,7 +61,7 @@ class MongoDB(Database):
         return Client(site)
 
     def differences(self, sites: Sequence[Site]) -> str:
-        """Members that have acknowledged the last write must be equal. One that lags behind is only a warning."""
+        """Members that have acknowledged the last write must be equal. If one lags behind, that is unknown."""
         _catch_up(sites)
         return unequal(sites, _documents)
 

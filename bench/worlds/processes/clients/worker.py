@@ -250,6 +250,8 @@ def _call(database: Database, call: Call) -> Any:
         return call.function(database, *sites)
     except Exception as error:
         raise database.translated(error).with_traceback(error.__traceback__) from None
+    except BaseException as error:  # Such as SystemExit, which would end a thread of the bench without a word.
+        raise RuntimeError(f"the adapter raised {error!r}").with_traceback(error.__traceback__) from None
 
 
 def _portable(error: BaseException) -> bytes:

@@ -1,0 +1,19 @@
+"""Tells the user which method of an adapter has raised an exception."""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from splitbrain.errors import ContractError, SplitbrainError
+
+from ..crash import out_of_files
+
+
+@contextmanager
+def calling(method: str, server: str) -> Iterator[None]:
+    """Raises ContractError for an exception of the method. Otherwise it would look like a mistake of the bench."""
+    try:
+        yield
+    except Exception as error:
+        if isinstance(error, SplitbrainError) or out_of_files(error):
+            raise
+        raise ContractError(f"{method} for {server}: {type(error).__name__}: {error}") from error
